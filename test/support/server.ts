@@ -100,6 +100,8 @@ export class Process {
         ...process.env,
         NODE_ENV: "",
         VITEST: "",
+        // As in scripts/run.sh. Without it, each process compiles all sources again.
+        NODE_COMPILE_CACHE: join(root, "node_modules/.cache/node"),
         STRONGROOM_STATE_DIR: stateDir,
         ...options.environment,
       },
