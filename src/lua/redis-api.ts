@@ -123,13 +123,15 @@ function replyFunction(lua: LuaInstance, field: "ok" | "err"): HostFunction {
   };
 }
 
-/** An error needs a code before its text. */
-function errorText(text: string): string {
+/** An error needs a code before its text. Line breaks around the text are removed. */
+function errorText(given: string): string {
+  const whole = given.startsWith("-") ? given.slice(1) : given;
+  const space = whole.indexOf(" ");
+  const text = whole.slice(space + 1).replace(/^[\r\n]+/, "");
   let end = text.length;
   // A pattern for the end would try every place in the text.
   while (end > 0 && "\r\n".includes(text[end - 1] as string)) end--;
-  const trimmed = text.slice(text.startsWith("-") ? 1 : 0, end);
-  return trimmed.includes(" ") ? trimmed : `ERR ${trimmed}`;
+  return `${space < 0 ? "ERR" : whole.slice(0, space)} ${text.slice(0, end)}`;
 }
 
 /** The functions that do not call commands. */

@@ -50,6 +50,8 @@ function near(one: Tree, other: Tree, drift: number): boolean {
   const [first, second] = [Number(one.slice(1)), Number(other.slice(1))];
   // -1 and -2 have special meanings.
   if (first < 0 || second < 0) return first === second;
+  // Strongroom stores no expiry after 2^53 ms.
+  if (first > second && second > 9e15 * (drift / driftMs)) return true;
   return Math.abs(first - second) <= drift;
 }
 
@@ -62,17 +64,22 @@ function sorted(tree: Tree, size: number): Tree {
   return { type: tree.type, items: groups.sort() };
 }
 
-/** Replaces all bulk strings and doubles. */
-function anonymous(tree: Tree): Tree {
-  if (typeof tree === "string") return /^[$,]/.test(tree) ? "some" : tree;
-  return { type: tree.type, items: tree.items.map(anonymous) };
+function withTexts(tree: Tree, change: (text: string) => string): Tree {
+  if (typeof tree === "string") return change(tree);
+  return { type: tree.type, items: tree.items.map((item) => withTexts(item, change)) };
 }
 
+/** Replaces all bulk strings and doubles. */
+const anonymous = (tree: Tree): Tree =>
+  withTexts(tree, (text) => (/^[$,]/.test(text) ? "some" : text));
+
 /** Removes the sign of zero, which Redis keeps in large sorted sets. */
-function withoutNegativeZero(tree: Tree): Tree {
-  if (typeof tree === "string") return tree.replace(/^([$,])-0$/, "$10");
-  return { type: tree.type, items: tree.items.map(withoutNegativeZero) };
-}
+const withoutNegativeZero = (tree: Tree): Tree =>
+  withTexts(tree, (text) => text.replace(/^([$,])-0$/, "$10"));
+
+/** The form of these scores depends on the encoding, which SORT changes in Redis. */
+const withoutExponents = (tree: Tree): Tree =>
+  withTexts(tree, (text) => text.replace(/-?\d[\d.]*e\+1[78]$/, (n) => String(BigInt(Number(n)))));
 
 /**
  * SORT leaves some orders open: of equal texts, and of a set with BY nosort. Then LIMIT selects any
@@ -81,6 +88,8 @@ function withoutNegativeZero(tree: Tree): Tree {
 function sortedOpenly(args: readonly Buffer[], tree: Tree): Tree {
   const words = args.map((arg) => arg.toString("latin1").toLowerCase());
   const by = words.lastIndexOf("by");
+  // For Redis, texts that differ only behind a zero byte are equal.
+  if (by < 0 && words.includes("alpha")) return withTexts(tree, (text) => text.split("\0")[0]!);
   if (by < 0 || (words[by + 1]?.includes("*") && !words.includes("alpha"))) return tree;
   if (!words.includes("limit") || typeof tree === "string") return sorted(tree, 1);
   return { type: tree.type, items: tree.items.map(() => "any") };
@@ -135,6 +144,12 @@ const checkedIncompletely = (name: Buffer | undefined, other: Tree): boolean =>
   /^(pfmerge|georadius.*|xreadgroup)$/i.test(String(name)) &&
   String(other).includes("no permissions");
 
+/** In the search for keys, Redis accepts numbers of keys that no command accepts, such as +1. */
+const hasLooseNumber = (args: readonly Buffer[]): boolean =>
+  args
+    .map(String)
+    .some((word) => Number.parseInt(word, 10) >= 0 && !/^(0|[1-9]\d{0,8})$/.test(word));
+
 const leaves = (tree: Tree): string[] =>
   typeof tree === "string" ? [tree] : [tree.type, ...tree.items.flatMap(leaves)];
 
@@ -146,7 +161,8 @@ function settled(command: string, args: readonly Buffer[], tree: Tree): Tree {
   if (size !== undefined) return sorted(tree, size);
   const scanned = scans[command];
   if (scanned !== undefined && typeof tree !== "string") {
-    const items = tree.items.map((item) => sorted(withoutNegativeZero(item), scanned));
+    const plain = (item: Tree) => (command === "zscan" ? withoutExponents(item) : item);
+    const items = tree.items.map((item) => sorted(withoutNegativeZero(plain(item)), scanned));
     return { type: tree.type, items };
   }
   if (random.has(command)) return anonymous(tree);
@@ -211,6 +227,10 @@ function sameTree(
   if (typeof one !== "string" || !one.startsWith("-")) {
     const words = args.slice(0, 2).join(" ").toLowerCase();
     if (words === "acl dryrun" && checkedIncompletely(args[3], other)) return true;
+    const isRefused = other === "-ERR Invalid arguments specified for command";
+    if (words.startsWith("command getkeys") && isRefused && hasLooseNumber(args)) return true;
+    // In Strongroom's scripts, every NaN has the same sign.
+    if (one === "$nan" && other === "$-nan") return true;
     if (described.test(words) || isPartial(command, args)) return kindOf(one) === kindOf(other);
     if (listed.test(words)) return leaves(one).sort().join() === leaves(other).sort().join();
   }

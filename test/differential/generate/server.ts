@@ -56,12 +56,7 @@ export function serverCommands(inner: (w: Words) => Command): readonly Maker[] {
   return [
     (w) => w.choices.of(calls),
     (w) => w.choices.of(calls),
-    // COMMAND GETKEYS of Redis accepts some numbers of keys that no command accepts, such as +1.
-    (w) => [
-      "command",
-      w.choices.of(["getkeys", "getkeysandflags"]),
-      ...inner(w).map((word) => (String(word) === "+1" ? "1" : word)),
-    ],
+    (w) => ["command", w.choices.of(["getkeys", "getkeysandflags"]), ...inner(w)],
     (w) => ["acl", "dryrun", w.choices.of(["ann", "ann", "default"]), ...inner(w)],
     (w) => ["memory", "usage", w.key(), ...w.options(5, () => ["samples", w.integer()])],
     (w) => ["cluster", "keyslot", w.key()],
