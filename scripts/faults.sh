@@ -1,5 +1,5 @@
 #!/bin/sh
-# `npm run test:faults -- [--minutes 2] [--seed N]`: a cluster on simulated machines, with faults.
+# `npm run test:faults -- [--minutes 2] [--groups 1] [--seed N]`: faults on simulated machines.
 # The namespaces of the kernel keep it apart from the real machine: nothing remains when it ends.
 # Exit status 3: the system does not permit namespaces, or a program is missing.
 set -eu

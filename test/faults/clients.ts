@@ -16,6 +16,7 @@ const pauseMsMax = 20;
 const clientsPerObject = 3;
 /** Longer than a change of the leader takes. */
 const notedMs = 5000;
+const finalAttemptsMax = 30;
 
 interface Row {
   readonly object: string;
@@ -26,6 +27,9 @@ interface Row {
   readonly args: readonly string[];
   readonly result: string;
 }
+
+/** After `unknown`, the connection is of no use any more. */
+type Outcome = "done" | "refused" | "unknown" | { readonly movedTo: string };
 
 export interface ClientsOptions {
   readonly choices: Choices;
@@ -63,18 +67,23 @@ export class Clients {
 
   /** Runs operations of one kind until the end, each time through a node that answers. */
   private async work(kind: string, number: number): Promise<void> {
-    const { choices, hosts, port, marker } = this.options;
+    const { choices, hosts, marker } = this.options;
     const { beginUs } = this;
     for (let node = number; this.busy; node++) {
       const host = hosts[node % hosts.length] as string;
-      const client = await Client.open({ host, port }).catch(() => null);
+      let client = await this.connect(host);
       while (this.busy && client !== null) {
         const generation = Math.floor((nowUs() - beginUs) / 1000 / objectMs);
-        const object = `${marker}:${kind}:${beginUs}:${generation}`;
+        const object = `{${marker}:${kind}:${beginUs}:${generation}}`;
         this.objects.set(object, kind);
         const value = `${marker}-${++this.operations}`;
         const operation = (kinds[kind] as (typeof kinds)[string])(object, value, choices);
-        if (!(await this.perform(client, number, object, operation))) break;
+        const outcome = await this.perform(client, number, object, operation);
+        if (outcome === "unknown") break;
+        if (typeof outcome === "object") {
+          client.close();
+          client = await this.connect(outcome.movedTo);
+        }
         await delay(choices.below(pauseMsMax));
       }
       client?.close();
@@ -82,13 +91,16 @@ export class Clients {
     }
   }
 
-  /** @returns false if the connection is of no use any more. */
+  private connect(host: string): Promise<Client | null> {
+    return Client.open({ host, port: this.options.port }).catch(() => null);
+  }
+
   private async perform(
     client: Client,
     number: number,
     object: string,
     operation: Operation,
-  ): Promise<boolean> {
+  ): Promise<Outcome> {
     const { name } = operation;
     const args = operation.args.map(brief);
     const call = nowUs();
@@ -96,23 +108,25 @@ export class Clients {
     try {
       const reply = await operation.run(client);
       const end = nowUs();
-      if (reply === null) return true;
+      if (reply === null) return "done";
       const result = brief(reply);
       this.counts.succeeded++;
       this.succeededAt(end);
       this.rows.push({ object, client: number, call, return: end, name, args, result });
-      return true;
+      return "done";
     } catch (error) {
       if (error instanceof ServerError) {
         // An error reply promises that the operation has no effect, now or later.
         this.counts.refused++;
-        this.errors.set(error.message, (this.errors.get(error.message) ?? 0) + 1);
-        return true;
+        const [, movedTo] = /^MOVED \d+ (.*):\d+$/.exec(error.message) ?? [];
+        const text = movedTo === undefined ? error.message : "MOVED";
+        this.errors.set(text, (this.errors.get(text) ?? 0) + 1);
+        return movedTo === undefined ? "refused" : { movedTo };
       }
       this.counts.unknown++;
       if (!name.startsWith("get"))
         this.rows.push({ object, client: number, call, return: 0, name, args, result: "" });
-      return false;
+      return "unknown";
     } finally {
       clearTimeout(timer);
     }
@@ -130,17 +144,27 @@ export class Clients {
     await Promise.all(this.running);
   }
 
-  /** Reads each object through each node. @returns all operations, one JSON object per line. */
+  /**
+   * Reads each object through each node.
+   * @returns all operations, one JSON object per line.
+   * @throws if no node serves an object.
+   */
   async finalHistory(): Promise<string> {
     const { hosts, port } = this.options;
+    const unread = new Set(this.objects.keys());
     this.lastSuccessUs = nowUs();
-    for (const [number, host] of hosts.entries()) {
-      const client = await Client.open({ host, port });
-      const reads = [...this.objects].map(([object, kind]) =>
-        this.perform(client, number, object, finalRead(kind, object)),
-      );
-      await Promise.all(reads);
-      client.close();
+    for (let attempt = 1; unread.size > 0; attempt++) {
+      if (attempt > finalAttemptsMax) throw new Error(`no node serves ${[...unread].join(", ")}`);
+      if (attempt > 1) await delay(1000);
+      for (const [number, host] of hosts.entries()) {
+        const client = await Client.open({ host, port });
+        const reads = [...this.objects].map(async ([object, kind]) => {
+          const outcome = await this.perform(client, number, object, finalRead(kind, object));
+          if (outcome === "done") unread.delete(object);
+        });
+        await Promise.all(reads);
+        client.close();
+      }
     }
     return this.rows.map((row) => `${JSON.stringify(row)}\n`).join("");
   }

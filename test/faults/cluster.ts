@@ -1,5 +1,5 @@
 /**
- * Three members of etcd and three nodes, each on its own machine with a small disk.
+ * Three members of etcd and three nodes per group, each on its own machine with a small disk.
  * @module
  */
 import { execFileSync, spawn } from "node:child_process";
@@ -21,9 +21,8 @@ import { makeKeyFile } from "../../src/cli/keyfile.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import type { Network } from "./network.ts";
+import { groups, members, nodes } from "./options.ts";
 
-export const members = ["etcd-1", "etcd-2", "etcd-3"];
-export const nodes = ["node-1", "node-2", "node-3"];
 export const clientPort = 6379;
 const etcdPorts = { etcd: [2379, 2379, 2379], etcdPeers: [2380, 2380, 2380] };
 const root = join(import.meta.dirname, "../..");
@@ -89,6 +88,8 @@ export class FaultCluster {
     const address = this.network.address(name);
     const flags = {
       ...this.directories(name),
+      groups: groups.length,
+      group: groups.findIndex((names) => names.includes(name)),
       port: clientPort,
       bind: "*",
       "protected-mode": "no",
@@ -112,15 +113,16 @@ export class FaultCluster {
     return { "data-dir": this.disk(name), "state-dir": join(this.directory, "state", name) };
   }
 
-  /** Runs a command of an operator on the machine of a node. It may fail. */
-  async administer(name: string, command: readonly string[]): Promise<void> {
+  /** Runs a command of an operator on the machine of a node. @returns whether it succeeded. */
+  async administer(name: string, command: readonly string[]): Promise<boolean> {
     const argv = [...strongroom, ...command, ...flagsOf(this.directories(name))];
     const [program, ...args] = this.network.on(name, argv);
     const log = openSync(join(this.directory, "operator.log"), "a");
     writeSync(log, `${new Date().toISOString()} ${name}: ${command.join(" ")}\n`);
     const child = spawn(program as string, args, { stdio: ["ignore", log, log] });
-    await new Promise((resolve) => child.once("exit", resolve));
+    const status = await new Promise((resolve) => child.once("exit", resolve));
     closeSync(log);
+    return status === 0;
   }
 
   private clockFile(node: string): string {

@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Choices } from "../differential/random.ts";
 import { Client } from "../support/resp.ts";
-import { clientPort, type FaultCluster, members, nodes } from "./cluster.ts";
+import { clientPort, type FaultCluster } from "./cluster.ts";
 import type { LinkState, Network } from "./network.ts";
+import { groups, members, nodes } from "./options.ts";
 import { nodeStates } from "./states.ts";
 
 const all = [...members, ...nodes];
@@ -46,7 +47,21 @@ export class Faults {
         await delay(500 + choices.below(2000));
       }
     };
-    await Promise.all([cause(), cause()]);
+    await Promise.all([cause(), cause(), this.moveSlots(endMs)]);
+  }
+
+  /** An operator moves slots from group to group all the time. */
+  private async moveSlots(endMs: number): Promise<void> {
+    const { choices } = this;
+    for (let from = 0; groups.length > 1 && performance.now() < endMs; ) {
+      const to = (from + 1) % groups.length;
+      const count = 1 + choices.below(8000);
+      const command = `cluster move --from ${from} --to ${to} --count ${count}`;
+      const isDone = await this.cluster.administer(choices.of(nodes), command.split(" "));
+      this.note(`${command}: ${isDone ? "done" : "failed"}`);
+      from = to;
+      await delay(choices.below(2000));
+    }
   }
 
   /** Frequent ones are there several times. */

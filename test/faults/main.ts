@@ -1,6 +1,7 @@
 /**
- * `npm run test:faults -- [--minutes 2] [--seed N]`: runs a cluster with faults, in rounds. After
- * each round the faults end, and everything is checked. Exit status 1: a check has failed.
+ * `npm run test:faults -- [--minutes 2] [--groups 1] [--seed N]`: runs a cluster with faults, in
+ * rounds. After each round the faults end, and everything is checked. Exit status 1: a check has
+ * failed.
  * @module
  */
 import { spawnSync } from "node:child_process";
@@ -8,12 +9,12 @@ import { randomInt } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { Choices } from "../differential/random.ts";
 import { Clients } from "./clients.ts";
-import { clientPort, FaultCluster, members, nodes } from "./cluster.ts";
+import { clientPort, FaultCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
 import { Network, program } from "./network.ts";
+import { durationMs, groups, members, nodes, seed } from "./options.ts";
 import { compareNodes } from "./states.ts";
 
 const roundMsMax = 90_000;
@@ -21,19 +22,6 @@ const roundMsMax = 90_000;
 // This process is the first one of its namespace, which ignores signals without a handler.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
   process.on(signal, () => process.exit(1));
-
-const { values } = parseArgs({
-  options: {
-    minutes: { type: "string", default: "2" },
-    seed: { type: "string", default: String(randomInt(1_000_000)) },
-  },
-});
-const durationMs = Number(values.minutes) * 60_000;
-const seed = Number(values.seed);
-if (!(durationMs > 0) || !Number.isInteger(seed)) {
-  console.error("usage: npm run test:faults -- [--minutes 2] [--seed N]");
-  process.exit(2);
-}
 
 const beginMs = performance.now();
 const note = (text: string): void =>
@@ -47,6 +35,11 @@ const cluster = new FaultCluster(directory, network);
 const faults = new Faults(cluster, network, choices, note);
 const hosts = nodes.map((name) => network.address(name));
 
+async function compareGroups(withData = false): Promise<string[]> {
+  const addresses = groups.map((names) => names.map((name) => network.address(name)));
+  return (await Promise.all(addresses.map((group) => compareNodes(group, withData)))).flat();
+}
+
 /** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, port: clientPort, note });
@@ -57,10 +50,11 @@ async function round(number: number): Promise<string[]> {
   mkdirSync(results);
   const history = join(results, "history");
   await clients.stop();
-  const wrong = await compareNodes(hosts);
+  const wrong = await compareGroups();
   if (wrong.length > 0) return wrong;
-  note("all nodes have the same data");
   writeFileSync(history, await clients.finalHistory());
+  wrong.push(...(await compareGroups(true)));
+  if (wrong.length === 0) note("all nodes have the same data");
   const check = spawnSync(program, ["check", history, results]);
   const { succeeded, refused, unknown } = clients.counts;
   note(`operations: ${succeeded} succeeded, ${refused} refused, ${unknown} without a reply`);
@@ -103,7 +97,7 @@ async function findPlaintext(): Promise<string[]> {
 }
 
 await cluster.start();
-let wrong = await compareNodes(hosts);
+let wrong = await compareGroups();
 note("the cluster is ready");
 const endMs = performance.now() + durationMs;
 for (let n = 1; wrong.length === 0 && performance.now() < endMs; n++) wrong = await round(n);

@@ -40,7 +40,7 @@ const balances = (reply: Reply): string =>
 async function transaction(client: Client, commands: Argument[][]): Promise<Reply[] | null> {
   const replies = await Promise.all(client.sendAll([["MULTI"], ...commands, ["EXEC"]]));
   const last = replies.at(-1) as Reply;
-  if (last instanceof ServerError) throw last;
+  if (last instanceof ServerError) throw replies.find((reply) => reply instanceof ServerError);
   return last as Reply[] | null;
 }
 
@@ -120,5 +120,9 @@ export function finalRead(kind: string, object: string): Operation {
   if (kind === "list") return simple("get", [], ["LRANGE", object, 0, -1], list);
   if (kind === "accounts")
     return simple("transfer", ["0"], ["MGET", `${object}:a`, `${object}:b`], balances);
-  return simple(kind === "expiring" ? "get-expiring" : "get", [], ["GET", object]);
+  if (kind !== "expiring") return simple("get", [], ["GET", object]);
+  // Without an expiry, the key is the same on all nodes, whatever their clocks say.
+  const run = async (client: Client): Promise<string> =>
+    text((await transaction(client, [["GETEX", object, "PERSIST"]]))?.[0]);
+  return { name: "get-expiring", args: [], run };
 }

@@ -41,16 +41,20 @@ export function nodeStates(hosts: readonly string[]): Promise<(NodeState | null)
   return Promise.all(hosts.map(nodeState));
 }
 
-/** @returns a text if the nodes do not get equal. */
-export async function compareNodes(hosts: readonly string[]): Promise<string[]> {
+/**
+ * Waits until the nodes of a group have applied the same entries.
+ * @param withData - Also until their digests are equal. A digest leaves out keys that have expired
+ *   by the node's own clock, so it may differ until the old keys of moved slots are deleted.
+ * @returns a text if the nodes do not get equal.
+ */
+export async function compareNodes(hosts: readonly string[], withData: boolean): Promise<string[]> {
   const endMs = performance.now() + equalMsMax;
   for (;;) {
     const states = await nodeStates(hosts);
-    const [first] = states;
-    const text = `states of the nodes: ${JSON.stringify(states)}`;
-    if (first && states.every((state) => state?.applied === first.applied))
-      return states.every((state) => state?.digest === first.digest) ? [] : [text];
-    if (performance.now() > endMs) return [`a node does not catch up; ${text}`];
+    const areSame = (name: keyof NodeState): boolean =>
+      states.every((state) => state !== null && state[name] === states[0]?.[name]);
+    if (areSame("applied") && (!withData || areSame("digest"))) return [];
+    if (performance.now() > endMs) return [`the nodes differ: ${JSON.stringify(states)}`];
     await delay(200);
   }
 }
