@@ -23,7 +23,7 @@ function change(rig: Rig, changes: readonly RowChange[]): string {
 
 /** Writes keys of the move from group 0, as long as the row has this text. */
 function write(rig: Rig, text: string, ...keys: MovedKey[]): string {
-  const args = movedKeysArgs("in:0", text, keys);
+  const args = movedKeysArgs({ name: "in:0", from: text, to: text }, keys);
   const parts = Array.from({ length: args.count }, (_, n) => args.bytes(n));
   return rig.replies(1000, { code: movedKeys.code, database: 0, args: parts })[0] as string;
 }
@@ -54,11 +54,11 @@ test("slots: a move hands slots and keys over, and each step has an effect only 
 
   const [key, payload] = [Buffer.from("list"), payloadOf(source, "list")];
   const copy = { key, expireAt: 0, payload };
-  expect(write(target, "1 receiving 10-19", copy)).toBe("OK");
+  expect(write(target, "1 receiving 10-19 0", copy)).toBe("OK");
   expect(payloadOf(target, "list")).toEqual(payload);
   const incoming = slotsOf(target).incoming(0) as Incoming;
   expect(twice(target, steps.completeMove(slotsOf(target), 0, incoming))).toEqual(["OK", refused]);
-  expect(write(target, "1 receiving 10-19", { ...copy, payload: Buffer.alloc(0) })).toBe(refused);
+  expect(write(target, "1 receiving 10-19 0", { ...copy, payload: Buffer.alloc(0) })).toBe(refused);
 
   expect(twice(source, steps.giveSlots(slotsOf(source), move))).toEqual(["OK", refused]);
   const take = steps.takeSlots(slotsOf(target), 0, incoming);
@@ -84,7 +84,7 @@ test("slots: FLUSHALL at the target ends a move whose keys are not complete", ()
   const target = groupWith("none");
   for (const [source, state] of (["receiving", "complete"] as const).entries())
     change(target, [
-      slotsOf(target).setIncoming(source, { number: 1, state, slots: parseSlots("5") }),
+      slotsOf(target).setIncoming(source, { number: 1, state, slots: parseSlots("5"), parts: 0 }),
     ]);
   target.batch(1000, command(0, "flushall"));
   const states = [0, 1].map((source) => slotsOf(target).incoming(source)?.state);

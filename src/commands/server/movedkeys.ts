@@ -1,12 +1,14 @@
 /**
  * Writes or deletes keys of slots that move between groups. The nodes propose this write. Clients
- * cannot call it. Arguments: name and text of a row of the slots, and for each key its name, its
- * expiry in ms since 1970 (0: none) and its DUMP payload (empty: deletes the key). Nothing changes
- * if the row has another text by then, so keys of an earlier move have no effect.
+ * cannot call it. Arguments: name, expected text and new text of a row of the slots; then for each
+ * key its name, its expiry in ms since 1970 (0: none) and its payload. Nothing changes if the row
+ * has another text by then, so a write that comes late or twice has no effect.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import { applyEdits, areEdits, decodeEdits, type ValueEdits } from "../../keyspace/slots/edits.ts";
+import type { RowChange } from "../../keyspace/stored-rows.ts";
 import { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { decodePayload, type LoadedValue, storeLoaded } from "../keys/rdb/loading.ts";
@@ -18,39 +20,39 @@ export interface MovedKey {
   readonly key: Buffer;
   /** In ms since 1970; 0: none. */
   readonly expireAt: number;
-  /** Empty: the key does not exist. */
+  /** A DUMP payload, or edits of the present value. Empty: the key does not exist. */
   readonly payload: Buffer;
 }
 
 interface Parsed {
-  readonly row: string;
-  readonly text: string;
+  readonly row: RowChange;
   readonly keys: readonly MovedKey[];
 }
 
-export function movedKeysArgs(row: string, text: string, keys: readonly MovedKey[]): Args {
+export function movedKeysArgs({ name, from, to }: RowChange, keys: readonly MovedKey[]): Args {
   const parts = keys.flatMap(({ key, expireAt, payload }) => [
     key,
     Buffer.from(String(expireAt)),
     payload,
   ]);
-  return Args.from([Buffer.from(row, "latin1"), Buffer.from(text, "latin1"), ...parts]);
+  return Args.from([...[name, from, to].map((text) => Buffer.from(text, "latin1")), ...parts]);
 }
 
 /** @throws StrongroomError FORMAT_RANGE. Replicas must not differ, so the node halts. */
 function parse(args: Args): Parsed {
-  if (args.count % 3 !== 2) throw new StrongroomError("FORMAT_RANGE", "keys of a moved slot");
+  if (args.count % 3 !== 0) throw new StrongroomError("FORMAT_RANGE", "keys of a moved slot");
   const keys: MovedKey[] = [];
-  for (let at = 2; at < args.count; at += 3) {
+  for (let at = 3; at < args.count; at += 3) {
     const expireAt = Number(args.text(at + 1));
     keys.push({ key: args.bytes(at), expireAt, payload: args.bytes(at + 2) });
   }
-  return { row: args.text(0), text: args.text(1), keys };
+  return { row: { name: args.text(0), from: args.text(1), to: args.text(2) }, keys };
 }
 
 /** Null: the key does not exist. @throws CommandError */
-function loadedFrom({ payload }: MovedKey): LoadedValue | null {
+function loadedFrom({ payload }: MovedKey): LoadedValue | ValueEdits | null {
   if (payload.length === 0) return null;
+  if (areEdits(payload)) return decodeEdits(payload);
   const value = isPayload(payload) ? decodePayload(payload) : null;
   if (value === null) throw new CommandError("ERR the value of a moved key is invalid");
   return value;
@@ -59,7 +61,7 @@ function loadedFrom({ payload }: MovedKey): LoadedValue | null {
 export const movedKeys = defineCommand<Parsed>({
   name: "movedkeys",
   code: 0x0407,
-  arity: -3,
+  arity: -4,
   flags: ["write"],
   // The node that proposes values checks its disk space.
   frees: true,
@@ -72,16 +74,19 @@ export const movedKeys = defineCommand<Parsed>({
   preload({ keyspace }, { keys }, needs) {
     for (const { key } of keys) needs.deletes(keyspace.database(0), key);
   },
-  run({ keyspace }, { row, text, keys }, reply) {
-    if (keyspace.slots.all.get(row) !== text) throw new CommandError(rowsChanged);
+  run({ keyspace }, { row, keys }, reply) {
+    if (keyspace.slots.all.get(row.name) !== row.from) throw new CommandError(rowsChanged);
     const values = keys.map(loadedFrom);
     const db = keyspace.database(0);
     for (const [n, { key, expireAt }] of keys.entries()) {
-      const value = values[n] as LoadedValue | null;
-      const isAlive = value !== null && (expireAt === 0 || expireAt > db.nowMs);
-      if (isAlive) storeLoaded(db, key, value, expireAt);
-      else db.delete(key);
+      const value = values[n] ?? null;
+      if (value === null || (expireAt !== 0 && expireAt <= db.nowMs)) db.delete(key);
+      else if ("edits" in value) {
+        applyEdits(db, key, value);
+        if (expireAt !== 0) db.setExpireAt(key, expireAt);
+      } else storeLoaded(db, key, value, expireAt);
     }
+    if (row.to !== row.from) keyspace.slots.set(row.name, row.to);
     reply.ok();
   },
 });

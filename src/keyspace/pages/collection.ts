@@ -24,7 +24,7 @@ import { PageEditor, type PageLimits } from "./page/editor.ts";
 import { Element } from "./page/element.ts";
 import { countOffset, getU48, putU48, single, treesForm } from "./page/layout.ts";
 import { writeOverflow } from "./page/overflow.ts";
-import type { PageStore } from "./ports.ts";
+import type { ElementObserver, PageStore } from "./ports.ts";
 import {
   collectionOffset,
   contentBytesOffset,
@@ -126,6 +126,10 @@ export class Collection implements TreeOwner {
       buffer[start + treesOffset + index * treeBytes] = kind;
     });
     this.open(keyspace, root);
+  }
+
+  observerOf(tree: TreeState): ElementObserver | undefined {
+    return this.isSinglePage || tree !== this.tree ? undefined : this.store.observer;
   }
 
   addContentBytes(bytes: number): void {

@@ -3,6 +3,25 @@
  * @module
  */
 
+/** The bytes `buffer[start, end)`. */
+export interface Span {
+  readonly buffer: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+export type ElementChange = "insert" | "replace" | "remove";
+
+/** Learns about each change in the first tree of a collection, before the change happens. */
+export interface ElementObserver {
+  /** It must not throw, and must not use the collection. The element is valid during the call. */
+  changing(
+    change: ElementChange,
+    position: number,
+    element: { readonly prefix: number; readonly key: Span; readonly value: Span },
+  ): void;
+}
+
 /**
  * Stores the pages of one collection at a time. The members `buffer` to `length` describe the page
  * that was opened last. Only `resize` moves a page, and only that page: all others keep their
@@ -20,6 +39,8 @@ export interface PageStore {
   readonly start: number;
   /** Size of the open page in bytes. */
   readonly length: number;
+  /** The observer of the selected collection. */
+  readonly observer?: ElementObserver | undefined;
 
   /** Selects a collection. Its id is the 12 bytes at buffer[at]. */
   select(keyspace: number, buffer: Buffer, at: number): void;

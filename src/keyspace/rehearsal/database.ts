@@ -168,7 +168,7 @@ export class RehearsalKeyspace implements Keyspace {
     return this.real.users;
   }
   get slots(): TextRows {
-    return this.real.slots;
+    return { all: this.real.slots.all, set: ignored };
   }
   database(number: number): Database {
     return this.databases[number] as Database;

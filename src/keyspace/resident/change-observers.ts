@@ -2,9 +2,12 @@
  * Several observers of changes that look like one.
  * @module
  */
+import type { ElementObserver } from "../pages/ports.ts";
 import type { ChangeObserver } from "./ports.ts";
 
 export class ChangeObservers extends Set<ChangeObserver> implements ChangeObserver {
+  /** Observers of single collections, by the id of the collection. */
+  readonly ofElements = new Map<string, ElementObserver>();
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
     for (const observer of this) observer.changed(keyspace, buffer, start, end);
   }

@@ -8,7 +8,7 @@ import { putSafe64, putU32 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { checkPage } from "../pages/page/check.ts";
 import { putU48 } from "../pages/page/layout.ts";
-import type { PageStore } from "../pages/ports.ts";
+import type { ElementObserver, PageStore } from "../pages/ports.ts";
 import { collectionBytes } from "../pages/root.ts";
 import { pageBit } from "./entries.ts";
 import { type ResidentSet, typePage } from "./resident.ts";
@@ -39,6 +39,16 @@ export class ResidentPages implements PageStore {
     const { key } = this;
     for (let n = 0; n < collectionBytes; n++) key[n] = buffer[at + n] as number;
     this.firstPlace = Math.imul(this.keyView.getInt32(4) + this.keyView.getInt32(8), spread);
+  }
+
+  /** Id of the selected collection, one character per byte. */
+  get selected(): string {
+    return this.key.toString("latin1", 0, collectionBytes);
+  }
+
+  get observer(): ElementObserver | undefined {
+    const { ofElements } = this.resident.changeObservers;
+    return ofElements.size === 0 ? undefined : ofElements.get(this.selected);
   }
 
   newCollection(buffer: Buffer, at: number): void {

@@ -6,7 +6,7 @@
  *
  *   owned      the slots that the group owns. Absent: all, because there was no other group
  *   out        "number state target slots problem" of the last move to another group
- *   in:GROUP   "number state slots" of the last move from that group
+ *   in:GROUP   "number state slots parts" of the last move from that group
  *   leftover   slots that the group does not own, and of which it may still have keys
  * @module
  */
@@ -42,6 +42,8 @@ export interface Incoming {
    */
   readonly state: (typeof incomingStates)[number];
   readonly slots: SlotTable;
+  /** Counts the writes with copies, so that each is applied once. */
+  readonly parts: number;
 }
 
 export const leftoverRow = "leftover";
@@ -87,11 +89,12 @@ export class SlotState {
   incoming(source: number): Incoming | null {
     const text = this.rows.get(incomingRow(source));
     if (text === undefined) return null;
-    const [number, state, slots = ""] = text.split(" ");
+    const [number, state, slots = "", parts = 0] = text.split(" ");
     return {
       number: Number(number),
       state: oneOf(incomingStates, state),
       slots: parseSlots(slots),
+      parts: Number(parts),
     };
   }
 
@@ -121,7 +124,7 @@ export class SlotState {
     return this.change("out", text.trimEnd());
   }
 
-  setIncoming(source: number, { number, state, slots }: Incoming): RowChange {
-    return this.change(incomingRow(source), `${number} ${state} ${formatSlots(slots)}`);
+  setIncoming(source: number, { number, state, slots, parts }: Incoming): RowChange {
+    return this.change(incomingRow(source), `${number} ${state} ${formatSlots(slots)} ${parts}`);
   }
 }

@@ -47,7 +47,7 @@ export function endMove(state: SlotState, move: Outgoing): RowChange[] {
 export function receiveSlots(state: SlotState, source: number, move: Outgoing): RowChange[] {
   const { number, slots } = move;
   return [
-    state.setIncoming(source, { number, state: "receiving", slots }),
+    state.setIncoming(source, { number, state: "receiving", slots, parts: 0 }),
     state.setLeftover(state.leftover),
   ];
 }
@@ -68,7 +68,7 @@ export function takeSlots(state: SlotState, source: number, move: Incoming): Row
 export function dropMove(state: SlotState, source: number, move: Outgoing): RowChange[] {
   const { number, slots } = move;
   return [
-    state.setIncoming(source, { number, state: "dropped", slots }),
+    state.setIncoming(source, { number, state: "dropped", slots, parts: 0 }),
     state.setLeftover(union(state.leftover, slots)),
   ];
 }

@@ -63,9 +63,19 @@ export function slotError(
   entry: TableEntry,
   args: Args,
 ): string | null {
-  const { table } = server.engine.slots;
   // Commands that wait for the end of a move are checked again afterwards.
-  if (table === null || server.pause.holds(false)) return null;
+  return server.pause.holds(false) ? null : presentSlotError(server, client, entry, args);
+}
+
+/** As `slotError`, also while clients are paused. */
+export function presentSlotError(
+  server: ConnectionServer,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): string | null {
+  const { table } = server.engine.slots;
+  if (table === null) return null;
   const { transaction, watches } = client.session;
   const isExec = entry.name === "exec" && transaction !== null;
   // Another node knows whether the watched key has changed since.

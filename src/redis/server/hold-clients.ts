@@ -2,7 +2,7 @@
  * Lets all clients wait while slots are handed over to another group.
  * @module
  */
-import { slotError } from "../connection/slots.ts";
+import { presentSlotError } from "../connection/slots.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection } from "../context.ts";
 import type { Client } from "../engine-api.ts";
@@ -29,6 +29,6 @@ function redirectWaiting(server: ConnectionServer, client: ClientConnection): vo
   const waiting = server.engine.blocked.commandOf(client as unknown as Client);
   const entry = waiting === null ? undefined : server.entryOf.get(waiting.spec);
   if (waiting === null || entry === undefined) return;
-  const error = slotError(server, client, entry, waiting.args);
+  const error = presentSlotError(server, client, entry, waiting.args);
   if (error !== null) client.unblock({ error });
 }

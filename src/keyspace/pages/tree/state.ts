@@ -5,7 +5,7 @@
  */
 import type { PageEditor } from "../page/editor.ts";
 import { Element } from "../page/element.ts";
-import type { PageStore } from "../ports.ts";
+import type { ElementObserver, PageStore } from "../ports.ts";
 import { Path } from "./path.ts";
 
 /** The root record and the numbers of new pages. */
@@ -16,6 +16,7 @@ export interface TreeOwner {
   readonly root: number;
   /** The root contains the only page of the collection. */
   readonly isSinglePage: boolean;
+  observerOf(tree: TreeState): ElementObserver | undefined;
   /** Counts the bytes of keys and values that were added, or removed if negative. */
   addContentBytes(bytes: number): void;
   /** The number of a new page. */

@@ -128,6 +128,8 @@ export class Tree extends TreeState {
     wanted.prefix = prefix;
     wanted.key.set(key, keyStart, keyEnd);
     wanted.value.set(value, valueStart, valueEnd);
+    const change = exists ? "replace" : "insert";
+    this.collection.observerOf(this)?.changing(change, this.position, wanted);
     if (!exists) this.insert();
     else if ((this.kind & valued) !== 0) this.replace();
     return !exists;
@@ -156,6 +158,7 @@ export class Tree extends TreeState {
   insertAt(position: number, value: Buffer, start = 0, end = value.length): void {
     assert(position >= 0 && position <= this.count, "a position behind the end of a list");
     this.wanted.setItem(value, start, end);
+    this.collection.observerOf(this)?.changing("insert", position, this.wanted);
     this.seekPosition(position);
     this.insert(position);
   }
@@ -164,6 +167,7 @@ export class Tree extends TreeState {
   replaceAt(position: number, value: Buffer, start = 0, end = value.length): void {
     this.at(position);
     this.wanted.setItem(value, start, end);
+    this.collection.observerOf(this)?.changing("replace", position, this.wanted);
     this.replace(position);
   }
 
@@ -236,11 +240,24 @@ export class Tree extends TreeState {
 
   private removeSlots(number: number): void {
     const { collection, path } = this;
+    this.reportRemoval(number);
     this.release(number);
     collection.editor.removeSlots(path.leaf, path.slot, number);
     this.addToCounts(-number);
     if (!collection.isSinglePage) shrink(this);
     collection.save(this);
+  }
+
+  private reportRemoval(number: number): void {
+    const observer = this.collection.observerOf(this);
+    if (observer === undefined) return;
+    const { found, path, position } = this;
+    const { store } = this.collection;
+    for (let slot = path.slot; slot < path.slot + number; slot++) {
+      store.open(path.leaf);
+      found.read(store.buffer, store.view, store.start, slot);
+      observer.changing("remove", position, found);
+    }
   }
 
   /** Prepares the removal of `number` elements: deletes their overflow pages. */

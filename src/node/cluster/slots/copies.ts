@@ -4,56 +4,56 @@
  * is noted when it is applied, and its note is removed when the key is read.
  * @module
  */
-import { StrongroomError } from "../../../base/errors.ts";
 import { Args } from "../../../commands/args.ts";
 import type { CommandContext } from "../../../commands/command.ts";
-import { payloadOf } from "../../../commands/keys/rdb/dumping.ts";
 import { look } from "../../../commands/look.ts";
 import type { MovedKey } from "../../../commands/server/movedkeys.ts";
 import { slotOf } from "../../../commands/slot.ts";
-import type { Database, ValueType } from "../../../keyspace/api.ts";
+import type { Database } from "../../../keyspace/api.ts";
+import type { Databases } from "../../../keyspace/databases.ts";
 import { internalKeyspace } from "../../../keyspace/internal-database.ts";
 import type { ChangeObserver } from "../../../keyspace/resident/ports.ts";
 import type { SlotTable } from "../../../keyspace/slots/state.ts";
 import { discardReply } from "../../../state-machine/discard.ts";
 import type { Engine } from "../../engine-api.ts";
+import { CopyQueue } from "./copy-queue.ts";
+import { ValueCopies } from "./value-copies.ts";
 
-/** Size at which a part is complete. A single key may be larger. */
-const partBytesMax = 512 << 10;
 /** Index slots of one step. Each may need a read from the disk. */
 const scanStep = 32;
 /** Time after which a part is complete, because clients wait meanwhile. */
 const partMsMax = 4;
-/** A larger value would block source and target for too long. */
-const elementsMax = 250_000;
-const valueBytesMax = 64 << 20;
-
-const nothing = Buffer.alloc(0);
+/** This many elements take about as long to copy as one key. */
+const elementsPerKey = 10;
 
 export interface CopiesDeps {
   readonly engine: Pick<Engine, "read">;
+  readonly databases: Databases;
   readonly monotonicMs: () => number;
 }
-
-/** Reads nothing, so that writing the result deletes the key. */
-const deletionOf = (_: Database, key: Buffer): MovedKey => ({ key, expireAt: 0, payload: nothing });
 
 export class SlotCopies implements ChangeObserver {
   /** Names of keys that have changed since they were read, one character per byte. */
   private readonly changedKeys = new Set<string>();
   /** True once all keys have been deleted or exchanged. The move must begin again. */
   isFlushed = false;
+  readonly values: ValueCopies;
+  private readonly queue = new CopyQueue();
   private readonly deps: CopiesDeps;
   private readonly slots: SlotTable;
   private readonly deletes: boolean;
-  /** Null after the last part of the scan. */
+  /** Keys that the scan has found, and that are not read yet. */
+  private found: Buffer[] = [];
+  /** Null after the last step of the scan. */
   private cursor: bigint | null = 0n;
+  private isScanned = false;
 
   /** @param deletes - Find the keys without their values, to delete them. */
   constructor(deps: CopiesDeps, slots: SlotTable, deletes = false) {
     this.deps = deps;
     this.slots = slots;
     this.deletes = deletes;
+    this.values = new ValueCopies(deps.databases, this.queue);
   }
 
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
@@ -66,87 +66,64 @@ export class SlotCopies implements ChangeObserver {
     this.isFlushed = true;
   }
 
-  /** Number of keys that have changed since they were read. */
+  /** The work that is left for `nextChanged`, as a number of keys. 0: the copy is up to date. */
   get changes(): number {
-    return this.changedKeys.size;
+    const elements = this.queue.length + this.values.remaining;
+    return this.changedKeys.size + Math.ceil(elements / elementsPerKey);
   }
 
   /**
-   * Reads the next keys of the scan. Null: all keys were read.
+   * Reads the next part of the scan. Null: all keys were read.
    * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED.
    */
   next(): MovedKey[] | null {
-    if (this.cursor === null) return null;
-    return this.part((context, add) => {
-      const { keyspace, db } = context;
-      const from = this.cursor as bigint;
-      // A damaged record may belong to any key. It must not be left out of a move.
-      const page = keyspace.directory.scan(db.number, from, scanStep, !this.deletes);
-      this.cursor = page.cursor === 0n ? null : page.cursor;
-      for (const key of page.keys) if (this.slots[slotOf(key)] === 1) add(key);
-      return this.cursor !== null;
+    if (this.isScanned) return null;
+    return this.part(({ keyspace, db }) => {
+      const key = this.found.pop();
+      if (key !== undefined) this.read(db, key);
+      else if (this.cursor === null) this.isScanned = true;
+      else {
+        // A damaged record may belong to any key. It must not be left out of a move.
+        const page = keyspace.directory.scan(db.number, this.cursor, scanStep, !this.deletes);
+        this.cursor = page.cursor === 0n ? null : page.cursor;
+        this.found = page.keys.filter((one) => this.slots[slotOf(one)] === 1);
+      }
+      return !this.isScanned;
     });
   }
 
-  /** Reads some of the changed keys. @param msMax - Time that it may take. @throws as `next`. */
+  /** Reads some of the changes. @param msMax - Time that it may take. @throws as `next`. */
   nextChanged(msMax = partMsMax): MovedKey[] {
-    return this.part((_, add) => {
+    return this.part(({ db }) => {
       const [name] = this.changedKeys;
-      if (name !== undefined) add(Buffer.from(name, "latin1"));
+      if (name !== undefined) this.read(db, Buffer.from(name, "latin1"));
       return name !== undefined;
     }, msMax);
   }
 
-  /** Calls `step` until the part is complete, or `step` returns false. */
-  private part(
-    step: (context: CommandContext, add: (key: Buffer) => void) => boolean,
-    msMax = partMsMax,
-  ): MovedKey[] {
+  private read(db: Database, key: Buffer): void {
+    this.changedKeys.delete(key.toString("latin1"));
+    if (this.deletes) this.values.delete(key);
+    else this.values.read(db, key);
+  }
+
+  /** Continues large collections, then calls `step` until it returns false or the part is full. */
+  private part(step: (context: CommandContext) => boolean, msMax = partMsMax): MovedKey[] {
+    const { queue, values } = this;
     const { engine, monotonicMs } = this.deps;
-    const read = this.deletes ? deletionOf : copyOf;
-    const found: MovedKey[] = [];
     const begin = monotonicMs();
-    let bytes = 0;
     let failure: unknown = null;
-    const readAll = (context: CommandContext): void => {
-      const add = (key: Buffer): void => {
-        this.changedKeys.delete(key.toString("latin1"));
-        const copy = read(context.db, key);
-        found.push(copy);
-        bytes += key.length + copy.payload.length;
-      };
-      while (step(context, add)) if (bytes >= partBytesMax || monotonicMs() - begin > msMax) break;
-    };
     // The engine would turn an error into a reply for clients.
     const run = (context: CommandContext): void => {
       try {
-        readAll(context);
+        while (queue.hasRoom && (values.copyMore(context.db) || step(context)))
+          if (monotonicMs() - begin > msMax) break;
       } catch (error) {
         failure = error;
       }
     };
     engine.read(look(run), 0, new Args(), discardReply);
     if (failure !== null) throw failure;
-    return found;
+    return queue.takePart();
   }
-}
-
-/** @throws SLOTS_VALUE_TOO_LARGE. */
-function copyOf(db: Database, key: Buffer): MovedKey {
-  const type = db.typeOf(key);
-  if (type === null) return { key, expireAt: 0, payload: nothing };
-  const tooLarge = (): StrongroomError =>
-    new StrongroomError("SLOTS_VALUE_TOO_LARGE", `in slot ${slotOf(key)}`);
-  if (elementsOf(db, key, type) > elementsMax) throw tooLarge();
-  const payload = payloadOf(db, key, type) ?? nothing;
-  if (payload.length > valueBytesMax) throw tooLarge();
-  return { key, expireAt: db.expireAt(key), payload };
-}
-
-function elementsOf(db: Database, key: Buffer, type: ValueType): number {
-  if (type === "string") return 1;
-  if (type === "hash") return db.hash(key).length;
-  if (type === "list") return db.list(key).length;
-  if (type === "set") return db.set(key).length;
-  return type === "zset" ? db.sortedSet(key).length : db.stream(key).length;
 }

@@ -1,17 +1,19 @@
 /**
- * One of the two groups of a move, as the leader of the source uses it. The same three calls work
+ * One of the two groups of a move, as the leader of the source uses it. The same calls work
  * for its own group and, over the network, for the target.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
-import type { Args } from "../../../commands/args.ts";
+import { Args } from "../../../commands/args.ts";
 import type { CommandSpec } from "../../../commands/command.ts";
+import { look } from "../../../commands/look.ts";
 import { rowsChanged } from "../../../commands/server/changerows.ts";
 import type { MovedKey } from "../../../commands/server/movedkeys.ts";
 import { movedKeys, movedKeysArgs } from "../../../commands/server/movedkeys.ts";
 import { CommandError } from "../../../keyspace/errors.ts";
 import { SlotState } from "../../../keyspace/slots/state.ts";
 import type { RowChange } from "../../../keyspace/stored-rows.ts";
+import { discardReply } from "../../../state-machine/discard.ts";
 import { submitOwn } from "../../replication/own-write.ts";
 import type { GroupRuntime } from "../../runtime/group-runtime.ts";
 
@@ -20,8 +22,10 @@ export interface GroupSide {
   state(): Promise<SlotState>;
   /** @returns false if a row had another text by then. Nothing has changed then. */
   change(changes: readonly RowChange[]): Promise<boolean>;
-  /** Writes keys if the row still has this text, else returns false. */
-  write(row: string, text: string, keys: readonly MovedKey[]): Promise<boolean>;
+  /** The time by which keys expire in this group, in ms since 1970. It never goes back. */
+  nowMs(): Promise<number>;
+  /** As `change`, and writes keys in the same step. */
+  write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean>;
 }
 
 const pollMs = 2;
@@ -62,8 +66,18 @@ export class OwnSide implements GroupSide {
     }
   }
 
+  async nowMs(): Promise<number> {
+    this.needLeader();
+    let nowMs = 0;
+    const read = look(({ db }) => {
+      nowMs = db.nowMs;
+    });
+    this.runtime.engine.read(read, 0, new Args(), discardReply);
+    return nowMs;
+  }
+
   /** Like a client, it waits while the group has too much data that is not flushed. */
-  async write(row: string, text: string, keys: readonly MovedKey[]): Promise<boolean> {
+  async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
     const { engine, node } = this.runtime;
     this.needLeader();
     while (engine.busy) {
@@ -72,7 +86,7 @@ export class OwnSide implements GroupSide {
     }
     const { writeRefusal } = this.runtime;
     if (writeRefusal !== null && keys.some(({ payload }) => payload.length > 0)) throw writeRefusal;
-    const refusal = await this.submit(movedKeysArgs(row, text, keys));
+    const refusal = await this.submit(movedKeysArgs(row, keys));
     if (refusal === null) return true;
     if (refusal === rowsChanged) return false;
     throw new StrongroomError("SLOTS_MOVE_FAILED", refusal);

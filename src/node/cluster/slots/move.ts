@@ -19,7 +19,6 @@ import {
   type SlotTable,
 } from "../../../keyspace/slots/state.ts";
 import * as steps from "../../../keyspace/slots/steps.ts";
-import type { RowChange } from "../../../keyspace/stored-rows.ts";
 import type { SlotCopies } from "./copies.ts";
 import type { GroupSide } from "./group-side.ts";
 
@@ -50,6 +49,7 @@ const pauseMs = 1;
 /** Pause before another attempt to reach the target. */
 const retryMs = 100;
 
+const tooFast = "the keys change too fast";
 const failed = (why: string): StrongroomError => new StrongroomError("SLOTS_MOVE_FAILED", why);
 const undone = (): StrongroomError => failed("another node has undone the move");
 const newLeader = (): StrongroomError => failed("the leader of the group has changed");
@@ -61,8 +61,9 @@ class Move {
   private readonly target: GroupSide;
   private readonly copies: SlotCopies;
   /** The row of the target while it accepts keys of this move. */
-  private readonly incoming: Incoming;
-  private readonly row: RowChange;
+  private incoming: Incoming;
+  /** True once the clients do not wait any more. */
+  private isOver = false;
 
   constructor(deps: MoveDeps, move: Outgoing, copies: SlotCopies) {
     this.deps = deps;
@@ -70,8 +71,13 @@ class Move {
     this.target = deps.group(move.target);
     this.copies = copies;
     const { number, slots } = move;
-    this.incoming = { number, state: "receiving", slots };
-    this.row = new SlotState(new Map()).setIncoming(deps.source, this.incoming);
+    this.incoming = { number, state: "receiving", slots, parts: 0 };
+  }
+
+  /** The state that the target has, unless another node has ended the move. */
+  private get expected(): SlotState {
+    const { name, to } = new SlotState(new Map()).setIncoming(this.deps.source, this.incoming);
+    return new SlotState(new Map([[name, to]]));
   }
 
   async run(): Promise<void> {
@@ -104,38 +110,57 @@ class Move {
   private async send(keys: readonly MovedKey[]): Promise<void> {
     if (this.copies.isFlushed) throw failed("all keys were deleted meanwhile");
     if (keys.length === 0) return;
-    if (!(await this.target.write(this.row.name, this.row.to, keys)))
+    const next = { ...this.incoming, parts: this.incoming.parts + 1 };
+    if (!(await this.target.write(this.expected.setIncoming(this.deps.source, next), keys)))
       throw failed("the keys at the target were deleted meanwhile");
+    this.incoming = next;
   }
 
   private async handOver(): Promise<void> {
-    const { deps, copies, move } = this;
+    const { deps, copies } = this;
     const end = deps.monotonicMs() + holdMsMax;
-    const needTime = (): void => {
-      if (deps.monotonicMs() > end) throw failed("the keys change too fast");
-    };
     const release = deps.hold();
+    // A group that does not answer must not make the clients wait longer.
+    const late = deps.scheduler.delay(holdMsMax).then(() => false);
     try {
-      // The log then has every write that a client sent before.
-      const isPresent = await deps.own.change(steps.confirmMove(await deps.own.state(), move));
-      if (!isPresent) throw undone();
-      while (copies.changes > 0) {
-        needTime();
-        await this.send(copies.nextChanged(holdMsMax));
-      }
-      await this.complete();
-      needTime();
+      const isReady = await Promise.race([this.prepare(end), late]);
+      if (!isReady) throw failed(copies.changes > 0 ? tooFast : "a group does not answer in time");
       await this.give();
       await Promise.race([this.taken(), deps.scheduler.delay(holdMsMax)]);
     } finally {
+      this.isOver = true;
       release();
     }
   }
 
-  private async complete(): Promise<void> {
-    const { deps, target, row, incoming } = this;
-    const state = new SlotState(new Map([[row.name, row.to]]));
-    if (!(await target.change(steps.completeMove(state, deps.source, incoming)))) throw undone();
+  /** Makes both groups equal while clients wait. @returns false if it takes until `endMs`. */
+  private async prepare(endMs: number): Promise<boolean> {
+    const { deps, copies, move, target } = this;
+    // The log then has every write that a client sent before.
+    if (!(await deps.own.change(steps.confirmMove(await deps.own.state(), move)))) throw undone();
+    for (;;) {
+      if (this.isOver) return false;
+      if (copies.changes === 0) copies.values.end();
+      if (copies.changes === 0) break;
+      await this.send(copies.nextChanged(holdMsMax));
+    }
+    await this.awaitExpiries(endMs);
+    const { expected, incoming } = this;
+    if (!(await target.change(steps.completeMove(expected, deps.source, incoming)))) throw undone();
+    return true;
+  }
+
+  /** A copied key that has expired here must not return because the target's clock is behind. */
+  private async awaitExpiries(endMs: number): Promise<void> {
+    const { own, scheduler, monotonicMs } = this.deps;
+    const nowMs = await own.nowMs();
+    while (this.copies.values.firstExpiryMs <= nowMs) {
+      const behindMs = nowMs - (await this.target.nowMs());
+      if (behindMs <= 0) return;
+      if (monotonicMs() + behindMs > endMs)
+        throw failed(`the clock of group ${this.move.target} is ${behindMs} ms behind`);
+      await scheduler.delay(behindMs);
+    }
   }
 
   /** Another move may change the slots of this group at the same time. */

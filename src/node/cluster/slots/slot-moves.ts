@@ -5,7 +5,12 @@
  */
 import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import { databaseCount } from "../../../keyspace/databases.ts";
-import { leftoverRow, type Outgoing, type SlotTable } from "../../../keyspace/slots/state.ts";
+import {
+  leftoverRow,
+  type Outgoing,
+  SlotState,
+  type SlotTable,
+} from "../../../keyspace/slots/state.ts";
 import type { GroupRuntime } from "../../runtime/group-runtime.ts";
 import { SlotCopies } from "./copies.ts";
 import { OwnSide } from "./group-side.ts";
@@ -46,16 +51,26 @@ export class SlotMoves {
       own: this.own,
       group: (number) => new RemoteSide((request) => groups.call(number, request)),
       watch: (slots) => {
-        const copies = new SlotCopies({ engine, monotonicMs }, slots);
+        const copies = new SlotCopies({ engine, databases, monotonicMs }, slots);
         changeObservers.add(copies);
         return copies;
       },
-      unwatch: (copies) => void changeObservers.delete(copies),
+      unwatch: (copies) => {
+        changeObservers.delete(copies);
+        copies.values.end();
+      },
       hold: () => engine.holdClients(),
       isKnown: (move) => groups.isKnown(move),
       scheduler,
       monotonicMs,
     };
+  }
+
+  /** True while slots move from or to this group. */
+  get isBusy(): boolean {
+    const state = new SlotState(this.runtime.engine.slots.rows);
+    const receives = (source: number): boolean => state.incoming(source)?.state === "receiving";
+    return this.isMoving || state.sources.some(receives);
   }
 
   /** Answers the leader of another group, or a node that wants to move slots of this one. */
@@ -110,15 +125,17 @@ export class SlotMoves {
 
   private async deleteLeftover(): Promise<void> {
     const { own, deps } = this;
-    const { engine } = this.runtime;
+    const { engine, databases } = this.runtime;
+    const { monotonicMs } = deps;
     const state = await own.state();
     const text = state.rows.get(leftoverRow) ?? "";
-    const keys = new SlotCopies({ engine, monotonicMs: deps.monotonicMs }, state.leftover, true);
+    const row = { name: leftoverRow, from: text, to: text };
+    const keys = new SlotCopies({ engine, databases, monotonicMs }, state.leftover, true);
     for (let part = keys.next(); part !== null; part = keys.next()) {
-      if (part.length > 0 && !(await own.write(leftoverRow, text, part))) return;
+      if (part.length > 0 && !(await own.write(row, part))) return;
       await deps.scheduler.delay(pauseMs);
     }
-    await own.change([{ name: leftoverRow, from: text, to: "" }]);
+    await own.change([{ ...row, to: "" }]);
   }
 }
 

@@ -16,8 +16,11 @@ class RecordingSide implements GroupSide {
     this.calls.push(changes);
     return true;
   }
-  async write(row: string, text: string, keys: readonly MovedKey[]): Promise<boolean> {
-    this.calls.push([row, text, keys]);
+  async nowMs(): Promise<number> {
+    return 2 ** 41;
+  }
+  async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
+    this.calls.push([row, keys]);
     return false;
   }
 }
@@ -30,8 +33,10 @@ test("wire: requests and replies arrive as they were sent", async () => {
   const keys = [{ key: Buffer.from([0, 255]), expireAt: 2 ** 50, payload: Buffer.alloc(0) }];
   expect((await remote.state()).rows).toEqual(new Map([["owned", "0-9"]]));
   expect(await remote.change(changes)).toBe(true);
-  expect(await remote.write("in:0", "1 receiving 5", keys)).toBe(false);
-  expect(side.calls).toEqual([changes, ["in:0", "1 receiving 5", keys]]);
+  expect(await remote.nowMs()).toBe(2 ** 41);
+  const row = { name: "in:0", from: "1 receiving 5 0", to: "1 receiving 5 1" };
+  expect(await remote.write(row, keys)).toBe(false);
+  expect(side.calls).toEqual([changes, [row, keys]]);
   expect(await remote.begin(3, new Uint8Array(16384).fill(1, 7))).toBe(307);
 });
 

@@ -6,7 +6,8 @@
 //   "state"                                                         name, text, name, text …
 //   "change" | for each row: name, expected text, new text          "1", or "0": refused
 //   "begin" | target group, slots                                   number of the new move
-//   "write" | row, its text | for each key: name, expiry, payload   "1", or "0": refused
+//   "time"                                                          ms since 1970
+//   "write" | one row | for each key: name, expiry, payload         "1", or "0": refused
 /**
  * The calls of `GroupSide` as messages.
  * @module
@@ -64,9 +65,13 @@ export class RemoteSide implements GroupSide {
     return Number(decode(reply)[0]);
   }
 
-  write(row: string, text: string, keys: readonly MovedKey[]): Promise<boolean> {
+  async nowMs(): Promise<number> {
+    return Number(decode(await this.call(encode(["time"])))[0]);
+  }
+
+  write({ name, from, to }: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
     const parts = keys.flatMap(({ key, expireAt, payload }) => [key, String(expireAt), payload]);
-    return this.send(["write", row, text, ...parts]);
+    return this.send(["write", name, from, to, ...parts]);
   }
 
   private async send(parts: readonly Part[]): Promise<boolean> {
@@ -86,9 +91,12 @@ export async function answer(
 ): Promise<Buffer> {
   const [kind, ...parts] = decode(request);
   const text = (at: number): string => parts[at]?.toString("latin1") ?? "";
+  const rowAt = (at: number): RowChange => {
+    return { name: text(at), from: text(at + 1), to: text(at + 2) };
+  };
   /** Positions of the groups of three parts. */
   const triples = (first: number): number[] => {
-    if (parts.length % 3 !== first) throw invalid();
+    if (parts.length % 3 !== 0 || parts.length < first) throw invalid();
     return Array.from({ length: (parts.length - first) / 3 }, (_, n) => first + 3 * n);
   };
   switch (kind?.toString()) {
@@ -96,18 +104,16 @@ export async function answer(
       return encode([...(await side.state()).rows].flat());
     case "begin":
       return encode([String(await begin(Number(text(0)), parseSlots(text(1))))]);
-    case "change": {
-      const changes = triples(0).map((at) => {
-        return { name: text(at), from: text(at + 1), to: text(at + 2) };
-      });
-      return encode([(await side.change(changes)) ? "1" : "0"]);
-    }
+    case "time":
+      return encode([String(await side.nowMs())]);
+    case "change":
+      return encode([(await side.change(triples(0).map(rowAt))) ? "1" : "0"]);
     case "write": {
-      const keys = triples(2).map((at): MovedKey => {
+      const keys = triples(3).map((at): MovedKey => {
         const [key, payload] = [parts[at] as Buffer, parts[at + 2] as Buffer];
         return { key, expireAt: Number(text(at + 1)), payload };
       });
-      return encode([(await side.write(text(0), text(1), keys)) ? "1" : "0"]);
+      return encode([(await side.write(rowAt(0), keys)) ? "1" : "0"]);
     }
     default:
       throw invalid();
