@@ -25,6 +25,8 @@ const get: Load = { name: "GET -P 16", command: ["-t", "get"], pipeline: 16, req
 const putBytes = 256 * 1024;
 const putsInFlight = 4;
 const putMs = 5000;
+/** Followers and etcd still work for some seconds after the last write. */
+const flushMs = 10_000;
 
 interface Cluster {
   readonly folder: string;
@@ -131,11 +133,14 @@ async function measureLoads(cluster: Cluster, rounds: number): Promise<string[]>
     await single.start();
     await fill(single.port, keys);
     await fill(await leaderOf(cluster), keys);
+    await sleep(flushMs);
+    for (let round = 0; round < rounds; round++) {
+      gets.push(await benchmark(await leaderOf(cluster), get, keys));
+      alone.push(await benchmark(single.port, get, keys));
+    }
     for (let round = 0; round < rounds; round++) {
       puts.push(await putRate(cluster));
       sets.push((await benchmark(await leaderOf(cluster), set, keys)) * valueBytes);
-      gets.push(await benchmark(await leaderOf(cluster), get, keys));
-      alone.push(await benchmark(single.port, get, keys));
     }
   } finally {
     await close();

@@ -77,6 +77,8 @@ export class EtcdMembers {
       "initial-advertise-peer-urls": this.peerUrl(n),
       "initial-cluster": all.join(","),
       "initial-cluster-state": this.isNew ? "new" : "existing",
+      // See docs/operations/etcd.md. Both etcd 3.4 and 3.6 know the flag by this name.
+      "experimental-compaction-batch-limit": "100",
       "log-level": "warn",
     };
     return [binary, ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value])];

@@ -49,8 +49,9 @@ export interface ClusterLog extends ReplicatedLog {
   /**
    * Hands the leadership over: finishes the appends in progress, then lets another node lead. Does
    * not wait longer than a few seconds for a shared log that cannot be reached.
+   * @param successor - Incarnation of the node that should lead. The others wait a moment for it.
    */
-  resign(): Promise<void>;
+  resign(successor?: string): Promise<void>;
   /** Used part of the shared storage's space, from 0 to 1. Only the leader keeps it up to date. */
   readonly usedShare: number;
   /** Calls `run` after each change of the leader or the members. */

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
 import { ListNode } from "../../src/log/cluster-suite.ts";
 import { numbered } from "../../src/log/suite.ts";
+import { until } from "../../src/node/testing/harness.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog } from "../support/etcd-log.ts";
 import { pause } from "../support/server.ts";
@@ -108,4 +109,23 @@ test("members: a member that was cut off does not confirm an old term", async ()
   for (const n of [1, 2]) etcd.signal(n, "SIGCONT");
   expect(await asked).toBe("refused");
   await Promise.all([old.log.close(), next.log.close()]);
+});
+
+test("members: the named successor leads next, or another node if it cannot", async () => {
+  const root = newRoot();
+  const nodes: ListNode[] = [];
+  for (const name of "ABCD")
+    nodes.push(new ListNode((await openTestLog(etcd, name, { root })).log));
+  const [a, b, c, idle] = nodes as [ListNode, ListNode, ListNode, ListNode];
+  await a.follow();
+  for (const node of [b, c]) node.follow().catch(() => {});
+  let leader = a;
+  for (const next of [c, a, b, a, idle]) {
+    await leader.log.resign(next.log.self.incarnation);
+    leader.follow().catch(() => {});
+    await until(() => nodes.some(({ log }) => log.leads));
+    leader = nodes.find(({ log }) => log.leads) as ListNode;
+    expect(leader === next).toBe(next !== idle);
+  }
+  await Promise.all(nodes.map(({ log }) => log.close()));
 });

@@ -43,7 +43,7 @@ const retryMs = 20;
 const renewalsPerPeriod = 4;
 /** Pause between two cleanups of the leader. */
 const cleanupMs = 1000;
-/** It compacts in one of this many cleanups, and in each one while etcd is short of space. */
+/** It compacts in one of this many cleanups; more often under load or if space is short. */
 const cleanupsPerCompaction = 30;
 
 export class EtcdLog implements ClusterLog {
@@ -87,7 +87,10 @@ export class EtcdLog implements ClusterLog {
     const heartbeat = new Heartbeat({ ...ports, channel: control, self: local });
     const view = new GroupView(clock, heartbeat);
     const channels = { append, control, watch };
-    const leaderChanged = (): void => this.leadership.check();
+    const leaderChanged = (): void => {
+      this.leadership.check();
+      this.reportChanges();
+    };
     const observer = new Observer({ ...ports, channels, view, leaderChanged });
     const group = { ...ports, channel: control, view, heartbeat, observer, self: local };
     const leadership = new Leadership(group);
@@ -164,7 +167,11 @@ export class EtcdLog implements ClusterLog {
         await this.truncator.run(this.space.pressed);
         await this.space.check();
         this.appender.pump();
-        if (this.space.pressed || round % cleanupsPerCompaction === 0)
+        if (
+          this.space.pressed ||
+          this.truncator.hasMuchGarbage ||
+          round % cleanupsPerCompaction === 0
+        )
           await this.truncator.compact();
       } catch (error) {
         // A user without these rights cannot do it. Operators then care for etcd themselves.
@@ -276,8 +283,8 @@ export class EtcdLog implements ClusterLog {
     return last as LogIndex;
   }
 
-  resign(): Promise<void> {
-    return this.leadership.resign(this.appender.finished());
+  resign(successor?: string): Promise<void> {
+    return this.leadership.resign(this.appender.finished(), successor);
   }
 
   onChange(run: () => void): void {

@@ -37,6 +37,12 @@ const retryMs = 50;
 const patienceMs = 3000;
 /** Candidates wait up to this part of `validMs` longer, so that they rarely collide. */
 const jitterShareMax = 0.03;
+/**
+ * In the `leader` key, this precedes the incarnation that should lead next. The key then names no
+ * life, so any node may take over. The others wait for a part of `validMs` first.
+ */
+const successorMark = ">";
+const successorShare = 0.25;
 
 export class Leadership {
   /** Revision of the `leader` key from a complete takeover until the node is deposed; else 0. */
@@ -51,6 +57,8 @@ export class Leadership {
   private endedTerm = 0;
   private restsUntilMs = Number.NEGATIVE_INFINITY;
   private jitterMs = 0;
+  /** The last revision of the `leader` key that `check` has seen, and when. */
+  private seen = { revision: 0, atMs: 0 };
   /** True while `takeOver` runs. */
   private trying = false;
   private stopped = false;
@@ -78,7 +86,10 @@ export class Leadership {
     const life = own ? undefined : view.lives.get(incarnation);
     const silentMs =
       life === undefined ? 0 : life.seenMs + silenceFactor * life.validMs + this.jitterMs;
-    return Math.max(0, silentMs - clock.monotonicMs(), this.restsUntilMs - clock.monotonicMs());
+    if (incarnation === successorMark + heartbeat.incarnation) return 0;
+    const isPromised = incarnation.startsWith(successorMark);
+    const promisedMs = isPromised ? this.seen.atMs + successorShare * this.deps.validMs : 0;
+    return Math.max(0, Math.max(silentMs, promisedMs, this.restsUntilMs) - clock.monotonicMs());
   }
 
   /**
@@ -191,8 +202,9 @@ export class Leadership {
 
   /** Call it whenever the `leader` key may have changed. */
   check(): void {
-    const { view, heartbeat } = this.deps;
+    const { view, heartbeat, clock } = this.deps;
     const { incarnation, revision } = view.leader;
+    if (revision !== this.seen.revision) this.seen = { revision, atMs: clock.monotonicMs() };
     // A restored etcd counts revisions from an older one on, so the same number may return.
     const same = revision === this.term && incarnation === heartbeat.incarnation;
     if (this.term !== 0 && !same) this.depose();
@@ -214,8 +226,9 @@ export class Leadership {
   /**
    * Lets another node lead. This one is no candidate for a while.
    * @param finished - Resolves when the appends in progress have ended. They get a few seconds.
+   * @param successor - Incarnation of the node that should lead.
    */
-  async resign(finished: Promise<void>): Promise<void> {
+  async resign(finished: Promise<void>, successor?: string): Promise<void> {
     const { term } = this;
     if (term === 0) return;
     const { clock, scheduler, validMs } = this.deps;
@@ -223,7 +236,7 @@ export class Leadership {
     await Promise.race([finished, scheduler.delay(patienceMs)]);
     if (this.term !== term) return;
     this.restsUntilMs = clock.monotonicMs() + validMs;
-    await Promise.race([this.empty(term), scheduler.delay(patienceMs)]);
+    await Promise.race([this.empty(term, successor), scheduler.delay(patienceMs)]);
     this.depose();
   }
 
@@ -231,9 +244,10 @@ export class Leadership {
    * Gives the term back. Tries until the outcome is known, or until `stop`. Hazard: a node that has
    * halted renews its life, so nobody else could lead while the key names it.
    */
-  private async empty(term: number): Promise<void> {
+  private async empty(term: number, successor?: string): Promise<void> {
     const { channel, keys, view, scheduler } = this.deps;
-    const put = { kind: "put", key: keys.leader, value: Buffer.alloc(0) } as const;
+    const incarnation = successor === undefined ? "" : successorMark + successor;
+    const put = { kind: "put", key: keys.leader, value: Buffer.from(incarnation) } as const;
     while (!this.stopped) {
       try {
         const compare = [this.isTerm(term)];
@@ -241,7 +255,7 @@ export class Leadership {
           { compare, success: [put] },
           timeoutMs,
         );
-        if (succeeded) view.leader = { incarnation: "", revision };
+        if (succeeded && view.leader.revision === term) view.leader = { incarnation, revision };
         return;
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;

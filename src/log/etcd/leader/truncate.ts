@@ -32,11 +32,18 @@ export interface TruncatorDeps {
 
 const timeoutMs = 2000;
 const compactionTimeoutMs = 10_000;
+/**
+ * etcd answers nothing while it compacts up to 1,000 revisions, which takes seconds if they are
+ * large entries. So the leader compacts whenever it has appended this much.
+ */
+const compactionBytes = 16 << 20;
 
 export class Truncator {
   private readonly deps: TruncatorDeps;
   /** Revision at the last compaction. Watches that are not much slower keep what they need. */
   private revision = 0;
+  /** `appendedBytes` at that time. */
+  private compactedBytes = 0;
   private readonly recent: RecentEntries;
   /** The term to which `recent` belongs. */
   private term = 0;
@@ -120,11 +127,17 @@ export class Truncator {
     }
   }
 
+  /** True if a later compaction would stop etcd for too long. */
+  get hasMuchGarbage(): boolean {
+    return this.deps.appendedBytes() - this.compactedBytes >= compactionBytes;
+  }
+
   /** Frees the space of deleted and replaced values, up to the revision of the previous call. */
   async compact(): Promise<void> {
     const { channel, heartbeat } = this.deps;
     const { revision } = this;
     this.revision = heartbeat.revision;
+    this.compactedBytes = this.deps.appendedBytes();
     if (revision === 0) return;
     await channel.compact(revision, compactionTimeoutMs);
   }
