@@ -9,6 +9,7 @@ import { ConnectError, createContextKey, type Interceptor } from "@connectrpc/co
 import { type Audit, type AuditDetail, type AuditEvent, codeOf } from "../audit/event.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { RefusalSchema } from "../proto/strongroom/admin/v1/admin_pb.ts";
+import { groupHeader } from "./find.ts";
 import type { HttpRequest } from "./http-server.ts";
 
 export type Caller = Pick<AuditEvent, "who" | "from" | "port">;
@@ -56,7 +57,9 @@ type Changed = { readonly applied?: { readonly requestId: string } };
 export function auditInterceptor(audit: Audit): Interceptor {
   return (next) => async (request) => {
     const caller = request.contextValues.get(callerKey);
-    const detail = request.stream ? {} : detailOf(request.message);
+    const group = request.header.get(groupHeader);
+    const named = { ...request.message, group: group === null ? null : Number(group) };
+    const detail = request.stream ? {} : detailOf(named);
     const event = { event: "admin", what: request.method.name, ...caller, ...detail } as const;
     try {
       const response = await next(request);

@@ -83,6 +83,10 @@ export interface AdminClient {
   status(): Promise<AdminStatus>;
   history(): Promise<readonly KeyEvent[]>;
   cluster(): Promise<readonly ClusterMember[]>;
+  /** Numbers of all groups; none for a single node. */
+  groups(): Promise<readonly number[]>;
+  /** The settings `etcd` and `etcd-root` of the node. */
+  etcd(): Promise<{ readonly etcdEndpoints: readonly string[]; readonly etcdRoot: string }>;
   slots(): Promise<readonly SlotGroup[]>;
   probeKeks(): Promise<readonly KekInfo[]>;
   proof(keyId: number): Promise<Proof>;
@@ -254,6 +258,8 @@ type Reading = Pick<
   | "capability"
   | "status"
   | "cluster"
+  | "groups"
+  | "etcd"
   | "slots"
   | "history"
   | "probeKeks"
@@ -269,6 +275,8 @@ function reading(raw: Raw): Reading {
     capability: async () => (await ask(raw.getCapability({}))) as Capability,
     status: async () => statusOf(await ask(raw.getStatus({}))),
     cluster: async () => (await ask(raw.getCluster({}))).members,
+    groups: async () => (await ask(raw.getStatus({}))).groups,
+    etcd: () => ask(raw.getCluster({})),
     slots: async () => (await ask(raw.getSlots({}))).groups,
     history: async () => (await ask(raw.getKeyHistory({}))).events as readonly KeyEvent[],
     probeKeks: async () => (await ask(raw.probeKeks({}))).keks,

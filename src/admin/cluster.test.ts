@@ -30,6 +30,8 @@ const cluster: ClusterMembership = {
   leader: members[1] as Member,
   leads: false,
   groups: null,
+  administer: async (_, request) => request,
+  onAdmin: async (request) => request,
   slotsOf: () => {
     throw new StrongroomError("CLUSTER_NONE");
   },

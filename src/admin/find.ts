@@ -24,7 +24,12 @@ export interface AdminTarget {
   readonly key?: string;
   /** The node's own certificate. Any other certificate is rejected, whatever its name. */
   readonly pinned?: string;
+  /** The node passes all calls on to this group of its cluster. */
+  readonly group?: number;
 }
+
+/** The request header for `AdminTarget.group`. */
+export const groupHeader = "strongroom-group";
 
 /** Finds the node's folder in the state directory, and reads its run file. */
 function runningIn(

@@ -25,6 +25,7 @@ import type { AdminBackend } from "./backend.ts";
 import { clusterMembers, removeNode } from "./cluster.ts";
 import { toMessage } from "./convert.ts";
 import { wireError } from "./errors.ts";
+import { OtherGroups } from "./groups.ts";
 import { type MutationLimits, Mutations } from "./mutations.ts";
 import { checkPreconditions, type GateKind, type SidecarProbe } from "./preconditions.ts";
 import { beginMove, slotGroups } from "./slots.ts";
@@ -35,6 +36,8 @@ export interface HandlerDeps {
   readonly random: Random;
   readonly probe: SidecarProbe;
   readonly limits?: MutationLimits;
+  /** Where the log of the cluster is. */
+  readonly etcd?: { readonly etcdEndpoints: string[]; readonly etcdRoot: string };
 }
 
 type Implementation = ServiceImpl<typeof AdminService>;
@@ -159,7 +162,7 @@ function answering<Request, Response>(work: (request: Request) => Response | Pro
   };
 }
 
-function reading({ backend, probe }: HandlerDeps): Reading {
+function reading({ backend, probe, etcd }: HandlerDeps): Reading {
   const { keys } = backend;
   const sidecarUsable = (): Promise<boolean> =>
     probe().then(
@@ -175,8 +178,9 @@ function reading({ backend, probe }: HandlerDeps): Reading {
     getStatus: answering(async () => ({
       node: statusMessage(await backend.status()),
       keyring: toMessage(KeyringSchema, keys.keyring()),
+      groups: backend.cluster?.groups?.all.map(({ group }) => group) ?? [],
     })),
-    getCluster: answering(async () => ({ members: await clusterMembers(backend) })),
+    getCluster: answering(async () => ({ members: await clusterMembers(backend), ...etcd })),
     getSlots: answering(async () => ({ groups: await slotGroups(backend) })),
     getKeyHistory: answering(() => ({
       events: keys.history().map((event) => toMessage(KeyEventSchema, event)),
@@ -281,19 +285,24 @@ function rewriting({ backend: { keys } }: HandlerDeps, changes: Changes): Rewrit
 
 type Streaming = Pick<Implementation, "verify" | "watchRewrite">;
 
-function streaming({ backend }: HandlerDeps): Streaming {
+function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
   const streams = new Streams();
   return {
     async *verify(request, context: HandlerContext) {
       const speed = count("bytes_per_second", request.bytesPerSecond);
       yield* streams.run("verify", context.signal, async function* () {
+        if (groups.named(context) !== null) throw invalid("ask the node itself to verify its data");
         for await (const progress of backend.verify(speed))
           yield toMessage(VerifyResponseSchema, progress);
       });
     },
-    async *watchRewrite({ keyId }, { signal }: HandlerContext) {
+    async *watchRewrite({ keyId }, context: HandlerContext) {
+      const { signal } = context;
       yield* streams.run("watch", signal, async function* () {
-        for await (const rewrite of watchRewrite(backend.keys, keyId, signal))
+        const group = groups.named(context);
+        const read = () =>
+          group === null ? backend.keys.rewrite(keyId) : groups.rewrite(group, keyId);
+        for await (const rewrite of watchRewrite(read, signal))
           yield { rewrite: toMessage(RewriteSchema, rewrite) };
       });
     },
@@ -304,12 +313,13 @@ function streaming({ backend }: HandlerDeps): Streaming {
 export function adminHandlers(deps: HandlerDeps): Implementation {
   const changes = new Changes(deps);
   const { backend } = deps;
-  return {
+  const groups = new OtherGroups(backend.cluster);
+  return groups.route({
     ...reading(deps),
     ...keyChanges(deps, changes),
     ...kekChanges(deps, changes),
     ...rewriting(deps, changes),
-    ...streaming(deps),
+    ...streaming(deps, groups),
     resyncSidecar: async (request) => {
       const kind = request.apply ? "keys" : "free";
       const { applied, result } = await changes.run(request, kind, (id) =>
@@ -333,5 +343,5 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
       const { applied } = await changes.local(request, "free", () => backend.checkpoint());
       return { applied };
     },
-  };
+  });
 }

@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
-import type { KeyOperations, RewriteInfo } from "../node/key-api.ts";
+import type { RewriteInfo } from "../node/key-api.ts";
 import { wireError } from "./errors.ts";
 
 /** Maximum number of concurrent streams. Two verifications at once would only be slower. */
@@ -53,13 +53,12 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
 
 /** The current state of a rewrite, and each new state until it ends. */
 export async function* watchRewrite(
-  keys: Pick<KeyOperations, "rewrite">,
-  keyId: number,
+  read: () => RewriteInfo | null | Promise<RewriteInfo | null>,
   signal: AbortSignal,
 ): AsyncGenerator<RewriteInfo> {
   let lastText = "";
   while (!signal.aborted) {
-    const rewrite = keys.rewrite(keyId);
+    const rewrite = await read();
     if (rewrite === null) {
       if (lastText === "")
         throw new StrongroomError("ADMIN_REQUEST_INVALID", "no rewrite of this key");

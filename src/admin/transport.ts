@@ -10,7 +10,7 @@ import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-node";
 import { isLoopback } from "../base/address.ts";
 import { StrongroomError } from "../base/errors.ts";
-import type { AdminTarget } from "./find.ts";
+import { type AdminTarget, groupHeader } from "./find.ts";
 
 const answerMsMax = 120_000;
 const answerBytesMax = 64 * 2 ** 20;
@@ -33,7 +33,7 @@ function tlsOptions({ ca, cert, key, pinned }: AdminTarget): RequestOptions {
  *   unencrypted.
  */
 export function transportTo(target: AdminTarget): Transport {
-  const { url, token } = target;
+  const { url, token, group } = target;
   let at: URL;
   try {
     at = new URL(url);
@@ -47,6 +47,7 @@ export function transportTo(target: AdminTarget): Transport {
     );
   const show: Interceptor = (next) => (request) => {
     if (token !== undefined) request.header.set("authorization", `Bearer ${token}`);
+    if (group !== undefined) request.header.set(groupHeader, String(group));
     return next(request);
   };
   return createConnectTransport({

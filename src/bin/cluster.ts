@@ -57,6 +57,7 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
     ...ports,
     root: `${prefix}/${group}`,
     random: systemRandom,
+    limits: { confirmReads: settings["confirm-reads"] },
     durable: (member) => peers.to(member).durable(),
   });
   return { root, groups, peers, peerAddress, clientAddress };

@@ -87,6 +87,8 @@ function nodeOptions(settings: Settings): NodeOptions {
     flushBytes: settings["flush-bytes"],
     flushIntervalMs: settings["flush-interval-ms"],
     rebuildSidecar: settings["rebuild-sidecar"],
+    clusterId: settings["cluster-id"],
+    keepsLeader: settings["keep-leader"],
     continueLog: settings["continue-log"],
     ...(nodeId === undefined ? {} : { nodeId }),
     ...(segmentBytes === undefined ? {} : { segmentBytes }),
@@ -163,12 +165,14 @@ function version(): string {
 // Without a listener, this signal opens Node's debugger to every user of the machine.
 // scripts/run.sh disables it with a flag, but an installed package may run without that flag.
 process.on("SIGUSR1", () => {});
+const [, , command, subcommand] = process.argv;
+const serves = command === "serve" || (command === "cluster" && subcommand === "join");
 // Never ends a node, as in Redis: the terminal that started it may be closed. Node.js ignores the
 // protection of nohup, so this listener is needed from the beginning.
-if (process.argv[2] === "serve") process.on("SIGHUP", () => reload());
+if (serves) process.on("SIGHUP", () => reload());
 // A node needs no banner: its output may be a file on a full disk. Other commands are their output.
 process.stdout.on("error", (error) => {
-  if (process.argv[2] !== "serve") crash(error);
+  if (!serves) crash(error);
 });
 process.stderr.on("error", () => {});
 process.on("uncaughtException", crash);

@@ -115,6 +115,7 @@ export async function openAdminPort(
     ...tokens,
     backend,
     random,
+    etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
     probe: sidecarProbe(disk, `${dataDir}/${sidecarFolder}`),
     host: settings["admin-bind"],
     tls,

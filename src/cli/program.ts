@@ -5,8 +5,10 @@
 import { Command, CommanderError } from "commander";
 import { StrongroomError } from "../base/errors.ts";
 import { kekForms } from "../kek/spec.ts";
+import { inGroups } from "./admin/groups.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
 import { addCluster } from "./cluster/commands.ts";
+import { addJoinToken, settingsInToken } from "./cluster/token.ts";
 import type { CliContext } from "./context.ts";
 import { addEncryption } from "./encryption/commands.ts";
 import { addSettingFlags, sourcesHelp } from "./flags.ts";
@@ -48,23 +50,47 @@ function addServe<Node extends ServedNode>(program: Command, on: Invocation<Node
     .description(
       "Starts a node in the foreground. SIGTERM or Ctrl-C stops it cleanly. SIGHUP reloads " +
         "certificates, KEKs and the log level.",
+    );
+  addServeFlags(command, serveExamples);
+  command.action(async (options: Options) => end(await runNode(on, options)));
+}
+
+function addJoin<Node extends ServedNode>(cluster: Command, on: Invocation<Node>, end: Run): void {
+  addJoinToken(cluster, on.context);
+  const command = cluster
+    .command("join")
+    .summary("start a node of an existing cluster")
+    .description(
+      "Starts a node like `serve`, as a member of the group that the token names. The node needs " +
+        "a KEK of the cluster. Use the same command for each later start.",
     )
+    .argument("<token>", "from `cluster token`");
+  const example = "$ strongroom cluster join TOKEN --data-dir rooms --kek file:/etc/strongroom/kek";
+  addServeFlags(command, `\nExample:\n  ${example}`);
+  command.action(async (token: string, options: Options) =>
+    end(await runNode(on, { ...settingsInToken(token), ...options })),
+  );
+}
+
+function addServeFlags(command: Command, examples: string): void {
+  command
     .option("--config <path>", "configuration file")
     .option(
       "--default-key-file",
       "without --kek: use ~/.strongroom/kek; created for a new database",
     );
   addSettingFlags(command);
-  command.addHelpText("after", `\n${sourcesHelp}\n${serveExamples}`);
-  command.action(async (options: Options) => {
-    const reread = () => settingsOf(on.context, options);
-    const settings = reread();
-    checkEnvironment(on.context.environment, settings.kek);
-    const useDefaultKeyFile = options.defaultKeyFile === true;
-    const request = { settings, reread, useDefaultKeyFile, version: on.version };
-    const logger = openLogger(settings["log-level"]);
-    end(await serve(on.context, on.parts, request, on.stop, logger));
-  });
+  command.addHelpText("after", `\n${sourcesHelp}\n${examples}`);
+}
+
+/** @returns the exit status. */
+function runNode<Node extends ServedNode>(on: Invocation<Node>, options: Options): Promise<number> {
+  const reread = () => settingsOf(on.context, options);
+  const settings = reread();
+  checkEnvironment(on.context.environment, settings.kek);
+  const useDefaultKeyFile = options.defaultKeyFile === true;
+  const request = { settings, reread, useDefaultKeyFile, version: on.version };
+  return serve(on.context, on.parts, request, on.stop, openLogger(settings["log-level"]));
 }
 
 const serveExamples = `
@@ -117,10 +143,12 @@ function addRotate(program: Command, context: CliContext): void {
     .action(async (purpose: string, options: Options) => {
       if (purpose !== "storage" && purpose !== "log")
         throw new StrongroomError("CONFIG_INVALID", "the purpose must be storage or log");
-      const client = await clientOf(context, options);
-      const { keyId, appliedIndex } = await client.rotate(purpose);
-      if (options.json === true) context.out(JSON.stringify({ purpose, keyId, appliedIndex }));
-      else context.out(`the active ${purpose} key is ${keyId}, since log entry ${appliedIndex}`);
+      await inGroups(context, options, async (context, options) => {
+        const client = await clientOf(context, options);
+        const { keyId, appliedIndex } = await client.rotate(purpose);
+        if (options.json === true) context.out(JSON.stringify({ purpose, keyId, appliedIndex }));
+        else context.out(`the active ${purpose} key is ${keyId}, since log entry ${appliedIndex}`);
+      });
     });
 }
 
@@ -172,9 +200,13 @@ function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): Command
   addVerify(program, on, end);
   addForget(program, on.context);
   addImport(program, on.context, on.stop);
-  addKeys(program, on.context, (well) => end(well ? 0 : exitStatus.unwell));
+  // A command may report once for each group of a cluster.
+  const report = (well: boolean): void => {
+    if (!well) end(exitStatus.unwell);
+  };
+  addKeys(program, on.context, report);
   addEncryption(program, on.context);
-  addCluster(program, on.context, (well) => end(well ? 0 : exitStatus.unwell));
+  addJoin(addCluster(program, on.context, report), on, end);
   return program;
 }
 

@@ -20,6 +20,10 @@ export interface NodeOptions {
   readonly rebuildSidecar?: boolean;
   /** Continue a shared log that has lost entries with the state of this node. */
   readonly continueLog?: boolean;
+  /** Refuse any other database than the one with this id, and never create one. 32 hex digits. */
+  readonly clusterId?: string | undefined;
+  /** Do not hand over to spread the leaders of the groups over the machines. */
+  readonly keepsLeader?: boolean;
   /** Name of this node. Default: generated once and kept in the data directory. */
   readonly nodeId?: string;
   /** Largest value in bytes (proto-max-bulk-len). Default 512 MiB. */

@@ -34,6 +34,8 @@ export interface PeerCalls {
    * @throws NODE_NOT_LEADER.
    */
   slots(request: Buffer): Promise<Buffer>;
+  /** Runs a call of the admin service for a node of another group (`admin/groups.ts`). */
+  admin(request: Buffer): Promise<Buffer>;
   /** Stops the node, as SIGTERM does. Resolves once it has begun to stop. */
   leave(): Promise<void>;
   /**
@@ -89,6 +91,12 @@ export interface ClusterView
 export interface ClusterMembership extends ClusterView {
   /** @param group - That of the node; default: this one. @throws PEER_UNREACHABLE. */
   statusOf(member: Member, group?: number): Promise<NodeStatus>;
+  /**
+   * Sends a call of the admin service to a node of another group, whose `onAdmin` answers it.
+   * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the error of that node.
+   */
+  administer(group: number, request: Buffer): Promise<Buffer>;
+  onAdmin: (request: Buffer) => Promise<Buffer>;
   /** The nodes that do not run, but may still have data on their disks. */
   stopped(): Promise<readonly KnownNode[]>;
   /**

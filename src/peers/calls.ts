@@ -41,6 +41,10 @@ export class RemoteCalls implements PeerCalls {
     return this.call(serviceNumbers.slots, request);
   }
 
+  admin(request: Buffer): Promise<Buffer> {
+    return this.call(serviceNumbers.admin, request, keyCallMsMax);
+  }
+
   async keys(operation: string, args: readonly unknown[]): Promise<unknown> {
     const request = Buffer.from(JSON.stringify({ operation, args }));
     const reply = await this.call(serviceNumbers.keys, request, keyCallMsMax);
@@ -151,6 +155,7 @@ export function callServices(calls: PeerCalls): [number, Service][] {
     [serviceNumbers.durable, answering(async () => indexBytes(await calls.durable()))],
     [serviceNumbers.snapshot, sendingSnapshot(calls)],
     [serviceNumbers.slots, answering((request) => calls.slots(request))],
+    [serviceNumbers.admin, answering((request) => calls.admin(request))],
     [serviceNumbers.leave, answering(() => calls.leave().then(() => nothing))],
     [serviceNumbers.keys, answering((bytes) => runKeys(calls, bytes))],
   ];

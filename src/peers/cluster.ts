@@ -49,8 +49,8 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     this.peers.serve(serviceNumbers.publish, publishService(server.pubsub));
     const applied = async () => indexBytes(server.engine.status().appliedIndex);
     this.peers.serve(serviceNumbers.applied, answering(applied));
-    const resign = async () => {
-      await this.view.resign();
+    const resign = async (successor: Buffer) => {
+      await this.view.resign(successor.toString());
       return Buffer.alloc(0);
     };
     this.peers.serve(serviceNumbers.resign, answering(resign));
@@ -124,7 +124,10 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     const { view } = this;
     if (view.leads) await view.resign();
     else if (view.leader === null) throw new StrongroomError("CLUSTER_NO_LEADER");
-    else await call(await this.connect(view.leader), serviceNumbers.resign, Buffer.alloc(0));
+    else {
+      const successor = Buffer.from(view.self.incarnation);
+      await call(await this.connect(view.leader), serviceNumbers.resign, successor);
+    }
   }
 
   close(): void {

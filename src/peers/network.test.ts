@@ -31,6 +31,7 @@ const calls: PeerCalls = {
   status: async () => ({ nodeId: "b" }) as never,
   durable: async () => 7 as LogIndex,
   slots: async (request) => request,
+  admin: async (request) => request,
   leave: async () => {},
   keys: async (operation, args) => ({ operation, args }),
   async *snapshot(from) {

@@ -16,7 +16,7 @@ export const serviceNumbers = {
   publish: 6,
   /** Index of the last applied entry. */
   applied: 7,
-  /** Asks the leader to hand over. */
+  /** Asks the leader to hand over to the incarnation in the request. */
   resign: 8,
   /** Stops the node. */
   leave: 9,
@@ -24,6 +24,8 @@ export const serviceNumbers = {
   slots: 12,
   /** An operation on keys. */
   keys: 20,
+  /** A call of the admin service, from a node of another group. */
+  admin: 21,
 } as const;
 
 /** @returns the receiver of the stream's events. `request` is valid during the call. */

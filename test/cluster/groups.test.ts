@@ -6,9 +6,10 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import type { KeyringInfo } from "../../src/node/key-api.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
-import { pause, runProgram } from "../support/server.ts";
+import { freePort, pause, runProgram, temporaryFolder } from "../support/server.ts";
 
 const flags = ["--nodes", "2", "--groups", "2"];
 const names = Array.from({ length: 40 }, (_, n) => `key:${n}`);
@@ -76,13 +77,70 @@ test("groups: messages reach the subscribers in all groups", async () => {
   for (const subscriber of direct) subscriber.disconnect();
 });
 
-/** Runs `strongroom cluster …`, which asks this node. */
-async function ask({ name, dataDir }: ListedProcess, ...words: string[]): Promise<string> {
+/** Runs `strongroom …`, which asks this node. */
+async function administer({ name, dataDir }: ListedProcess, ...words: string[]): Promise<string> {
   const place = ["--data-dir", dataDir, "--state-dir", join(cluster.folder, "state", name)];
-  const { status, output } = await runProgram(["cluster", ...words, ...place]);
+  const { status, output } = await runProgram([...words, ...place]);
   if (status !== 0) throw new Error(output);
   return output;
 }
+
+const ask = (node: ListedProcess, ...words: string[]) => administer(node, "cluster", ...words);
+
+test("groups: one node changes the keys of all groups", async () => {
+  const asked = cluster.named("node-1") as ListedProcess;
+  const keys = (line: string) => administer(asked, "keys", ...line.split(" "));
+  const keyrings = async (): Promise<KeyringInfo[]> =>
+    JSON.parse(await keys("status --json")).groups;
+  const old = (await keyrings()).map(({ active }) => active.storage);
+  expect(await keys("rotate storage")).toMatch(
+    /^group 0\n {2}the active.*\ngroup 1\n {2}the active/,
+  );
+  await expect(keys(`retire ${old[1]} --yes`)).rejects.toThrow(/add --group/);
+  await expect(keys("retire 999 --yes --group all")).rejects.toThrow(/GROUPS_FAILED.*group 0, 1/);
+  await keys(`rewrite ${old[1]} --wait --group 1`);
+  // The follower may finish its rewrite later than the leader.
+  await vi.waitFor(() => keys(`retire ${old[1]} --yes --group 1`), 30_000);
+  const states = (await keyrings()).map(
+    (one, n) => one.keys.find(({ id }) => id === old[n])?.state,
+  );
+  expect(states.map((state) => state === "retired")).toEqual([false, true]);
+  for (const name of names) expect(await client.get(name)).toBe(name);
+});
+
+test("groups: a node joins with a token, and a node of another group removes it", async () => {
+  const asked = cluster.named("node-1") as ListedProcess;
+  const token = (await ask(asked, "token", "--group", "1")).trim();
+  const port = await freePort();
+  const command = [
+    ...["cluster", "join", token, "--node-id", "joined", "--confirm-reads"],
+    ...["--data-dir", temporaryFolder(), "--kek", `file:${join(cluster.folder, "state/kek")}`],
+    ...["--port", String(port), "--peer-port", String(await freePort()), "--admin-port", "0"],
+  ];
+  for (const flag of ["--etcd-root=/mistyped", "--group=0"])
+    expect((await runProgram([...command, flag])).output).toContain("CLUSTER_OTHER");
+  const ended = runProgram(command);
+  const direct = new Redis({ port, maxRetriesPerRequest: null, retryStrategy: () => 100 });
+  direct.on("error", () => {});
+  await direct.cluster("FAILOVER");
+  await expect.poll(async () => (await direct.role())[0], { timeout: 10_000 }).toBe("master");
+  expect(await direct.get("{a}1")).toBe("x");
+  direct.disconnect();
+  await ask(asked, "remove", "joined");
+  expect((await ended).status).toBe(0);
+});
+
+test("groups: a blocked client learns of a move, also during CLIENT PAUSE", async () => {
+  const leader = await cluster.leader(cluster.nodes.filter(({ name }) => name.startsWith("node")));
+  const [waiting, other] = [new Redis(leader.port), new Redis(leader.port)];
+  const reply = waiting.blpop("bar", 0).catch((error: Error) => error.message);
+  await expect.poll(() => other.info("clients"), { timeout: 10_000 }).toMatch(/blocked_clients:1/);
+  await other.client("PAUSE", 4000);
+  await ask(leader, "move", "--from", "0", "--to", "1", "--slots", "5061");
+  expect(await reply).toMatch(/^MOVED 5061 /);
+  await ask(leader, "move", "--from", "1", "--to", "0", "--slots", "5061");
+  for (const one of [waiting, other]) one.disconnect();
+});
 
 test("groups: slots move while clients write, also if a leader dies meanwhile", async () => {
   const writer = connect(true);

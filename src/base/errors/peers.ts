@@ -47,6 +47,18 @@ export const peerErrors = {
     kept: "nothing was changed",
     todo: "connect to a node that was started with --etcd",
   },
+  CLUSTER_OTHER: {
+    retryable: false,
+    what: "this is not the cluster that the join token or --cluster-id names",
+    kept: "the node has not joined, and has created no keys",
+    todo: "check the data directory, and get a new token with `strongroom cluster token`",
+  },
+  CLUSTER_GROUPS_FAILED: {
+    retryable: false,
+    what: "the command has failed in some groups of the cluster",
+    kept: "it was completed in the other groups",
+    todo: "resolve the errors above, then repeat the command with --group for each of these groups",
+  },
   SLOTS_MOVE_RUNNING: {
     retryable: true,
     what: "this group is already moving slots",
@@ -67,9 +79,9 @@ export const peerErrors = {
   },
   SLOTS_VALUE_TOO_LARGE: {
     retryable: false,
-    what: "a value is too large to be moved: more than 250000 elements or 64 MiB",
+    what: "an element of a collection is too large to be moved: more than 63 MiB",
     kept: "the slots stay at their group, which has served them all the time",
-    todo: "divide or delete the value (`CLUSTER GETKEYSINSLOT` lists keys), or leave its slot out",
+    todo: "delete the element (`CLUSTER GETKEYSINSLOT` lists keys), or leave its slot out",
   },
   SLOTS_MOVE_FAILED: {
     retryable: true,

@@ -83,7 +83,9 @@ function targetOf(context: CliContext, options: Options): AdminTarget {
  * Connects to the node. The client code is loaded only here, so that other commands start faster.
  */
 export async function clientOf(context: CliContext, options: Options): Promise<AdminClient> {
-  const target = targetOf(context, options);
+  // The setting `group` of `serve` has another meaning.
+  const { group, ...others } = options;
+  const target = targetOf(context, others);
   const { connectAdmin } = await import("../../admin/client.ts");
-  return connectAdmin(target);
+  return connectAdmin(typeof group === "number" ? { ...target, group } : target);
 }

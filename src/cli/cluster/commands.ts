@@ -4,6 +4,7 @@
  * @module
  */
 import type { Command } from "commander";
+import type { ClusterMember } from "../../admin/client.ts";
 import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
@@ -12,22 +13,35 @@ import { problemsOf } from "./doctor.ts";
 import { addSlots } from "./slots.ts";
 import { renderMembers } from "./status.ts";
 
+/** The nodes of all groups. Only a group itself knows its stopped nodes. */
+async function allMembers(context: CliContext, options: Options): Promise<ClusterMember[]> {
+  const members = await (await clientOf(context, options)).cluster();
+  const own = members.find(({ self }) => self)?.group;
+  const stopped = members
+    .filter(({ group, leads, state }) => group !== own && leads && state !== "unreachable")
+    .map(async ({ group }) => {
+      const known = await (await clientOf(context, { ...options, group })).cluster();
+      return known.filter(({ state }) => state === "stopped");
+    });
+  return [...members, ...(await Promise.all(stopped)).flat()];
+}
+
 /** @param end - Called with false if the command worked but found a problem. */
 export function addCluster(
   program: Command,
   context: CliContext,
   end: (well: boolean) => void,
-): void {
+): Command {
   const cluster = program
     .command("cluster")
-    .summary("show the nodes of a cluster, or remove one")
+    .summary("show, add and remove the nodes of a cluster")
     .description("Asks one node of a cluster about all nodes. Any node can be asked.");
   addTarget(cluster.command("status"))
     .summary("show all nodes")
     .description("Shows the address, role and progress of every node of the cluster.")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster status --data-dir rooms")
     .action(async (options: Options) => {
-      const members = await (await clientOf(context, options)).cluster();
+      const members = await allMembers(context, options);
       print(context, options, { members }, () => renderMembers(members));
     });
   addTarget(cluster.command("doctor"))
@@ -38,7 +52,7 @@ export function addCluster(
     .addHelpText("after", "\nExample:\n  $ strongroom cluster doctor --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
-      const problems = problemsOf(await client.cluster(), await client.probeKeks());
+      const problems = problemsOf(await allMembers(context, options), await client.probeKeks());
       print(context, options, { problems }, () =>
         problems.length === 0 ? ["no problem was found"] : problems,
       );
@@ -68,8 +82,10 @@ export function addCluster(
     .option("--request-id <id>", "repeat a request whose result was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster remove node-62927a06e686fbbe")
     .action(async (node: string, options: Options) => {
-      const client = await clientOf(context, options);
+      const found = (await allMembers(context, options)).find(({ nodeId }) => nodeId === node);
+      const client = await clientOf(context, { ...options, group: found?.group });
       const done = await change(context, options, (id) => client.leaveCluster(node, id));
       print(context, options, done, () => [`node ${node} is removed`]);
     });
+  return cluster;
 }

@@ -5,8 +5,9 @@
 import type { Command } from "commander";
 import type { AdminClient, Done } from "../../admin/client.ts";
 import { change } from "../admin/call.ts";
+import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderTable } from "../table.ts";
 
@@ -50,37 +51,41 @@ const steps: readonly Step[] = [
 ];
 
 function addStep(encryption: Command, context: CliContext, step: Step): void {
-  addTarget(encryption.command(step.name))
+  addGroupTarget(encryption.command(step.name))
     .summary(step.summary)
     .description(step.description)
     .option("--request-id <hex>", "get the result of an earlier attempt")
     .addHelpText("after", `\nExample:\n  $ strongroom encryption ${step.name} --data-dir rooms`)
     .action(async (options: Options) => {
-      const client = await clientOf(context, options);
-      const answer = await change(context, options, (id) => step.call(client, id));
-      print(context, options, answer, (view) => [`${step.told}, ${since(view)}`]);
+      await inGroups(context, options, async (context, options) => {
+        const client = await clientOf(context, options);
+        const answer = await change(context, options, (id) => step.call(client, id));
+        print(context, options, answer, (view) => [`${step.told}, ${since(view)}`]);
+      });
     });
 }
 
 function addCapability(encryption: Command, context: CliContext): void {
-  addTarget(encryption.command("capability"))
+  addGroupTarget(encryption.command("capability"))
     .summary("show whether the node can encrypt")
     .description("Shows whether the node has everything it needs to encrypt its data.")
     .addHelpText("after", "\nExample:\n  $ strongroom encryption capability --data-dir rooms")
     .action(async (options: Options) => {
-      const answer = await (await clientOf(context, options)).capability();
-      print(context, options, answer, (view) => {
-        const yes = (value: boolean): string => (value ? "yes" : "no");
-        const epochs = Object.entries(view.localEpochs).map(([id, at]) => `key ${id}: ${at}`);
-        return renderTable([
-          ["node", `${view.nodeId} (${view.fullNodeId})`],
-          ["build", view.build],
-          ["can encrypt", yes(view.encryptionCapable)],
-          ["encryption", view.encryption],
-          ["KEK configured", yes(view.kekConfigured)],
-          ["keyring file", view.sidecarPresent ? `usable: ${yes(view.sidecarUsable)}` : "none"],
-          ["local epochs", epochs.length === 0 ? "-" : epochs.join(", ")],
-        ]);
+      await inGroups(context, options, async (context, options) => {
+        const answer = await (await clientOf(context, options)).capability();
+        print(context, options, answer, (view) => {
+          const yes = (value: boolean): string => (value ? "yes" : "no");
+          const epochs = Object.entries(view.localEpochs).map(([id, at]) => `key ${id}: ${at}`);
+          return renderTable([
+            ["node", `${view.nodeId} (${view.fullNodeId})`],
+            ["build", view.build],
+            ["can encrypt", yes(view.encryptionCapable)],
+            ["encryption", view.encryption],
+            ["KEK configured", yes(view.kekConfigured)],
+            ["keyring file", view.sidecarPresent ? `usable: ${yes(view.sidecarUsable)}` : "none"],
+            ["local epochs", epochs.length === 0 ? "-" : epochs.join(", ")],
+          ]);
+        });
       });
     });
 }

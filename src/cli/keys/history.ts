@@ -3,8 +3,9 @@
  * @module
  */
 import type { Command } from "commander";
+import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderTable } from "../table.ts";
 
@@ -20,24 +21,26 @@ function rewrapText(detail: string): string {
 }
 
 export function addKeysHistory(keys: Command, context: CliContext): void {
-  addTarget(keys.command("history"))
+  addGroupTarget(keys.command("history"))
     .summary("list all key events")
     .description("Lists all changes of keys with their log entry, time and proposer. Newest last.")
     .addHelpText("after", "\nExample:\n  $ strongroom keys history --data-dir rooms --json")
     .action(async (options: Options) => {
-      const events = await (await clientOf(context, options)).history();
-      print(context, options, { events }, () => {
-        const head = ["entry", "time", "proposer", "event", "key", "purpose", "detail"];
-        const rows = events.map((one) => [
-          one.index,
-          renderTime(one.timeMs),
-          one.proposer,
-          one.kind,
-          one.keyId === 0 ? "" : one.keyId,
-          one.purpose,
-          one.kind === "rewrap" ? rewrapText(one.detail) : one.detail,
-        ]);
-        return rows.length === 0 ? ["no events yet"] : renderTable([head, ...rows]);
+      await inGroups(context, options, async (context, options) => {
+        const events = await (await clientOf(context, options)).history();
+        print(context, options, { events }, () => {
+          const head = ["entry", "time", "proposer", "event", "key", "purpose", "detail"];
+          const rows = events.map((one) => [
+            one.index,
+            renderTime(one.timeMs),
+            one.proposer,
+            one.kind,
+            one.keyId === 0 ? "" : one.keyId,
+            one.purpose,
+            one.kind === "rewrap" ? rewrapText(one.detail) : one.detail,
+          ]);
+          return rows.length === 0 ? ["no events yet"] : renderTable([head, ...rows]);
+        });
       });
     });
 }

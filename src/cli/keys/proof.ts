@@ -7,8 +7,9 @@ import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Proof } from "../../node/key-api.ts";
 import { keyIdOf } from "../admin/arguments.ts";
+import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { settingsOf } from "../settings/read.ts";
 import { renderBytes, renderTable } from "../table.ts";
@@ -82,7 +83,7 @@ export function addKeysProof(
   context: CliContext,
   end: (clean: boolean) => void,
 ): void {
-  addTarget(keys.command("proof"))
+  addGroupTarget(keys.command("proof"))
     .summary("count the data that is left under a key")
     .description(
       "Counts the data under a key in all files of the node, and signs the result. The exit " +
@@ -103,10 +104,14 @@ export function addKeysProof(
         return;
       }
       const keyId = keyIdOf(given ?? "", 0);
-      const proof = await (await clientOf(context, options)).proof(keyId);
-      const { out } = options;
-      if (typeof out === "string") save(out, `${JSON.stringify(proof, null, 2)}\n`);
-      print(context, options, proof, renderProof);
-      end(proof.clean);
+      if (options.group === "all" && options.out !== undefined)
+        throw new StrongroomError("CONFIG_INVALID", "--out saves one proof: use --group NUMBER");
+      await inNamedGroups(context, options, async (context, options) => {
+        const proof = await (await clientOf(context, options)).proof(keyId);
+        const { out } = options;
+        if (typeof out === "string") save(out, `${JSON.stringify(proof, null, 2)}\n`);
+        print(context, options, proof, renderProof);
+        end(proof.clean);
+      });
     });
 }

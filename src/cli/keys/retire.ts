@@ -6,12 +6,13 @@
 import type { Command } from "commander";
 import { keyIdOf } from "../admin/arguments.ts";
 import { change, confirmed } from "../admin/call.ts";
+import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 
 export function addKeysFence(keys: Command, context: CliContext): void {
-  addTarget(keys.command("fence"))
+  addGroupTarget(keys.command("fence"))
     .summary("stop all writes under an old key")
     .description("No node writes under the key any more. Existing data under it stays readable.")
     .argument("<id>", "id of the key")
@@ -21,14 +22,18 @@ export function addKeysFence(keys: Command, context: CliContext): void {
     .action(async (given: string, options: Options) => {
       const keyId = keyIdOf(given);
       confirmed(options, `key ${keyId} will be fenced permanently`);
-      const client = await clientOf(context, options);
-      const answer = await change(context, options, (requestId) => client.fence(keyId, requestId));
-      print(context, options, answer, (view) => [`key ${keyId} is fenced, ${since(view)}`]);
+      await inNamedGroups(context, options, async (context, options) => {
+        const client = await clientOf(context, options);
+        const answer = await change(context, options, (requestId) =>
+          client.fence(keyId, requestId),
+        );
+        print(context, options, answer, (view) => [`key ${keyId} is fenced, ${since(view)}`]);
+      });
     });
 }
 
 export function addKeysRetire(keys: Command, context: CliContext): void {
-  addTarget(keys.command("retire"))
+  addGroupTarget(keys.command("retire"))
     .summary("destroy a key that is no longer used")
     .description(
       "Destroys every wrap of a key. Refused while any data is encrypted under the key: run " +
@@ -41,8 +46,12 @@ export function addKeysRetire(keys: Command, context: CliContext): void {
     .action(async (given: string, options: Options) => {
       const keyId = keyIdOf(given);
       confirmed(options, `every wrap of key ${keyId} will be destroyed`);
-      const client = await clientOf(context, options);
-      const answer = await change(context, options, (requestId) => client.retire(keyId, requestId));
-      print(context, options, answer, (view) => [`key ${keyId} is retired, ${since(view)}`]);
+      await inNamedGroups(context, options, async (context, options) => {
+        const client = await clientOf(context, options);
+        const answer = await change(context, options, (requestId) =>
+          client.retire(keyId, requestId),
+        );
+        print(context, options, answer, (view) => [`key ${keyId} is retired, ${since(view)}`]);
+      });
     });
 }

@@ -6,8 +6,9 @@ import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { absoluteSpec } from "../../kek/spec.ts";
 import { change, confirmed } from "../admin/call.ts";
+import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderTable } from "../table.ts";
 import { healthText, latencyText } from "./status.ts";
@@ -85,7 +86,7 @@ export function addKeysRewrap(
   context: CliContext,
   end: (well: boolean) => void,
 ): void {
-  addTarget(keys.command("rewrap"))
+  addGroupTarget(keys.command("rewrap"))
     .summary("add, replace or remove a KEK")
     .description(
       "Changes which KEKs wrap the data keys; data is not rewritten. The node checks that the " +
@@ -101,5 +102,7 @@ export function addKeysRewrap(
     .option("--yes", "confirm: wraps will be destroyed")
     .option("--request-id <hex>", "get the result of an earlier attempt")
     .addHelpText("after", examples)
-    .action(async (options: Options) => end(await run(context, options)));
+    .action((options: Options) =>
+      inGroups(context, options, async (context, options) => end(await run(context, options))),
+    );
 }

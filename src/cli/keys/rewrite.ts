@@ -10,9 +10,10 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { RewriteInfo } from "../../node/key-api.ts";
 import { keyIdOf, rateOf } from "../admin/arguments.ts";
 import { change } from "../admin/call.ts";
+import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
 import { print } from "../admin/print.ts";
 import { Progress } from "../admin/progress.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { partDone, progressNote, rewriteLine } from "./rewriteview.ts";
 
@@ -104,7 +105,7 @@ export function addKeysRewrite(
   context: CliContext,
   end: (well: boolean) => void,
 ): void {
-  addTarget(keys.command("rewrite"))
+  addGroupTarget(keys.command("rewrite"))
     .summary("re-encrypt the data under an old key")
     .description(
       "Re-encrypts all data of an old key with the active key, while the node serves. The node " +
@@ -118,5 +119,9 @@ export function addKeysRewrite(
     .option("--cancel", "stop the rewrite; data that is already re-encrypted stays so")
     .option("--request-id <hex>", "get the result of an earlier attempt")
     .addHelpText("after", examples)
-    .action(async (id: string, options: Options) => end(await run(context, id, options)));
+    .action((id: string, options: Options) =>
+      inNamedGroups(context, options, async (context, options) =>
+        end(await run(context, id, options)),
+      ),
+    );
 }

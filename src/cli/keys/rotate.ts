@@ -6,12 +6,13 @@
 import type { Command } from "commander";
 import { keyIdOf, purposeOf } from "../admin/arguments.ts";
 import { change } from "../admin/call.ts";
+import { addGroupTarget, inGroups, inNamedGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 
 export function addKeysRotate(keys: Command, context: CliContext): void {
-  addTarget(keys.command("rotate"))
+  addGroupTarget(keys.command("rotate"))
     .summary("create a new data key and make it the active one")
     .description(
       "Creates a new data key and makes it the active one: new writes use it immediately, " +
@@ -28,12 +29,15 @@ export function addKeysRotate(keys: Command, context: CliContext): void {
       const { ifActive: named } = options;
       const ifActive = typeof named === "string" ? keyIdOf(named) : 0;
       const without = (options.without as string[] | undefined) ?? [];
-      const client = await clientOf(context, options);
-      const answer = await change(context, options, (requestId) =>
-        client.rotate(purpose, ifActive, requestId, without),
-      );
-      print(context, options, answer, (view) => [
-        `the active ${purpose} key is ${view.keyId}, ${since(view)}`,
-      ]);
+      const runIn = ifActive === 0 ? inGroups : inNamedGroups;
+      await runIn(context, options, async (context, options) => {
+        const client = await clientOf(context, options);
+        const answer = await change(context, options, (requestId) =>
+          client.rotate(purpose, ifActive, requestId, without),
+        );
+        print(context, options, answer, (view) => [
+          `the active ${purpose} key is ${view.keyId}, ${since(view)}`,
+        ]);
+      });
     });
 }

@@ -5,8 +5,9 @@
  */
 import type { Command } from "commander";
 import type { KekInfo, KeyringInfo } from "../../node/key-api.ts";
+import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { rewriteLine } from "./rewriteview.ts";
@@ -113,12 +114,14 @@ export function renderKeyring(view: KeyringInfo): string[] {
 }
 
 export function addKeysStatus(keys: Command, context: CliContext): void {
-  addTarget(keys.command("status"))
+  addGroupTarget(keys.command("status"))
     .summary("show keys, KEKs, writers and rewrites")
     .description("Shows how much data each key encrypts, and which KEKs can open the key.")
     .addHelpText("after", "\nExample:\n  $ strongroom keys status --data-dir rooms")
     .action(async (options: Options) => {
-      const { keyring } = await (await clientOf(context, options)).status();
-      print(context, options, keyring, renderKeyring);
+      await inGroups(context, options, async (context, options) => {
+        const { keyring } = await (await clientOf(context, options)).status();
+        print(context, options, keyring, renderKeyring);
+      });
     });
 }

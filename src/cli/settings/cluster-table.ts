@@ -36,6 +36,22 @@ export const clusterSettings = {
     default: 1,
     help: "number of groups among which a new cluster divides its hash slots",
   },
+  "cluster-id": {
+    kind: "text",
+    placeholder: "hex",
+    default: undefined,
+    help: "join only the group with this id, as in `keys status`, and never create a new one",
+  },
+  "keep-leader": {
+    kind: "switch",
+    default: false,
+    help: "do not hand over to spread the leaders of the groups over the machines",
+  },
+  "confirm-reads": {
+    kind: "switch",
+    default: false,
+    help: "let etcd confirm every read; for virtual machines whose clocks stop during a pause",
+  },
   "etcd-ca": {
     kind: "text",
     placeholder: "path",

@@ -146,12 +146,12 @@ export class Leadership {
   }
 
   /** Lets another node lead, after all writes have been answered. */
-  async resign(): Promise<void> {
+  async resign(successor?: string): Promise<void> {
     if (!this.log.leads) return;
     const { runtime } = this;
     runtime.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
     await this.drained();
-    if (this.log.leads) await this.log.resign();
+    if (this.log.leads) await this.log.resign(successor);
   }
 
   private async drained(): Promise<void> {

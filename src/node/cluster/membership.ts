@@ -5,7 +5,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Encryption } from "../../control/guards.ts";
-import type { ClusterLog, ClusterRoot } from "../../log/cluster-log.ts";
+import type { ClusterLog, ClusterRoot, Member } from "../../log/cluster-log.ts";
 import type { PeerNetwork } from "../peer-api.ts";
 import type { GroupRuntime } from "../runtime/group-runtime.ts";
 import { KeyringPublisher } from "./keyring.ts";
@@ -13,6 +13,7 @@ import { Leadership } from "./leadership.ts";
 import { GroupCalls } from "./slots/group-calls.ts";
 import { SlotMoves } from "./slots/slot-moves.ts";
 import { RemoteSide } from "./slots/wire.ts";
+import { LeaderSpread } from "./spread-leaders.ts";
 import { StorageRegistration } from "./storage-registration.ts";
 
 const pollMs = 10;
@@ -22,6 +23,8 @@ const stuckMsMax = 5000;
 const answerMsMax = 3000;
 /** Pause between two attempts to register. */
 const retryMs = 200;
+/** A node that is farther behind would need too long to take over. */
+const behindEntriesMax = 50;
 
 export class Membership {
   readonly leadership: Leadership;
@@ -37,6 +40,7 @@ export class Membership {
   /** This node's incarnation when it enrolled last. */
   private enrolled: string;
   private readonly changed: () => void;
+  private readonly spread = new LeaderSpread();
   private attempting = false;
   /** True while the log does not answer. */
   private cutOff = false;
@@ -96,6 +100,7 @@ export class Membership {
     const { applier, node } = this.runtime;
     this.leadership.abandonLate();
     this.enroll();
+    void this.spreadLeaders();
     if (this.log.leads) this.checkLeader();
     else {
       this.cutOff = false;
@@ -143,15 +148,28 @@ export class Membership {
   private async othersWrite(): Promise<boolean> {
     const { members, self } = this.log;
     const others = members.filter(({ alive, nodeId }) => alive && nodeId !== self.nodeId);
-    const statuses = await Promise.all(
-      others.map((member) =>
-        this.peers
-          .to(member)
-          .status()
-          .catch(() => null),
-      ),
-    );
-    return statuses.some((one) => one?.state === "serving" && one.writesRefused === undefined);
+    return (await Promise.all(others.map((member) => this.couldWrite(member)))).includes(true);
+  }
+
+  /** @param applied - An entry that the node must have applied. */
+  private async couldWrite(member: Member, applied = 0): Promise<boolean> {
+    const status = await this.peers
+      .to(member)
+      .status()
+      .catch(() => null);
+    const serves = status?.state === "serving" && status.writesRefused === undefined;
+    return serves && status.appliedIndex >= applied;
+  }
+
+  /** Hands over to a node on a machine with fewer leaders. A move of slots would begin again. */
+  private async spreadLeaders(): Promise<void> {
+    const { node, machine } = this.runtime;
+    const groups = node.cluster?.groups;
+    if (groups === undefined || node.options.keepsLeader === true) return;
+    const to = this.spread.successor(groups.all, groups.own, node.clock.monotonicMs());
+    if (to === null || !this.leadership.serves || this.slotMoves?.isBusy === true) return;
+    if (await this.couldWrite(to, machine.appliedIndex - behindEntriesMax))
+      await this.leadership.resign(to.incarnation);
   }
 
   /**

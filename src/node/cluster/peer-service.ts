@@ -20,10 +20,12 @@ export class PeerService implements PeerCalls {
   runtime: GroupRuntime;
   /** Null before the node has joined its group, and if there is only one group. */
   slotMoves: SlotMoves | null = null;
+  readonly admin: PeerCalls["admin"];
   private readonly secret: Uint8Array;
 
   /** @param secret - Shared by the members. Snapshots are encrypted under a key derived from it. */
-  constructor(runtime: GroupRuntime, secret: Uint8Array) {
+  constructor(runtime: GroupRuntime, secret: Uint8Array, admin: PeerCalls["admin"]) {
+    this.admin = admin;
     this.runtime = runtime;
     this.secret = secret;
   }

@@ -13,6 +13,7 @@ import type { Membership } from "./membership.ts";
 
 export class MemberView implements ClusterMembership {
   readonly groups: ClusterGroups | null;
+  onAdmin: ClusterMembership["onAdmin"] = () => Promise.reject(new StrongroomError("PEER_BEHIND"));
   private readonly parts: Pick<ClusterParts, "root" | "peers">;
   private present: ClusterLog | null = null;
   private membership: Membership | null = null;
@@ -69,6 +70,14 @@ export class MemberView implements ClusterMembership {
     return this.parts.peers.to(member, group).status();
   }
 
+  async administer(group: number, request: Buffer): Promise<Buffer> {
+    const found = this.groups?.all.find((one) => one.group === group);
+    if (found === undefined) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
+    const member = found.leader ?? found.members.find(({ alive }) => alive);
+    if (member === undefined) throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
+    return this.parts.peers.to(member, group).admin(request);
+  }
+
   async stopped(): Promise<readonly KnownNode[]> {
     const running = new Set(this.members.map(({ nodeId }) => nodeId));
     return (await this.parts.root.nodes()).filter(({ nodeId }) => !running.has(nodeId));
@@ -90,7 +99,7 @@ export class MemberView implements ClusterMembership {
     return this.membership.slotsOf(group);
   }
 
-  async resign(): Promise<void> {
-    await this.membership?.leadership.resign();
+  async resign(successor?: string): Promise<void> {
+    await this.membership?.leadership.resign(successor);
   }
 }

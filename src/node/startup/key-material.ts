@@ -163,6 +163,7 @@ export async function openKeyMaterial(
     if (plan.kind === "open") {
       const { document } = plan.sidecar;
       const { store, log } = keyringGroup(dataDir);
+      needCluster(options, document);
       checkCluster(document, clusterOfStore(disk, store));
       checkCluster(document, clusterOfLog(disk, log));
       await unwrapInto(keystore, document, deps);
@@ -190,11 +191,19 @@ export async function openKeyMaterial(
   }
 }
 
+/** @param found - Null: the node would create a database. @throws CLUSTER_OTHER. */
+function needCluster({ clusterId }: NodeOptions, found: SidecarDocument | null): void {
+  const id = found === null ? "none" : Buffer.from(found.cluster).toString("hex");
+  if (clusterId !== undefined && id !== clusterId)
+    throw new StrongroomError("CLUSTER_OTHER", `expected ${clusterId}, found ${id}`);
+}
+
 async function makeKeys(
   options: NodeOptions,
   { random, keks, waiting, broken = null }: KeyMaterialDeps,
   keystore: Keystore,
 ): Promise<SidecarDocument> {
+  needCluster(options, null);
   const nodeId = options.nodeId ?? newNodeId(random);
   if (options.encryption === "off") {
     const document = planClearStart(random, nodeId);
@@ -222,6 +231,7 @@ async function joinKeyring(
   const { primitives, root, random } = deps;
   const shared = (await root.keyring()) ?? (await root.createKeyring(await newKeyring()));
   const read = decodeSidecar(shared);
+  needCluster(options, read.document);
   checkFlag(options.encryption, read.document);
   await unwrapInto(keystore, read.document, deps);
   const document = verifySidecar(read, macSource(keystore, primitives));

@@ -162,7 +162,7 @@ export class MemberOpening {
     }
     const { node } = runtime;
     const sharedKey = sharedKeyOf(node);
-    this.service = new PeerService(runtime, sharedKey);
+    this.service = new PeerService(runtime, sharedKey, (request) => this.view.onAdmin(request));
     const keyOf = (group: number): Promise<Buffer> => openGroupKey(node, group);
     const calls = this.service;
     await node.cluster?.peers.open({ nodeId: node.identity.id, sharedKey, keyOf, calls });

@@ -44,5 +44,6 @@ const silent: PeerCalls = {
   leave: refuse,
   slots: refuse,
   keys: refuse,
+  admin: refuse,
   snapshot: () => ({ [Symbol.asyncIterator]: () => ({ next: refuse }) }),
 };

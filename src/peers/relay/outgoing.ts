@@ -15,7 +15,9 @@ import { Pieces } from "./pieces.ts";
 
 /** A new leader usually takes over within 3 s. */
 const searchMsMax = 5000;
-const retryMs = 50;
+/** The pause between two attempts grows in these steps. A handover needs only a few. */
+const retryStepMs = 2;
+const retryMsMax = 50;
 const connectMsMax = 200;
 /** After a search in vain, others end at once for this long. */
 const knownMs = 1000;
@@ -63,8 +65,12 @@ export class OutgoingRelay implements Relay, StreamEvents {
       if (view.leads) this.end(new StrongroomError("PEER_UNREACHABLE", "this node leads now"));
       else if (this.attempts++ > 0 && performance.now() > this.endMs) this.fail();
       else if (isOther && (await this.open(leader))) return;
-      else await delay(retryMs);
+      else await delay(this.retryMs);
     }
+  }
+
+  private get retryMs(): number {
+    return Math.min(this.attempts * retryStepMs, retryMsMax);
   }
 
   private fail(): void {
@@ -139,7 +145,7 @@ export class OutgoingRelay implements Relay, StreamEvents {
   closed(error: StrongroomError | null): void {
     this.stream = null;
     // Nothing was sent yet, so another attempt is safe.
-    if (!this.accepted) setTimeout(() => void this.search(), retryMs);
+    if (!this.accepted) setTimeout(() => void this.search(), this.retryMs);
     else this.end(error);
   }
 

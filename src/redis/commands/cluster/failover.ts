@@ -1,7 +1,7 @@
 /**
  * CLUSTER FAILOVER [FORCE | TAKEOVER]. The leader finishes the writes in progress and hands over to
- * another node. May be sent to any node. FORCE and TAKEOVER change nothing: a leader that does not
- * answer is replaced without a command.
+ * the node that got the command, or to any other one if it got the command itself. FORCE and
+ * TAKEOVER change nothing: a leader that does not answer is replaced without a command.
  * @module
  */
 import { syntaxError } from "../../../commands/errors.ts";

@@ -1,0 +1,61 @@
+/**
+ * `strongroom cluster token` prints what a new node needs to find its group. Hazard: a node with a
+ * mistyped `--etcd-root` would create a new, empty cluster. So the token also has the id of the
+ * group. It contains no secret: the new node proves with a KEK that it may join.
+ * @module
+ */
+import type { Command } from "commander";
+import { StrongroomError } from "../../base/errors.ts";
+import { addGroupTarget, inGroups } from "../admin/groups.ts";
+import { print } from "../admin/print.ts";
+import { clientOf, type Options } from "../admin/target.ts";
+import type { CliContext } from "../context.ts";
+
+const prefix = "join1.";
+
+/** As the flags of `serve`. */
+interface JoinSettings {
+  readonly clusterId: string;
+  readonly group: string;
+  readonly etcdRoot: string;
+  readonly etcd: readonly string[];
+}
+
+export function joinToken({ clusterId, group, etcdRoot, etcd }: JoinSettings): string {
+  const text = JSON.stringify([clusterId, group, etcdRoot, ...etcd]);
+  return prefix + Buffer.from(text).toString("base64url");
+}
+
+/** @throws CONFIG_INVALID. */
+export function settingsInToken(token: string): JoinSettings {
+  const fields = token.startsWith(prefix) ? parsed(token.slice(prefix.length)) : null;
+  if (!Array.isArray(fields) || fields.length < 4 || fields.some((one) => typeof one !== "string"))
+    throw new StrongroomError("CONFIG_INVALID", "copy the whole token from `cluster token`");
+  const [clusterId, group, etcdRoot, ...etcd] = fields;
+  return { clusterId, group, etcdRoot, etcd };
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(Buffer.from(text, "base64url").toString());
+  } catch {
+    return null;
+  }
+}
+
+async function printToken(context: CliContext, options: Options): Promise<void> {
+  const client = await clientOf(context, options);
+  const { etcdEndpoints: etcd, etcdRoot } = await client.etcd();
+  const { clusterId } = (await client.status()).node;
+  const group = String((await client.cluster()).find(({ self }) => self)?.group);
+  const token = joinToken({ clusterId, group, etcdRoot, etcd });
+  print(context, options, { token }, () => [token]);
+}
+
+export function addJoinToken(cluster: Command, context: CliContext): void {
+  addGroupTarget(cluster.command("token"))
+    .summary("print the token for `cluster join`")
+    .description("Prints the addresses of etcd and the id of a group as one word. It is no secret.")
+    .addHelpText("after", "\nExample:\n  $ strongroom cluster token --data-dir rooms")
+    .action((options: Options) => inGroups(context, options, printToken));
+}
