@@ -14,7 +14,7 @@ import { PeerConnections } from "../peers/network.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { GrpcConnection } from "../platform/net/grpc.ts";
 import { systemClock } from "../platform/process/clock.ts";
-import { systemScheduler } from "../platform/process/scheduler.ts";
+import { patientScheduler } from "../platform/process/scheduler.ts";
 
 export interface Cluster extends ClusterParts {
   readonly peers: PeerConnections;
@@ -51,7 +51,8 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
   const { group, groups: count } = settings;
   const servers = serversOf(settings);
   const prefix = settings["etcd-root"].replace(/\/+$/, "");
-  const ports = { servers, clock: systemClock, scheduler: systemScheduler };
+  // While etcd refuses connections, only the pause between two attempts keeps the process alive.
+  const ports = { servers, clock: systemClock, scheduler: patientScheduler };
   const groups = await openEtcdGroups({ ...ports, root: prefix, group, count });
   const root = openEtcdRoot({
     ...ports,

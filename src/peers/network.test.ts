@@ -84,6 +84,21 @@ test("a snapshot is sent only as fast as the receiver reads", async () => {
   expect(received).toBe(100);
 });
 
+test("a connection whose handshake ends after the close does not delay the close", async () => {
+  const b = await node("b", 22211);
+  const socket = connectPlain({ host, port: 22211 });
+  await new Promise((resolve) => setTimeout(resolve, 100));
+  const closed = b.close();
+  const secure = connectTls({ ...new PeerTls(key).client, socket });
+  secure.on("error", () => {});
+  // An open link would send a ping.
+  const received: Buffer[] = [];
+  secure.on("data", (bytes: Buffer) => received.push(bytes));
+  await closed;
+  secure.destroy();
+  expect(received).toEqual([]);
+});
+
 test("a node with another key is refused", async () => {
   const a = await node("a", 22210);
   await node("b", 22211, Buffer.alloc(32, 8));

@@ -76,6 +76,8 @@ export class PeerConnections implements PeerNetwork {
     };
     const link = new PeerLink(socket, server, () => this.accepted.delete(link));
     this.accepted.add(link);
+    // A handshake can end after `close`, which waits for all connections.
+    if (this.listener === null) link.end(new StrongroomError("NODE_STOPPING"));
   }
 
   private begin(number: number, request: Buffer, stream: PeerStream): StreamEvents {

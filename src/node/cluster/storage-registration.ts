@@ -38,6 +38,8 @@ export class StorageRegistration {
   private readonly peers: PeerNetwork;
   /** Planned, but perhaps not registered yet. An unanswered request is repeated unchanged. */
   private planned: Registration | null = null;
+  /** A key that the leader has replaced. Each further request would add a refusal to the log. */
+  private replaced: number | null = null;
   private reported = "";
 
   constructor(runtime: GroupRuntime, log: ClusterLog, peers: PeerNetwork) {
@@ -65,6 +67,7 @@ export class StorageRegistration {
     const { leader, self } = this.log;
     // The leader can be an earlier process of this node that the others have not given up yet.
     if (state.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId) return false;
+    if (port.needed === this.replaced) return false;
     if (again || this.planned?.dek !== port.needed) this.planned = await this.plan();
     const { dek, epoch } = this.planned;
     try {
@@ -73,6 +76,7 @@ export class StorageRegistration {
       if (!isStrongroomError(error) || isStrongroomError(error, ...final)) throw error;
       const isOld = isStrongroomError(error, ...passing);
       this.runtime.knowsOldKey = isOld;
+      if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
       const { retryable, message } = error as StrongroomError;
       if (isOld) this.planned = null;
       else if (!retryable) this.report(message);
