@@ -37,7 +37,7 @@ function writeState(stream: Stream, reply: Reply): void {
   writeNumber("radix-tree-nodes", nodeCount + 1, reply);
   writeId("last-generated-id", header.lastId, reply);
   writeId("max-deleted-entry-id", header.maxDeletedId, reply);
-  writeNumber("entries-added", header.entriesAdded, reply);
+  writeNumber("entries-added", BigInt.asIntN(64, header.entriesAdded), reply);
   writeId("recorded-first-entry-id", stream.firstId, reply);
 }
 
