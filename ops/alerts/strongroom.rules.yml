@@ -203,6 +203,14 @@ groups:
         annotations:
           summary: 'A node has not applied {{ $value }} log entries'
           description: 'It could take over only late. Check its disk and CPU'
+      - alert: StrongroomSnapshotsRepeat
+        expr: 'increase(strongroom_alarms_total{event=~"snapshot-received|snapshot-waits"}[1h]) > 2'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A node needs the data of another one again and again'
+          description: 'It falls behind the log. Check its disk, CPU and network, and the quota of etcd. See docs/operations/etcd.md'
       - alert: StrongroomEtcdAlmostFull
         expr: 'strongroom_cluster_etcd_used_ratio > 0.4'
         for: 5m

@@ -11,6 +11,9 @@ import type { ClusterGroups } from "../log/cluster-groups.ts";
 import type { ClusterLog, ClusterRoot, KnownNode, Member } from "../log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
 
+/** Complete files from an interrupted snapshot: their digests as hex digits, by name. */
+export type HeldFiles = ReadonlyMap<string, string>;
+
 /** The calls that a node answers for other nodes of its cluster. */
 export interface PeerCalls {
   /**
@@ -27,8 +30,9 @@ export interface PeerCalls {
    * Streams the whole state of the node at one index, which is at least `from - 1`, in encrypted
    * chunks. The node reads on only when the caller takes the next chunk. To end early, the caller
    * calls `return`. Each chunk has at most 1 MiB + 64 bytes.
+   * @param held - The node leaves out the content of these files if its own are equal.
    */
-  snapshot(from: LogIndex): AsyncIterable<Buffer>;
+  snapshot(from: LogIndex, held?: HeldFiles): AsyncIterable<Buffer>;
   /**
    * Asks the leader of another group for a step of a move of slots (`cluster/slots/wire.ts`).
    * @throws NODE_NOT_LEADER.

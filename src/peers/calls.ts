@@ -5,7 +5,7 @@
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { NodeStatus } from "../node/api.ts";
-import type { PeerCalls } from "../node/peer-api.ts";
+import type { HeldFiles, PeerCalls } from "../node/peer-api.ts";
 import type { PeerLink } from "./link.ts";
 import { answering, call, callMsMax, indexBytes, keyCallMsMax, readIndex } from "./request.ts";
 import { type Service, serviceNumbers } from "./services.ts";
@@ -55,7 +55,7 @@ export class RemoteCalls implements PeerCalls {
     return call(await this.connected(), service, request, msMax);
   }
 
-  async *snapshot(from: LogIndex): AsyncGenerator<Buffer> {
+  async *snapshot(from: LogIndex, held: HeldFiles = new Map()): AsyncGenerator<Buffer> {
     const link = await this.connected();
     const received: Buffer[] = [];
     let waitingBytes = 0;
@@ -68,7 +68,8 @@ export class RemoteCalls implements PeerCalls {
     };
     let ended: StrongroomError | null | undefined;
     let wake = (): void => {};
-    const stream = link.open(serviceNumbers.snapshot, indexBytes(from), {
+    const request = Buffer.from(JSON.stringify([from, [...held]]));
+    const stream = link.open(serviceNumbers.snapshot, request, {
       message: (bytes) => {
         received.push(Buffer.from(bytes));
         waitingBytes += bytes.length;
@@ -113,7 +114,8 @@ function sendingSnapshot(calls: PeerCalls): Service {
     let open = true;
     let wake = (): void => {};
     const send = async (): Promise<void> => {
-      for await (const chunk of calls.snapshot(readIndex(request))) {
+      const [from, held] = JSON.parse(request.toString()) as [LogIndex, [string, string][]];
+      for await (const chunk of calls.snapshot(from, new Map(held))) {
         while (open && stream.congested)
           await new Promise<void>((resolve) => {
             wake = resolve;

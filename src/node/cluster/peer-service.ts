@@ -8,7 +8,7 @@ import { controlOpcodes, decodeRegistration, encodeRegistration } from "../../co
 import { noStamp } from "../../codec/stamp.ts";
 import type { NodeStatus } from "../api.ts";
 import { keyOperations } from "../keys/operations.ts";
-import type { PeerCalls } from "../peer-api.ts";
+import type { HeldFiles, PeerCalls } from "../peer-api.ts";
 import type { GroupRuntime } from "../runtime/group-runtime.ts";
 import { statusOf } from "../runtime/status.ts";
 import { sharedOperations } from "./key-forwarding.ts";
@@ -72,10 +72,10 @@ export class PeerService implements PeerCalls {
     return run(...args);
   }
 
-  async *snapshot(from: LogIndex): AsyncGenerator<Buffer> {
+  async *snapshot(from: LogIndex, held: HeldFiles = new Map()): AsyncGenerator<Buffer> {
     const { runtime, secret } = this;
     if (runtime.machine.appliedIndex < from - 1)
       throw new StrongroomError("PEER_BEHIND", `at entry ${runtime.machine.appliedIndex}`);
-    yield* sendSnapshot(runtime, secret);
+    yield* sendSnapshot(runtime, secret, held);
   }
 }

@@ -99,3 +99,12 @@ export class SnapshotChunks {
     this.aead.dispose();
   }
 }
+
+/**
+ * Continues the digest of a file with the text of its next chunk.
+ * @param digest - Hex digits; empty at the beginning of the file.
+ */
+export function extendDigest(primitives: Primitives, digest: string, text: Uint8Array): string {
+  const both = Buffer.concat([Buffer.from(digest, "hex"), primitives.sha256(text)]);
+  return primitives.sha256(both).toString("hex");
+}

@@ -10,6 +10,8 @@ import type { NodeSystem } from "../../runtime/node-context.ts";
 import { discardIncoming, type Receiver, receiveSnapshot } from "./receive.ts";
 
 const pauseMs = 200;
+/** Attempts without a new complete file after which another node is asked. */
+const attemptsMax = 5;
 
 /** Nodes that can send a snapshot, the best first. The leader has the most other work. */
 function sources(log: ClusterLog): Member[] {
@@ -24,17 +26,16 @@ function sources(log: ClusterLog): Member[] {
  * @throws NODE_STOPPING, and errors of this node's disk.
  */
 export async function fetchSnapshot(
-  { cluster, scheduler, stopping, alarm }: NodeSystem,
+  system: NodeSystem,
   log: ClusterLog,
   receiver: Receiver,
 ): Promise<void> {
-  assert(cluster !== null);
+  const { scheduler, stopping, alarm } = system;
   let problem = "no other node runs";
   for (let attempt = 0; ; attempt++) {
     for (const member of sources(log)) {
       try {
-        const stream = cluster.peers.to(member).snapshot(log.first);
-        const index = await receiveSnapshot(receiver, whileRunning(stream, stopping));
+        const index = await fetchFrom(system, log, member, receiver);
         alarm("snapshot-received", `entry ${index} from node ${member.nodeId}`);
         return;
       } catch (error) {
@@ -46,6 +47,28 @@ export async function fetchSnapshot(
     needRunning(stopping);
     if (attempt === 0) alarm("snapshot-waits", problem);
     await scheduler.delay(pauseMs);
+  }
+}
+
+/** After a lost connection, it keeps the complete files and asks for the rest. */
+async function fetchFrom(
+  { cluster, scheduler, stopping }: NodeSystem,
+  log: ClusterLog,
+  member: Member,
+  receiver: Receiver,
+): Promise<number> {
+  assert(cluster !== null);
+  const held = new Map<string, string>();
+  for (let left = 0; ; left--) {
+    const before = new Map(held);
+    try {
+      const stream = cluster.peers.to(member).snapshot(log.first, before);
+      return await receiveSnapshot(receiver, whileRunning(stream, stopping), held);
+    } catch (error) {
+      if (held.size > before.size) left = attemptsMax;
+      if (left === 0 || stopping() || !isStrongroomError(error, "PEER_UNREACHABLE")) throw error;
+    }
+    await scheduler.delay(pauseMs * (attemptsMax + 1 - left));
   }
 }
 

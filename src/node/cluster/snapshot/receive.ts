@@ -9,7 +9,7 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { Disk, DiskFile } from "../../../base/ports.ts";
 import type { Primitives } from "../../../platform/crypto/primitives.ts";
 import { folders, markIncoming } from "../../data-directory.ts";
-import { decodeHeader, SnapshotChunks } from "./chunks.ts";
+import { decodeHeader, extendDigest, SnapshotChunks } from "./chunks.ts";
 
 export interface Receiver {
   readonly disk: Disk;
@@ -35,26 +35,28 @@ export function discardIncoming(disk: Disk, dataDir: string): boolean {
   return true;
 }
 
-function clearStore(disk: Disk, dataDir: string): void {
+function clearStore(disk: Disk, dataDir: string, kept = new Set<string>()): void {
   const store = `${dataDir}/${folders.store}`;
   if (disk.status(store) === null) disk.makeDirectory(store);
-  for (const name of disk.list(store)) disk.unlink(`${store}/${name}`);
+  for (const name of disk.list(store)) if (!kept.has(name)) disk.unlink(`${store}/${name}`);
   disk.syncDirectory(store);
 }
 
 /**
  * Writes the snapshot. The store must be closed.
+ * @param held - Digests of the complete files of earlier attempts. This call adds its own.
  * @returns the index of the last entry that the new store contains.
  * @throws CRYPTO_TAG_MISMATCH, FORMAT_*, SIDECAR_FOREIGN, and the errors of the other node. The
- *   store is then empty or incomplete: call `discardIncoming`.
+ *   store is then empty or incomplete: try again, or call `discardIncoming`.
  */
 export async function receiveSnapshot(
   receiver: Receiver,
   stream: AsyncIterable<Buffer>,
+  held: Map<string, string>,
 ): Promise<number> {
   const { disk, dataDir, primitives, secret } = receiver;
   const chunks = stream[Symbol.asyncIterator]();
-  const files = new IncomingFiles(disk, `${dataDir}/${folders.store}`);
+  const files = new IncomingFiles(receiver, held);
   let opener: SnapshotChunks | null = null;
   try {
     const first = await chunks.next();
@@ -64,7 +66,7 @@ export async function receiveSnapshot(
       throw new StrongroomError("SIDECAR_FOREIGN", "a snapshot of another cluster");
     opener = new SnapshotChunks(primitives, secret, first.value);
     markIncoming(disk, dataDir);
-    clearStore(disk, dataDir);
+    clearStore(disk, dataDir, new Set(held.keys()));
     for (let isLast = false; !isLast; ) {
       const next = await chunks.next();
       if (next.done === true) throw new StrongroomError("FORMAT_TRUNCATED", "a snapshot");
@@ -73,6 +75,8 @@ export async function receiveSnapshot(
       isLast = last;
     }
     files.finish();
+    // The sender may have compacted files of an earlier attempt.
+    clearStore(disk, dataDir, files.names);
     disk.syncDirectory(dataDir);
     disk.unlink(`${dataDir}/${folders.incoming}`);
     disk.syncDirectory(dataDir);
@@ -86,15 +90,23 @@ export async function receiveSnapshot(
 
 /** Splits the text of a snapshot into its files. A file's label is never divided among chunks. */
 class IncomingFiles {
+  /** The files that the stream has named so far. */
+  readonly names = new Set<string>();
   private readonly disk: Disk;
+  private readonly primitives: Primitives;
+  private readonly held: Map<string, string>;
   private readonly directory: string;
   private file: DiskFile | null = null;
+  private name = "";
+  private digest = "";
   private at = 0;
   private size = 0;
 
-  constructor(disk: Disk, directory: string) {
+  constructor({ disk, dataDir, primitives }: Receiver, held: Map<string, string>) {
     this.disk = disk;
-    this.directory = directory;
+    this.primitives = primitives;
+    this.held = held;
+    this.directory = `${dataDir}/${folders.store}`;
   }
 
   async write(text: Buffer): Promise<void> {
@@ -106,6 +118,7 @@ class IncomingFiles {
     if (this.at + text.length > this.size)
       throw new StrongroomError("FORMAT_RANGE", "a file of a snapshot is too long");
     this.file?.write(text, this.at);
+    this.digest = extendDigest(this.primitives, this.digest, text);
     this.at += text.length;
     if (this.at === this.size) await this.end();
   }
@@ -113,8 +126,15 @@ class IncomingFiles {
   private async begin(label: Buffer): Promise<void> {
     const length = label.readUInt8(0);
     const name = label.toString("latin1", 1, 1 + length);
-    if (label.length !== length + 9 || length > nameBytesMax || !/^\w[\w.]*$/.test(name))
+    const isHeld = label.at(-1) === 1 && this.held.has(name);
+    const isWhole = label.length === length + 10 && (isHeld || label.at(-1) === 0);
+    if (!isWhole || length > nameBytesMax || !/^\w[\w.]*$/.test(name))
       throw new StrongroomError("FORMAT_RANGE", "the label of a file in a snapshot");
+    this.names.add(name);
+    if (isHeld) return;
+    if (this.held.delete(name)) this.disk.unlink(`${this.directory}/${name}`);
+    this.name = name;
+    this.digest = "";
     this.size = Number(label.readBigUInt64BE(1 + length));
     this.at = 0;
     this.file = this.disk.open(`${this.directory}/${name}`, { mode: "create" });
@@ -129,12 +149,12 @@ class IncomingFiles {
         file.syncAsync((error) => (error === null ? resolve() : reject(error)));
       });
     this.close();
+    this.held.set(this.name, this.digest);
     this.at = this.size = 0;
   }
 
   finish(): void {
     if (this.at !== this.size) throw new StrongroomError("FORMAT_TRUNCATED", "a snapshot");
-    this.disk.syncDirectory(this.directory);
   }
 
   close(): void {

@@ -5,10 +5,17 @@
  * @module
  */
 import { ByteWriter } from "../../../base/bytes.ts";
-import type { Disk } from "../../../base/ports.ts";
+import type { Disk, DiskFile } from "../../../base/ports.ts";
 import { folders } from "../../data-directory.ts";
+import type { HeldFiles } from "../../peer-api.ts";
 import type { GroupRuntime } from "../../runtime/group-runtime.ts";
-import { chunkTextBytes, encodeHeader, SnapshotChunks, snapshotSaltBytes } from "./chunks.ts";
+import {
+  chunkTextBytes,
+  encodeHeader,
+  extendDigest,
+  SnapshotChunks,
+  snapshotSaltBytes,
+} from "./chunks.ts";
 
 let streams = 0;
 
@@ -16,6 +23,7 @@ let streams = 0;
 export async function* sendSnapshot(
   runtime: GroupRuntime,
   secret: Uint8Array,
+  held: HeldFiles,
 ): AsyncGenerator<Buffer> {
   const { disk, options, primitives, random, keeper } = runtime.node;
   const { store, place } = runtime.deps;
@@ -36,7 +44,7 @@ export async function* sendSnapshot(
     yield header;
     const chunks = new SnapshotChunks(primitives, secret, header);
     try {
-      for (const text of texts(disk, directory)) yield chunks.seal(text, false);
+      for await (const text of texts(runtime, directory, held)) yield chunks.seal(text, false);
       yield chunks.seal(Buffer.alloc(0), true);
     } finally {
       chunks.dispose();
@@ -47,23 +55,38 @@ export async function* sendSnapshot(
   }
 }
 
-/** The files one after the other: `name length u8 | name | size u64 | bytes`, in pieces. */
-function* texts(disk: Disk, directory: string): Generator<Buffer> {
-  const piece = Buffer.alloc(chunkTextBytes);
+/** The files one after the other: `name length u8 | name | size u64 | is held u8 | bytes`. */
+async function* texts(
+  { node }: GroupRuntime,
+  directory: string,
+  held: HeldFiles,
+): AsyncGenerator<Buffer> {
+  const { disk, primitives, scheduler } = node;
+  const buffer = Buffer.alloc(chunkTextBytes);
   for (const name of disk.list(directory)) {
     const file = disk.open(`${directory}/${name}`, { mode: "read" });
     try {
-      const size = file.size();
-      const label = Buffer.from(name, "latin1");
-      yield new ByteWriter(80).u8(label.length).bytes(label).safe64(size).finish();
-      for (let at = 0; at < size; ) {
-        const target = piece.subarray(0, Math.min(piece.length, size - at));
-        at += file.read(target, at);
-        yield target;
+      let digest = "";
+      for (const piece of held.has(name) ? pieces(file, buffer) : []) {
+        digest = extendDigest(primitives, digest, piece);
+        await scheduler.yieldNow();
       }
+      const isHeld = held.get(name) === digest;
+      const label = new ByteWriter(80).u8(name.length).bytes(Buffer.from(name, "latin1"));
+      yield label.safe64(file.size()).u8(Number(isHeld)).finish();
+      if (!isHeld) yield* pieces(file, buffer);
     } finally {
       file.close();
     }
+  }
+}
+
+function* pieces(file: DiskFile, buffer: Buffer): Generator<Buffer> {
+  const size = file.size();
+  for (let at = 0; at < size; ) {
+    const piece = buffer.subarray(0, Math.min(buffer.length, size - at));
+    at += file.read(piece, at);
+    yield piece;
   }
 }
 

@@ -3,9 +3,12 @@
 // Nobody can cut off, reorder or change the stream unnoticed.
 // Method: whole nodes with in-memory disks, and the encrypted stream itself.
 import { expect, test } from "vitest";
-import type { LocalMember } from "../../../log/cluster-log.ts";
+import type { LogIndex } from "../../../base/brand.ts";
+import { StrongroomError } from "../../../base/errors.ts";
+import type { LocalMember, Member } from "../../../log/cluster-log.ts";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
 import type { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
+import type { HeldFiles } from "../../peer-api.ts";
 import { type TestNode, until } from "../../testing/harness.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
 import { encodeHeader, SnapshotChunks } from "./chunks.ts";
@@ -66,6 +69,37 @@ test("snapshot: a new and a wiped node get all data while the others serve", asy
   disk.unlink("/data/store/MANIFEST");
   nodes[2] = await cluster.open("c");
   expect(nodes[2].alarms.join("\n")).toMatch("snapshot-received");
+  await inStep(nodes);
+  expect(new Set(nodes.map(hashOf)).size).toBe(1);
+  await closeAll(nodes);
+});
+
+test("snapshot: a transfer continues after lost connections while the sender writes", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  const leader = await leaderOf(nodes);
+  await fill(leader);
+  await truncate(nodes, cluster);
+  const whole = cluster.peers.at("c");
+  let losses = 0;
+  /** No connection lasts for the whole store. */
+  const to = (member: Member) => ({
+    ...whole.to(member),
+    propose: (request: Uint8Array) => whole.to(member).propose(request),
+    async *snapshot(from: LogIndex, held?: HeldFiles) {
+      await leader.run("incr", "n");
+      let bytes = 0;
+      for await (const chunk of whole.to(member).snapshot(from, held)) {
+        if (bytes > 300_000) throw new StrongroomError("PEER_UNREACHABLE", `loss ${++losses}`);
+        bytes += chunk.length;
+        yield chunk;
+      }
+    },
+  });
+  const root = cluster.storage.connect(Date.now);
+  const parts = { root, peers: { ...whole, to }, peerAddress: "c", clientAddress: "c:6379" };
+  nodes.push(await cluster.open("c", {}, { cluster: parts }));
+  expect(losses).toBeGreaterThan(0);
   await inStep(nodes);
   expect(new Set(nodes.map(hashOf)).size).toBe(1);
   await closeAll(nodes);
