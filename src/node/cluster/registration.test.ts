@@ -63,3 +63,31 @@ test("registration: a key that changes while a node registers does not halt the 
   expect(node.node.status().state).toBe("serving");
   await closeAll([leader, node]);
 });
+
+test("registration: an emptied node with its old id returns, however slowly it reads", async () => {
+  const cluster = new TestCluster();
+  const leader = await cluster.open("a", { flushIntervalMs: 60_000, flushBytes: 1 << 20 });
+  const { group } = cluster;
+  const early = group.last;
+  for (let n = 0; n < 2; n++) await cluster.kill(await cluster.open("b"));
+  cluster.disks.delete("b");
+  // The node's earlier registrations arrive late.
+  const root = cluster.storage.connect(Date.now);
+  const openLog = root.openLog.bind(root);
+  root.openLog = async (self) => {
+    const log = await openLog(self);
+    const follow = log.follow.bind(log);
+    log.follow = async function* (from, to) {
+      for await (const entry of follow(from, to)) {
+        if (entry.index > early) await new Promise((resolve) => setTimeout(resolve, 300));
+        yield entry;
+      }
+    };
+    return log;
+  };
+  const parts = { root, peers: cluster.peers.at("b"), peerAddress: "b", clientAddress: "b:6379" };
+  const node = await cluster.open("b", {}, { cluster: parts });
+  await inStep([leader, node]);
+  expect(node.node.status().state).toBe("serving");
+  await closeAll([leader, node]);
+});

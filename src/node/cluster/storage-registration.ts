@@ -13,6 +13,9 @@ import type { ClusterLog } from "../../log/cluster-log.ts";
 import type { PeerNetwork } from "../peer-api.ts";
 import type { GroupRuntime } from "../runtime/group-runtime.ts";
 
+const hasNoEpochs = ({ keeper }: GroupRuntime["node"]): boolean =>
+  [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
+
 /**
  * Refuses a data directory that was copied before the node's last incarnation. A new directory has
  * no epochs at all, and may replace a lost one of the same node.
@@ -20,10 +23,9 @@ import type { GroupRuntime } from "../runtime/group-runtime.ts";
  */
 export function refuseOldCopy({ node, deps }: GroupRuntime, keyId: number): void {
   const { keeper, identity } = node;
-  const isNew = [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
   const lastSeen = deps.state.writer(keyId, identity.node16)?.lastSeen ?? 0;
   const known = keeper.epochOf(keyId);
-  if (isNew || lastSeen <= known) return;
+  if (hasNoEpochs(node) || lastSeen <= known) return;
   throw new StrongroomError("WRITER_ROLLED_BACK", `epoch ${known}, registered: ${lastSeen}`);
 }
 
@@ -31,6 +33,8 @@ export function refuseOldCopy({ node, deps }: GroupRuntime, keyId: number): void
 const final = ["NODE_ID_COLLISION", "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 /** Refusals that may end with the next attempt: this node has not applied a key change yet. */
 const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_FENCED"] as const;
+/** A new directory may also not have applied the registrations of the lost one yet. */
+const passingIfNew = [...passing, "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 
 export class StorageRegistration {
   private readonly runtime: GroupRuntime;
@@ -40,12 +44,20 @@ export class StorageRegistration {
   private planned: Registration | null = null;
   /** A key that the leader has replaced. Each further request would add a refusal to the log. */
   private replaced: number | null = null;
+  /** True until the first registration of a new data directory. */
+  private isNew: boolean;
   private reported = "";
 
   constructor(runtime: GroupRuntime, log: ClusterLog, peers: PeerNetwork) {
     this.runtime = runtime;
     this.log = log;
     this.peers = peers;
+    const { keys } = runtime.node.keeper.document;
+    this.isNew = keys.size > 0 && hasNoEpochs(runtime.node);
+  }
+
+  private get passing(): typeof passing | typeof passingIfNew {
+    return this.isNew ? passingIfNew : passing;
   }
 
   /** False while this node needs a registration that only the leader can propose. */
@@ -73,8 +85,8 @@ export class StorageRegistration {
     try {
       await this.peers.to(leader).propose(encodeRegistration(this.planned));
     } catch (error) {
-      if (!isStrongroomError(error) || isStrongroomError(error, ...final)) throw error;
-      const isOld = isStrongroomError(error, ...passing);
+      const isOld = isStrongroomError(error, ...this.passing);
+      if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...final))) throw error;
       this.runtime.knowsOldKey = isOld;
       if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
       const { retryable, message } = error as StrongroomError;
@@ -82,6 +94,7 @@ export class StorageRegistration {
       else if (!retryable) this.report(message);
       return false;
     }
+    this.isNew = false;
     port.registered(dek, epoch);
     await this.runtime.deps.store.rotate();
     return true;
@@ -98,10 +111,10 @@ export class StorageRegistration {
     const { storage } = await keeper.take((document) => {
       const { storage } = planIncarnation(state, document, random);
       if (storage === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-      refuseOldCopy(this.runtime, storage.dek);
+      if (!this.isNew) refuseOldCopy(this.runtime, storage.dek);
       return { storage, epochs: new Map([[storage.dek, storage.epoch]]) };
     });
-    this.runtime.executor.planned(storage.salt, passing);
+    this.runtime.executor.planned(storage.salt, this.passing);
     return storage;
   }
 }

@@ -161,7 +161,12 @@ class Opening {
     const opening = new MemberOpening(system, closers);
     const enter = (): Promise<Joined> =>
       opening.enter(
-        () => this.openKeysAndGroup(deps, kekSet),
+        async () => {
+          const opened = await this.openKeysAndGroup(deps, kekSet);
+          // A snapshot may replace the store, which has the only other copy of the node's id.
+          await this.saveRebuilt(opened.material);
+          return opened;
+        },
         (opened) => this.restore(opened),
       );
     const { runtime, membership } = await enter();
@@ -230,19 +235,22 @@ class Opening {
    */
   private async replay(opened: Opened, full: boolean): Promise<boolean> {
     await this.restore(opened);
-    const { keeper, rebuilt } = opened.material;
+    const { keeper } = opened.material;
     const { runtime } = opened.group;
     const { log, state } = runtime.deps;
     if (full) log.confirmLast();
     else await log.start();
     const whole = await replayLog(runtime);
-    if (rebuilt) {
-      await keeper.write(keeper.document);
-      this.system.alarm("sidecar-rebuilt", "encryption/keys.json");
-    }
+    await this.saveRebuilt(opened.material);
     if (!whole) return false;
     confirmReplayed(keeper.document, state, this.system.options.encryption);
     return true;
+  }
+
+  private async saveRebuilt({ keeper, rebuilt }: KeyMaterial): Promise<void> {
+    if (!rebuilt) return;
+    await keeper.write(keeper.document);
+    this.system.alarm("sidecar-rebuilt", "encryption/keys.json");
   }
 
   /** The last steps of a start. They need free disk space. */
