@@ -204,11 +204,18 @@ export class Faults {
     });
   }
 
-  /** Resolves when every node serves, which needs most members of etcd. */
+  private async isHealthy(member: string): Promise<boolean> {
+    const url = `http://${this.network.address(member)}:2379/health`;
+    const response = await fetch(url, { signal: AbortSignal.timeout(2000) }).catch(() => null);
+    return response?.ok === true;
+  }
+
+  /** Resolves when all nodes and members serve. etcd does not survive two empty members. */
   private async restored(): Promise<void> {
     for (;;) {
       const states = await nodeStates(nodes.map((name) => this.network.address(name)));
-      if (states.every((state) => state !== null)) return;
+      const healthy = await Promise.all(members.map((name) => this.isHealthy(name)));
+      if (!states.includes(null) && !healthy.includes(false)) return;
       await delay(500);
     }
   }
