@@ -7,6 +7,8 @@ import { Client, type Reply } from "../support/resp.ts";
 import { clientPort } from "./cluster.ts";
 
 const answerMsMax = 5000;
+/** A digest blocks the node. A second request after a short timeout would only block it longer. */
+const digestMsMax = 120_000;
 /** A busy machine needs a minute to start all processes. */
 const equalMsMax = 180_000;
 
@@ -17,12 +19,12 @@ export interface NodeState {
 }
 
 /** Null if the node does not answer, or applies an entry at the moment. */
-async function nodeState(host: string): Promise<NodeState | null> {
+async function nodeState(host: string, withData: boolean): Promise<NodeState | null> {
   const client = await Client.open({ host, port: clientPort }).catch(() => null);
   if (client === null) return null;
-  const timer = setTimeout(() => client.close(), answerMsMax);
+  const timer = setTimeout(() => client.close(), withData ? digestMsMax : answerMsMax);
   try {
-    const commands = [["READONLY"], ["ROLE"], ["DEBUG", "DIGEST"], ["ROLE"]];
+    const commands = [["READONLY"], ["ROLE"], withData ? ["DEBUG", "DIGEST"] : ["PING"], ["ROLE"]];
     const [, before, digest, after] = await Promise.all(client.sendAll(commands));
     const [applied, later] = [before, after].map((role) => appliedOf(role as Reply[]));
     return applied === later ? { applied: applied as number, digest: String(digest) } : null;
@@ -37,8 +39,12 @@ async function nodeState(host: string): Promise<NodeState | null> {
 /** ROLE has another form on the leader. */
 const appliedOf = (role: Reply[]): number => Number(role[0] === "master" ? role[1] : role[4]);
 
-export function nodeStates(hosts: readonly string[]): Promise<(NodeState | null)[]> {
-  return Promise.all(hosts.map(nodeState));
+/** @param withData - False: the digests have no meaning. */
+export function nodeStates(
+  hosts: readonly string[],
+  withData = false,
+): Promise<(NodeState | null)[]> {
+  return Promise.all(hosts.map((host) => nodeState(host, withData)));
 }
 
 /**
@@ -50,11 +56,11 @@ export function nodeStates(hosts: readonly string[]): Promise<(NodeState | null)
 export async function compareNodes(hosts: readonly string[], withData: boolean): Promise<string[]> {
   const endMs = performance.now() + equalMsMax;
   for (;;) {
-    const states = await nodeStates(hosts);
+    const states = await nodeStates(hosts, withData);
     const areSame = (name: keyof NodeState): boolean =>
       states.every((state) => state !== null && state[name] === states[0]?.[name]);
-    if (areSame("applied") && (!withData || areSame("digest"))) return [];
+    if (areSame("applied") && areSame("digest")) return [];
     if (performance.now() > endMs) return [`the nodes differ: ${JSON.stringify(states)}`];
-    await delay(200);
+    await delay(withData ? 2000 : 200);
   }
 }
