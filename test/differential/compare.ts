@@ -170,7 +170,7 @@ function settled(command: string, args: readonly Buffer[], tree: Tree): Tree {
   if (command === "xpending") return withoutIdle(tree);
   if (command === "xinfo") return withoutLocalNumbers(tree);
   if (command === "dump") return dumped(tree);
-  if (command.startsWith("z")) return withoutNegativeZero(tree);
+  if (/^b?z/.test(command)) return withoutNegativeZero(tree);
   const idle = command === "object" && args[1]?.toString("latin1").toLowerCase() === "idletime";
   if (idle && typeof tree === "string" && tree.startsWith(":")) return ":idle";
   return tree;
