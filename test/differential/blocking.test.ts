@@ -65,10 +65,10 @@ async function play(port: number, script: readonly string[]): Promise<string[]> 
     if (text === "close") {
       client.close();
       clients.delete(name);
-    } else if (text.startsWith("pause ")) await pause(Number(text.slice(6)));
+    }
     // Several commands in one line are sent together.
     else
-      for (const command of text.split("; ")) {
+      for (const command of text.replace(/; wait$/, "").split("; ")) {
         const words = command.split(" ").map((word) => ids.get(word.slice(1)) ?? word);
         missing.set(name, (missing.get(name) ?? 0) + 1);
         void client.send(words.map((word) => Buffer.from(word))).then(
@@ -81,6 +81,8 @@ async function play(port: number, script: readonly string[]): Promise<string[]> 
           () => missing.delete(name),
         );
       }
+    // "wait" at the end of a line waits for its replies, which come after a timeout.
+    while (text.endsWith("; wait") && (missing.get(name) ?? 0) > 0) await pause(2);
     await settled();
     seen.push(`${line} -> ${arrived.sort().join(", ")}`);
     arrived = [];
@@ -199,20 +201,13 @@ const scripts: Record<string, readonly string[]> = {
     "c: FLUSHALL",
   ],
   timeouts: [
-    "a: BLPOP q 0.01",
-    "a: pause 60",
-    "a: BLMOVE q r LEFT LEFT 0.01",
-    "a: pause 60",
-    "a: BRPOPLPUSH q r 0.01",
-    "a: pause 60",
-    "a: BLMPOP 0.01 1 q LEFT",
-    "a: pause 60",
-    "a: BZPOPMIN q 0.01",
-    "a: pause 60",
-    "a: BZMPOP 0.01 1 q MIN",
-    "a: pause 60",
-    "a: XREAD BLOCK 10 STREAMS q $",
-    "a: pause 60",
+    "a: BLPOP q 0.01; wait",
+    "a: BLMOVE q r LEFT LEFT 0.01; wait",
+    "a: BRPOPLPUSH q r 0.01; wait",
+    "a: BLMPOP 0.01 1 q LEFT; wait",
+    "a: BZPOPMIN q 0.01; wait",
+    "a: BZMPOP 0.01 1 q MIN; wait",
+    "a: XREAD BLOCK 10 STREAMS q $; wait",
     "b: RPUSH q 1; LLEN q",
   ],
   "wrong timeouts and arguments": [
@@ -253,10 +248,8 @@ const scripts: Record<string, readonly string[]> = {
     "b: ZADD z 1.5 m",
     "a: BZMPOP 0 1 z MIN",
     "b: ZADD z 1.5 m",
-    "a: BLPOP q 0.01",
-    "a: pause 60",
-    "a: BLMOVE q r LEFT LEFT 0.01",
-    "a: pause 60",
+    "a: BLPOP q 0.01; wait",
+    "a: BLMOVE q r LEFT LEFT 0.01; wait",
   ],
 };
 
