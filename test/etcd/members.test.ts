@@ -38,6 +38,27 @@ test("members: appends continue while each etcd member is killed once", async ()
   await log.close();
 });
 
+test("members: the leader and all lives stay when etcd answers nobody for a while", async () => {
+  const options = { root: newRoot(), limits: { validMs: 2000 } };
+  const a = await openTestLog(etcd, "A", options);
+  await new ListNode(a.log).follow();
+  const b = await openTestLog(etcd, "B", options);
+  new ListNode(b.log).followAlways();
+  await until(() => a.log.members.length === 2);
+  const state = () => [a.log.term, a.log.self.incarnation, b.log.self.incarnation];
+  const before = state();
+  for (const [first, second] of [
+    [b, a],
+    [a, b],
+  ] as const) {
+    first.network.paused = pause(2600);
+    second.network.paused = pause(2800);
+    await pause(4000);
+    expect(state()).toEqual(before);
+  }
+  await Promise.all([a.log.close(), b.log.close()]);
+});
+
 test("members: a node that confirms every read never reads without asking etcd", async () => {
   const { log, network } = await openTestLog(etcd, "A", { limits: { confirmReads: true } });
   const node = new ListNode(log);

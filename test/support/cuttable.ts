@@ -14,6 +14,8 @@ import { pause } from "./server.ts";
 
 export class Network {
   cut = false;
+  /** Requests wait for this, as if etcd were paused. */
+  paused: Promise<unknown> | null = null;
   /** All requests since the last reset, copied. */
   readonly requests: { readonly path: string; readonly message: Buffer }[] = [];
   readonly connect = (url: string, tls: object): GrpcConnection =>
@@ -31,6 +33,7 @@ class CuttableConnection extends GrpcConnection {
   override async unary(call: GrpcCall, timeoutMs: number): Promise<Buffer> {
     const { network } = this;
     network.requests.push({ path: call.path, message: Buffer.concat(call.message) });
+    if (network.paused !== null) await network.paused;
     const beginMs = performance.now();
     const answer = network.cut ? null : await super.unary(call, timeoutMs);
     if (answer !== null && !network.cut) return answer;

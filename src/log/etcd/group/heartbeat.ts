@@ -28,6 +28,10 @@ const incarnationBytes = 16;
  * Otherwise each new leader would be further ahead.
  */
 const catchUpSpeed = 15 / 16;
+/** A longer time between two renewals is an interruption. A part of `validMs`, like the next one. */
+const interruptionShare = 0.5;
+/** The other nodes get this long to renew their lives after an interruption. */
+const graceShare = 0.25;
 
 /** The clocks when a renewal was sent. */
 export interface SentRenewal {
@@ -54,6 +58,10 @@ export class Heartbeat {
   /** Revision of the last renewal. */
   revision = 0;
   private sent = never;
+  /** When etcd confirmed the last renewal, on the monotonic clock. */
+  private confirmedMs = Number.NEGATIVE_INFINITY;
+  /** When etcd confirmed the first renewal after the last interruption. */
+  private resumedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: HeartbeatDeps) {
     this.deps = deps;
@@ -65,6 +73,21 @@ export class Heartbeat {
     const { clock, validMs } = this.deps;
     const { monotonicMs, wallMs } = this.sent;
     return clock.monotonicMs() < monotonicMs + validMs && clock.nowMs() < wallMs + validMs;
+  }
+
+  /**
+   * Milliseconds to wait before the silence of another node counts. While etcd does not answer, all
+   * nodes are silent. That is no reason to replace the leader, which closes its clients.
+   */
+  get graceMs(): number {
+    const nowMs = this.deps.clock.monotonicMs();
+    return Math.max(0, this.resumedAt(nowMs) + graceShare * this.deps.validMs - nowMs);
+  }
+
+  /** The end of the last interruption. It is `nowMs` while the interruption lasts. */
+  private resumedAt(nowMs: number): number {
+    const interrupted = nowMs - this.confirmedMs > interruptionShare * this.deps.validMs;
+    return interrupted ? nowMs : this.resumedMs;
   }
 
   /** This node's clock: the wall clock, but never set back. */
@@ -110,6 +133,9 @@ export class Heartbeat {
   }
 
   renewed(sent: SentRenewal, revision: number): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    this.resumedMs = this.resumedAt(nowMs);
+    this.confirmedMs = nowMs;
     this.revision = revision;
     if (sent.monotonicMs > this.sent.monotonicMs) this.sent = sent;
   }

@@ -89,7 +89,8 @@ export class Leadership {
     if (incarnation === successorMark + heartbeat.incarnation) return 0;
     const isPromised = incarnation.startsWith(successorMark);
     const promisedMs = isPromised ? this.seen.atMs + successorShare * this.deps.validMs : 0;
-    return Math.max(0, Math.max(silentMs, promisedMs, this.restsUntilMs) - clock.monotonicMs());
+    const leftMs = Math.max(silentMs, promisedMs, this.restsUntilMs) - clock.monotonicMs();
+    return Math.max(life === undefined ? 0 : heartbeat.graceMs, leftMs);
   }
 
   /**

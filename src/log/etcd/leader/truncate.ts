@@ -120,8 +120,8 @@ export class Truncator {
   async removeSilent(): Promise<void> {
     const { channel, keys, view, heartbeat, leadership } = this.deps;
     for (const [incarnation, life] of view.lives) {
-      if (!leadership.leads || incarnation === heartbeat.incarnation || view.isAlive(life))
-        continue;
+      if (!leadership.leads || heartbeat.graceMs > 0) return;
+      if (incarnation === heartbeat.incarnation || view.isAlive(life)) continue;
       const compare = [leadership.mine, writtenAt(keys.life(incarnation), life.modRevision)];
       await channel.transact({ compare, success: keys.lifeDeletion(incarnation) }, timeoutMs);
     }
