@@ -8,7 +8,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   clock: "the system clock does not fit the last commit; writes are refused",
   "control-noop": "a key change had no effect",
   "control-refused": "a key change was refused",
-  "data-dir-gone": "the data directory was removed; creating a new database",
+  "data-dir-gone": "the data directory was removed; the node starts with an empty one",
   "disk-full": "the disk is full; the node waits for free space",
   "entry-skipped": "skipped a log entry as an operator requested; its writes are lost",
   "flush-failed": "changes could not be flushed to the store; they are safe in the log",

@@ -108,7 +108,8 @@ async function start<Node extends ServedNode>(
   const { settings, stop, logger, auditLog } = request;
   const audit = auditLog ?? noAudit;
   const dataDir = resolve(settings["data-dir"]);
-  const created = isNew(context, dataDir);
+  // A new node of a cluster gets the data of the others.
+  const created = settings.etcd.length === 0 && isNew(context, dataDir);
   const reload = new Reload(() => rereadSettings(context, request), logger);
   parts.onHangup?.(() => reload.request());
   const node = await parts.openNode(settings, stop, logger, audit);
