@@ -20,7 +20,7 @@ import { flag } from "./resident/entries.ts";
 import type { KeyPrefetch } from "./resident/key-prefetch.ts";
 import { hasPages, type ResidentSet, typeString } from "./resident/resident.ts";
 import type { Collections, ViewPool } from "./types/collections.ts";
-import { checkCopy, contentBytesOf, copyElements } from "./types/copy.ts";
+import { checkCopy, contentBytesOf, copyPages } from "./types/copy.ts";
 import { encodingOf } from "./types/encoding.ts";
 import { asBuffer, type CollectionView } from "./types/view.ts";
 
@@ -200,14 +200,14 @@ export class ResidentDatabase implements Database {
   }
 
   copy(from: Uint8Array, target: Database, to: Uint8Array): boolean {
-    const { resident, keyspaceId } = this;
+    const { resident } = this;
     const id = this.findKey(from);
     if (id === 0) return false;
     const into = target as ResidentDatabase;
     const paged = hasPages(resident.entries, id);
-    if (paged) checkCopy(resident, keyspaceId, id);
+    if (paged) checkCopy(resident, id);
     const made = this.copyValue(id, into, to);
-    if (paged) copyElements(resident, keyspaceId, id, into.keyspaceId, made);
+    if (paged) copyPages(resident, id, made);
     return true;
   }
 
@@ -375,10 +375,10 @@ export class ResidentDatabase implements Database {
   }
 
   memoryBytes(key: Uint8Array): number {
-    const { resident, keyspaceId } = this;
+    const { resident } = this;
     const id = this.findUncounted(key);
     if (id === 0) return -1;
-    const pages = hasPages(resident.entries, id) ? contentBytesOf(resident, keyspaceId, id) : 0;
+    const pages = hasPages(resident.entries, id) ? contentBytesOf(resident, id) : 0;
     return resident.bytesOf(id) + pages;
   }
 }

@@ -107,6 +107,12 @@ export const nodeErrors = {
     kept: "the earlier commands were executed, but this one was not",
     todo: "send this command again alone, or in a smaller transaction",
   },
+  COMMAND_CHANGES_TOO_MUCH: {
+    retryable: false,
+    what: "the command would change too much of a large collection at once",
+    kept: "it was not executed",
+    todo: "add, copy or remove at most 10,000 elements at a time; DEL and RENAME work at any size",
+  },
   NODE_ENTRY_REFUSED: {
     retryable: true,
     what: "the write was logged out of order",

@@ -52,6 +52,16 @@ export interface PageStore {
    * @throws StrongroomError if the store has no such page or the page is damaged.
    */
   find(page: number): number;
+  /**
+   * As `find`, for a leaf or an overflow page that the caller only reads. If memory is full, the
+   * page is not kept, so that one command can read a collection that is larger than memory. Its id
+   * is then `slot`, which works only with `open`, until the next `read` with this slot. Its bytes
+   * stay valid as long as the caller refers to them.
+   * @param slot - From `newSlot`. All callers without one share a slot.
+   */
+  read(page: number, slot?: number): number;
+  /** A negative number for `read`. */
+  newSlot(): number;
   /** The id of a page, or 0 if it is not in memory. */
   findResident(page: number): number;
   /** Whether a page exists, in memory or not. Loads nothing. */

@@ -14,9 +14,14 @@ import type {
 } from "../api.ts";
 import type { HashView, ListView, SetView, SortedSetView, StreamView } from "../collections.ts";
 import type { TextRows } from "../stored-rows.ts";
+import type { StoredHash } from "../types/hash.ts";
 import type { EncodingLimits } from "../types/limits.ts";
 import type { StoredList } from "../types/list.ts";
+import type { StoredSet } from "../types/set.ts";
 import type { StoredSortedSet } from "../types/sorted-set.ts";
+import type { StoredStream } from "../types/stream.ts";
+import type { CollectionView } from "../types/view.ts";
+import { RehearsedChanges } from "./changes.ts";
 import { type Pending, RenamedKeys } from "./renamed.ts";
 import {
   RehearsedHash,
@@ -33,8 +38,10 @@ class RehearsalDatabase implements Database {
   private readonly real: Database;
   private readonly pending: Pending;
   private readonly renamed: RenamedKeys;
+  private readonly changes: RehearsedChanges;
 
-  constructor(real: Database, pending: Pending, renamed: RenamedKeys) {
+  constructor(real: Database, pending: Pending, { renamed, changes }: RehearsalKeyspace) {
+    this.changes = changes;
     this.real = real;
     this.pending = pending;
     this.renamed = renamed;
@@ -76,26 +83,29 @@ class RehearsalDatabase implements Database {
     return this.real.stringLength(this.named(key));
   }
   hash(key: Uint8Array): HashView {
-    return new RehearsedHash(this.real.hash(this.named(key)));
+    const view = this.real.hash(this.named(key)) as StoredHash;
+    return new RehearsedHash(view, this.pending, this.changes);
   }
   set(key: Uint8Array): SetView {
-    return new RehearsedSet(this.real.set(this.named(key)));
+    const view = this.real.set(this.named(key)) as StoredSet;
+    return new RehearsedSet(view, this.pending, this.changes);
   }
   list(key: Uint8Array): ListView {
-    return new RehearsedList(this.real.list(this.named(key)) as StoredList, this.pending);
+    const view = this.real.list(this.named(key)) as StoredList;
+    return new RehearsedList(view, this.pending, this.changes);
   }
   sortedSet(key: Uint8Array): SortedSetView {
-    return new RehearsedSortedSet(
-      this.real.sortedSet(this.named(key)) as StoredSortedSet,
-      this.pending,
-    );
+    const view = this.real.sortedSet(this.named(key)) as StoredSortedSet;
+    return new RehearsedSortedSet(view, this.pending, this.changes);
   }
   stream(key: Uint8Array): StreamView {
-    return new RehearsedStream(this.real.stream(this.named(key)));
+    const view = this.real.stream(this.named(key)) as StoredStream;
+    return new RehearsedStream(view, this.pending, this.changes);
   }
 
   /** Needs no record that the key's preload has not loaded. */
   delete(): boolean {
+    this.changes.replaces = true;
     return true;
   }
   setExpireAt(): boolean {
@@ -131,6 +141,7 @@ class RehearsalDatabase implements Database {
       zset: "sortedSet",
     } as const;
     const elements = real[view[type]](from);
+    this.changes.add((elements as unknown as CollectionView).pagesBytes);
     elements.visit(0, elements.length, ignored);
     if ("score" in elements) elements.scan(0n, elements.length, ignored);
     return true;
@@ -144,14 +155,15 @@ export class RehearsalKeyspace implements Keyspace {
   private readonly databases: readonly Database[];
   readonly internal: Database;
   readonly renamed: RenamedKeys;
+  readonly changes = new RehearsedChanges();
 
   constructor(real: Keyspace, pending: Pending) {
     this.real = real;
     this.renamed = new RenamedKeys(pending);
-    this.internal = new RehearsalDatabase(real.internal, pending, this.renamed);
+    this.internal = new RehearsalDatabase(real.internal, pending, this);
     this.databases = Array.from(
       { length: real.databaseCount },
-      (_, number) => new RehearsalDatabase(real.database(number), pending, this.renamed),
+      (_, number) => new RehearsalDatabase(real.database(number), pending, this),
     );
   }
 

@@ -8,6 +8,8 @@ import { type EntryTable, flag, lineWords, wordWhole } from "./entries.ts";
 const placesMask = 0xffff;
 
 export class PageIndex {
+  /** While the resident set is larger than this, pages that are only read do not enter it. */
+  keptBytesMax = Number.POSITIVE_INFINITY;
   private readonly entries: EntryTable;
   /** Ids of pages that were found before. They save the search in the hash table. */
   private readonly ids = new Int32Array(placesMask + 1);

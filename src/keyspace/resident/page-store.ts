@@ -29,6 +29,8 @@ export class ResidentPages implements PageStore {
   /** Id of the selected collection, and the number of the page that was asked for last. */
   private readonly key = Buffer.alloc(keyBytes);
   private readonly keyView = new DataView(this.key.buffer, this.key.byteOffset, keyBytes);
+  /** The last page of each slot that was read but not kept. Slot -1 comes first. */
+  private readonly passing: Buffer[] = [this.buffer];
 
   constructor(resident: ResidentSet) {
     this.resident = resident;
@@ -64,11 +66,30 @@ export class ResidentPages implements PageStore {
 
   find(page: number): number {
     const id = this.findResident(page);
+    return id === 0 ? this.load() : id;
+  }
+
+  read(page: number, slot = -1): number {
+    const id = this.findResident(page);
     if (id !== 0) return id;
     const { resident, keyspace, key } = this;
-    const loaded = resident.lookup(keyspace, key, 0, keyBytes, 0);
-    if (loaded === 0)
-      throw new StrongroomError("STORE_RECORD_DAMAGED", "a page of a collection is missing");
+    if (resident.bytes <= resident.pages.keptBytesMax) return this.load();
+    const record = resident.readThrough(keyspace, key, 0, keyBytes, 0);
+    if (record === null) throw missing();
+    const bytes = Buffer.from(record.buffer.subarray(record.valueStart, record.valueEnd));
+    checkPage(bytes, 0, bytes.length);
+    this.passing[~slot] = bytes;
+    return slot;
+  }
+
+  newSlot(): number {
+    return -this.passing.push(this.buffer);
+  }
+
+  /** Loads the page that `findResident` did not find. */
+  private load(): number {
+    const loaded = this.resident.lookup(this.keyspace, this.key, 0, keyBytes, 0);
+    if (loaded === 0) throw missing();
     this.open(loaded);
     checkPage(this.buffer, this.start, this.start + this.length);
     return loaded;
@@ -96,13 +117,13 @@ export class ResidentPages implements PageStore {
 
   open(id: number): void {
     const { entries } = this.resident;
-    const buffer = entries.buffer(id);
+    const buffer = id < 0 ? (this.passing[~id] as Buffer) : entries.buffer(id);
     if (buffer !== this.buffer) {
       this.buffer = buffer;
       this.view = viewOf(buffer);
     }
-    this.start = entries.valueAt(id);
-    this.length = entries.valueLength(id);
+    this.start = id < 0 ? 0 : entries.valueAt(id);
+    this.length = id < 0 ? buffer.length : entries.valueLength(id);
   }
 
   beforeUpdate(id: number): void {
@@ -112,6 +133,10 @@ export class ResidentPages implements PageStore {
   resize(id: number, bytes: number): void {
     this.resident.resize(id, bytes);
   }
+}
+
+function missing(): StrongroomError {
+  return new StrongroomError("STORE_RECORD_DAMAGED", "a page of a collection is missing");
 }
 
 const views = new WeakMap<Buffer, DataView>();

@@ -23,14 +23,14 @@ export class StoredList extends CollectionView implements ListView {
   }
 
   insert(index: number, value: Uint8Array): void {
-    this.beginChange(value.length);
+    this.beginChange(value.length, index === 0 || index === this.length);
     this.collection.tree.insertAt(index, asBuffer(value), 0, value.length);
     this.keepOpen();
   }
 
   delete(index: number, count: number): void {
     if (count <= 0 || index >= this.length) return;
-    this.beginChange(0);
+    this.beginChange(0, index === 0 || index + count >= this.length);
     this.collection.tree.removeAt(index, count);
     this.endRemoval();
     this.keepOpen();

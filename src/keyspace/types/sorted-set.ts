@@ -152,11 +152,9 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   load(from: number, count: number): boolean {
     const { entries } = this.resident;
     const before = entries.count;
-    const members: Buffer[] = [];
-    this.visit(from, count, (buffer, start, end) =>
-      members.push(Buffer.from(buffer.subarray(start, end))),
-    );
-    for (const member of members) this.find(member);
+    this.visit(from, count, (buffer, start, end) => {
+      if (this.isConverted) this.find(buffer.subarray(start, end));
+    });
     return entries.count > before;
   }
 

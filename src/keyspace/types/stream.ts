@@ -18,7 +18,7 @@ export class StoredStream extends CollectionView implements StreamView {
   }
 
   set(section: number, key: Uint8Array, value: Uint8Array): boolean {
-    this.beginChange(key.length + value.length);
+    this.beginChange(key.length + value.length, true);
     const { tree } = this.collection;
     return tree.set(section, asBuffer(key), 0, key.length, asBuffer(value), 0, value.length);
   }
@@ -40,7 +40,7 @@ export class StoredStream extends CollectionView implements StreamView {
 
   deleteRange(from: number, count: number): void {
     if (count <= 0 || from >= this.length) return;
-    this.beginChange(0);
+    this.beginChange(0, true);
     this.collection.tree.removeAt(from, count);
     this.endRemoval();
   }

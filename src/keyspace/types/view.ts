@@ -10,14 +10,9 @@ import { hashOf } from "../pages/order.ts";
 import type { Element, Field } from "../pages/page/element.ts";
 import { flag } from "../resident/entries.ts";
 import type { ResidentSet } from "../resident/resident.ts";
+import { allPagesBytes } from "./changed-pages.ts";
 import { compactBytesMax, type EncodingLimits } from "./limits.ts";
 import type { OpenCollection, OpenCollections } from "./open-collections.ts";
-
-/**
- * Bytes that count for the change of one element in a tree, besides the element: a leaf and an
- * inner page become dirty. The count must not depend on which pages are resident or shared.
- */
-const changedPagesBytes = 3072;
 
 export abstract class CollectionView {
   protected readonly resident: ResidentSet;
@@ -92,6 +87,11 @@ export abstract class CollectionView {
     return this.id === 0 ? 0 : this.collection.tree.count;
   }
 
+  /** The most bytes that changes of the existing elements can make dirty in pages. */
+  get pagesBytes(): number {
+    return this.id === 0 ? 0 : allPagesBytes(this.resident.entries, this.id);
+  }
+
   /** False while the collection has the encoding that Redis calls listpack or intset. */
   protected get isConverted(): boolean {
     return this.id !== 0 && (this.resident.entries.flags(this.id) & flag.raw) !== 0;
@@ -103,8 +103,12 @@ export abstract class CollectionView {
     entries.setFlags(this.id, entries.flags(this.id) | flag.raw);
   }
 
-  /** Must precede each change. Creates the key if it does not exist. @param bytes - New data. */
-  protected beginChange(bytes: number): void {
+  /**
+   * Must precede each change. Creates the key if it does not exist.
+   * @param bytes - New data.
+   * @param isAdjacent - Changes of this kind are next to each other, and so share their pages.
+   */
+  protected beginChange(bytes: number, isAdjacent = false): void {
     const { resident, collection, keyspace, key } = this;
     resident.entryBytes += bytes;
     if (this.id === 0) {
@@ -117,7 +121,7 @@ export abstract class CollectionView {
     } else if (collection.isSinglePage) resident.beforeUpdate(this.id);
     else {
       resident.markChanged(this.id);
-      resident.entryBytes += changedPagesBytes;
+      this.shared.changed.count(this.id, isAdjacent);
     }
   }
 

@@ -6,7 +6,8 @@
  *
  * A collection with pages loads those that the write will need: the write runs once without
  * changing anything. The random members of SPOP are the exception, because they are not known yet.
- * This is not necessary while all pages of the collection are in memory.
+ * The same run estimates how many pages the write changes. It is not necessary for a collection of
+ * moderate size whose pages are all in memory.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -26,6 +27,7 @@ import { RehearsalKeyspace } from "../../keyspace/rehearsal/database.ts";
 import type { Pending } from "../../keyspace/rehearsal/renamed.ts";
 import { existsByIndex, unreadable } from "../../keyspace/removal.ts";
 import { hasPages, type ResidentSet } from "../../keyspace/resident/resident.ts";
+import { allPagesBytes } from "../../keyspace/types/changed-pages.ts";
 import { WholeCollections } from "../../keyspace/types/whole-collections.ts";
 import type { ScriptRuntime } from "../../lua/runtime.ts";
 import { discardReply } from "../../state-machine/discard.ts";
@@ -36,6 +38,8 @@ import { type LoadKeys, RehearsedCommands } from "./rehearsed-commands.ts";
 
 /** A write is applied within this time. The decision must stay valid as long. */
 const applyMsMax = 60_000;
+/** A write to a larger collection is always rehearsed, because it may change too much. */
+const unrehearsedBytesMax = 64 << 20;
 
 /** Tracks submitted writes that were not applied yet. */
 export interface PendingWrites extends Pending {
@@ -58,11 +62,13 @@ export class WritePreloader implements KeyPreload {
   /** Keys of the current write for which clients wait. */
   private readonly awaited: Place[] = [];
   private nowMs = 0;
-  private readonly rehearsal: RehearsalKeyspace;
+  readonly rehearsal: RehearsalKeyspace;
   private readonly scripts: RehearsedCommands;
   private readonly whole: WholeCollections;
   /** Entry of a collection that the current write uses, and whose pages may be on disk. Or 0. */
   private paged = 0;
+  /** Estimated bytes of the pages that the last write or transaction will change. */
+  changedBytes = 0;
   /** False while memory is full: pages will be evicted, so writes must not rely on them. */
   hasRoom = true;
   /** True if a pending SWAPDB may exchange databases. Keys are then looked up in all of them. */
@@ -103,17 +109,13 @@ export class WritePreloader implements KeyPreload {
    * @throws StrongroomError if a needed record cannot be read. The write must not be proposed then.
    */
   load(spec: CommandSpec, parsed: unknown, db: number, args: Args, nowMs: number): void {
-    this.nowMs = nowMs;
-    this.everywhere = this.swaps.swapping > 0;
-    if (this.targets.size > 0) this.targets.clear();
+    this.begin(nowMs);
     this.loadFor(spec, parsed, db, args);
   }
 
   /** Loads the records for a transaction, also for its watched keys. */
   loadMany(commands: readonly QueuedCommand[], watches: readonly Watch[], nowMs: number): void {
-    this.nowMs = nowMs;
-    this.everywhere = this.swaps.swapping > 0;
-    if (this.targets.size > 0) this.targets.clear();
+    this.begin(nowMs);
     for (const { database, key } of watches) this.ask(database, key, 0, key.length);
     for (const { spec, db, args } of commands) {
       if (spec === null || !isWrite(spec)) continue;
@@ -129,6 +131,13 @@ export class WritePreloader implements KeyPreload {
     }
   }
 
+  private begin(nowMs: number): void {
+    this.nowMs = nowMs;
+    this.everywhere = this.swaps.swapping > 0;
+    if (this.targets.size > 0) this.targets.clear();
+    this.changedBytes = 0;
+  }
+
   private loadFor(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
     if (spec.readsNothing?.(parsed) === true) return;
     this.paged = 0;
@@ -140,7 +149,7 @@ export class WritePreloader implements KeyPreload {
       return;
     }
     if (this.paged !== 0) {
-      if (spec.changes !== "replaces") this.loadPages(spec, parsed, db);
+      if (spec.changes !== "replaces") this.loadPages(spec, parsed, db, args);
       if (this.awaited.length > 0) this.loadForWaiting();
       this.whole.inspect(this.paged);
     }
@@ -152,20 +161,24 @@ export class WritePreloader implements KeyPreload {
   }
 
   /** Runs a write without changing anything, which loads the pages that it needs. */
-  private loadPages(spec: CommandSpec, parsed: unknown, db: number): void {
+  private loadPages(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
     const { databases, everywhere, rehearsal } = this;
     databases.nowMs = this.nowMs;
     databases.counting = false;
     for (let number = 0; number < databases.databaseCount; number++) {
       if (number !== db && !everywhere) continue;
       databases.collections.reset();
+      rehearsal.changes.begin(args.end(args.count - 1) - args.start(0));
       try {
         const context = { keyspace: rehearsal, db: rehearsal.database(number) };
         spec.run(context, parsed, discardReply);
       } catch (error) {
         // The command itself will reply with any other error.
         if (isStrongroomError(error)) throw error;
+      } finally {
+        rehearsal.changes.end();
       }
+      this.changedBytes += rehearsal.changes.bytes;
     }
   }
 
@@ -260,7 +273,8 @@ export class WritePreloader implements KeyPreload {
     const { resident } = this;
     const id = resident.lookup(keyspace, buffer, start, end, this.nowMs);
     if (id === 0 || !hasPages(resident.entries, id)) return;
-    if (this.hasRoom && resident.pages.isWhole(id)) this.swaps.keeps();
+    const isWhole = this.hasRoom && resident.pages.isWhole(id);
+    if (isWhole && allPagesBytes(resident.entries, id) <= unrehearsedBytesMax) this.swaps.keeps();
     else this.paged = id;
   }
 

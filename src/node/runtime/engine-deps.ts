@@ -32,6 +32,7 @@ export interface EngineDeps extends Admission {
   readonly settings: EngineSettings;
   /** See `ClusterGroups.firstSlots`. */
   readonly firstSlots: string | null;
+  readonly valueBytesMax: number;
   readonly scripts: ScriptRuntime;
   readonly probe: CommandProbe;
   readonly status: () => NodeStatus;

@@ -28,7 +28,7 @@ import type {
   ScriptStats,
   WatchToken,
 } from "../engine-api.ts";
-import { fullShare } from "../flush/flusher.ts";
+import { commandChangeFor } from "../memory-budget.ts";
 import { runUnreplicated } from "../replication/batch-replies.ts";
 import { BlockedClients } from "../replication/blocked-clients.ts";
 import { CommandTimer } from "../replication/command-timer.ts";
@@ -37,6 +37,7 @@ import { KeyEventQueue } from "../replication/key-events.ts";
 import { ReplicatedUsers } from "../replication/replicated-users.ts";
 import { ReplicatedSettings } from "../replication/shared-settings.ts";
 import { admitTransaction, admitWrite, halted, readError } from "./admission.ts";
+import { CacheLimit } from "./cache-limit.ts";
 import { databaseInfo } from "./database-info.ts";
 import type { EngineDeps } from "./engine-deps.ts";
 import { ReadCommands } from "./read-commands.ts";
@@ -45,9 +46,6 @@ import { WriteLoader } from "./write-loader.ts";
 
 /** Connections stop reading above this many proposed bytes that are not durable yet. */
 const proposedBytesMax = 32 << 20;
-
-/** Share of the limit up to which the resident set may grow until pending writes are applied. */
-const keptShare = 5 / 4;
 
 /** Measures one read in 256: measuring would cost as much as a short read itself. */
 const sampleMask = 255;
@@ -76,8 +74,7 @@ export class GroupEngine implements Engine {
   /** For scripts that only read. */
   private readonly permissions: ScriptPermissions;
   private readonly loader: WriteLoader;
-  /** Limit of the resident set, updated after entries and flushes and a few times per second. */
-  private limit = 0;
+  private readonly cache: CacheLimit;
   private clockMs = 0;
   private readonly turnOver = (): void => {
     this.clockMs = 0;
@@ -89,7 +86,7 @@ export class GroupEngine implements Engine {
 
   constructor(deps: EngineDeps) {
     this.deps = deps;
-    this.updateLimit();
+    this.cache = new CacheLimit(deps);
     this.settings = deps.settings;
     this.sharedSettings = new ReplicatedSettings(deps.machine.databases, deps.proposer);
     this.users = new ReplicatedUsers(deps.machine.databases.users, deps.proposer);
@@ -107,6 +104,7 @@ export class GroupEngine implements Engine {
     for (let n = 0; n < databases.databaseCount; n++)
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
     this.loader = new WriteLoader(databases, this.contexts, proposer, waiting.queue, scripts);
+    this.loader.changeMax = commandChangeFor(deps.valueBytesMax);
   }
 
   write(
@@ -215,27 +213,12 @@ export class GroupEngine implements Engine {
 
   /** Evicts clean entries that were not used recently until the resident set is below its limit. */
   trim(): void {
-    const { databases } = this.deps.machine;
-    const { limit } = this;
-    const { bytes } = databases.resident;
-    this.loader.hasRoom = bytes <= limit;
-    if (bytes <= limit) return;
-    // Pending writes rely on pages in memory. Later ones do not, so this takes milliseconds.
-    if (this.deps.proposer.keepsPages && bytes <= limit * keptShare) return;
-    const { probe, clock } = this.deps;
-    const begin = probe.monitoring ? clock.monotonicMs() : 0;
-    databases.resident.evict(limit, databases.ids);
-    if (begin !== 0) probe.sink?.event("eviction-cycle", clock.monotonicMs() - begin);
-  }
-
-  private updateLimit(): void {
-    this.limit = this.deps.flusher.residentMax;
-    this.deps.machine.databases.fullBytes = this.limit * fullShare;
+    this.loader.hasRoom = this.cache.trim();
   }
 
   /** Called after entries and flushes. Evicts, and ends the backpressure if possible. */
   progressed(): void {
-    this.updateLimit();
+    this.cache.update();
     this.trim();
     if (!this.awaited || this.overloaded()) return;
     this.awaited = false;

@@ -182,6 +182,7 @@ export class GroupRuntime implements ApplyObserver {
       defer: afterTick,
       settings,
       firstSlots: this.node.cluster?.groups?.firstSlots ?? null,
+      valueBytesMax: this.node.options.valueBytesMax,
       scripts,
       probe,
       status: () => statusOf(this),

@@ -38,6 +38,11 @@ export class WriteLoader {
     this.needed.hasRoom = hasRoom;
   }
 
+  /** Bytes of pages that one command may change. */
+  set changeMax(bytes: number) {
+    this.needed.rehearsal.changes.bytesMax = bytes;
+  }
+
   /** See `WritePreloader.user`. */
   set user(name: string | null) {
     this.needed.user = name;
@@ -58,6 +63,7 @@ export class WriteLoader {
       this.needed.refused();
       throw commandErrorOf(error, "ERR ");
     }
+    proposer.changeEstimate.bytes += this.needed.changedBytes;
     estimateChange(proposer.changeEstimate, databases, spec, db, args, parsed);
     return entries.count > before;
   }
@@ -70,6 +76,7 @@ export class WriteLoader {
       this.needed.refused();
       throw commandErrorOf(error, "EXECABORT Transaction discarded because of: ");
     }
+    this.proposer.changeEstimate.bytes += this.needed.changedBytes;
     for (const command of commands) this.estimate(command);
   }
 

@@ -31,6 +31,11 @@ export class Restless {
   landed: Commit = this.commit();
   private frozen: Commit | null = null;
 
+  constructor() {
+    // Like a node whose memory is full, it keeps no page that it only reads.
+    this.rig.resident.pages.keptBytesMax = 0;
+  }
+
   private commit(): Commit {
     const { machine } = this.rig;
     const records: [number, Buffer][] = [

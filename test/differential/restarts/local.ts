@@ -32,6 +32,7 @@ export class LocalSubject implements Subject {
     else if (kind === 2 && shelf.flushing) shelf.land();
     else if (kind === 3) resident.evictAll();
     else if (kind === 4) resident.evict(this.choices.below(2000), keyspace.ids);
+    else if (kind === 5) resident.pages.keptBytesMax = this.choices.of([0, Infinity]);
   }
 
   private one([name, ...rest]: Step): Buffer {

@@ -10,7 +10,7 @@ export const overflowHeaderBytes = 1;
 
 /** Opens an overflow page with `length` bytes behind its header. */
 export function openOverflow(store: PageStore, page: number, length: number): void {
-  store.open(store.find(page));
+  store.open(store.read(page));
   const isValid = store.buffer[store.start] === overflow;
   if (!isValid || store.length !== overflowHeaderBytes + length)
     throw new StrongroomError("FORMAT_RANGE", "a collection refers to a wrong overflow page");

@@ -153,6 +153,14 @@ export class ShelfPages implements PageStore {
     return this.shelf.load(this.keyspace, this.keyOf(page));
   }
 
+  read(page: number): number {
+    return this.find(page);
+  }
+
+  newSlot(): number {
+    return -1;
+  }
+
   findResident(page: number): number {
     return this.shelf.resident(this.keyspace, this.keyOf(page));
   }

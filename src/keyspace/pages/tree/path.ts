@@ -29,9 +29,14 @@ export class Path {
   private leads = false;
   /** Position of the leaf's first slot in the tree; NaN: unknown. */
   private leafPosition = Number.NaN;
+  /** Id of a leaf that the store has not kept. */
+  private readonly passing: number;
+  /** Number of the page that was entered last. */
+  private entered = 0;
 
   constructor(store: PageStore) {
     this.store = store;
+    this.passing = store.newSlot();
   }
 
   get leaf(): number {
@@ -40,6 +45,11 @@ export class Path {
 
   get slot(): number {
     return this.slots[this.depth] as number;
+  }
+
+  /** Must precede each change of the leaf, which the store may not have kept. */
+  keepLeaf(): void {
+    if (this.leaf === this.passing) this.ids[this.depth] = this.store.find(this.entered);
   }
 
   /** Leads to the first slot of a tree whose only page is `leaf`. */
@@ -73,7 +83,9 @@ export class Path {
     const { store } = this;
     const at = store.start + headerBytes + slot * innerSlotBytes + childPageOffset;
     const kind = store.buffer[store.start];
-    const id = store.find(getU48(store.view, at));
+    const page = getU48(store.view, at);
+    const id = depth + 1 === this.depth ? store.read(page, this.passing) : store.find(page);
+    this.entered = page;
     store.open(id);
     const { buffer, start } = store;
     if (buffer[start] !== kind || buffer[start + levelOffset] !== this.depth - depth - 1)

@@ -193,6 +193,7 @@ export class Tree extends TreeState {
     const { collection, path, wanted } = this;
     for (;;) {
       if (!collection.isSinglePage && this.top === 0) this.createTop();
+      path.keepLeaf();
       if (this.write()) break;
       if (!collection.editor.packForInsert(path.leaf)) {
         if (collection.isSinglePage) collection.moveToPages();
@@ -215,6 +216,7 @@ export class Tree extends TreeState {
   private replace(position = 0): void {
     const { collection, path, wanted } = this;
     const { store } = collection;
+    path.keepLeaf();
     const { value } = this.element;
     if (value.length === wanted.value.length && !this.isLong(value)) {
       store.beforeUpdate(path.leaf);
@@ -240,6 +242,7 @@ export class Tree extends TreeState {
 
   private removeSlots(number: number): void {
     const { collection, path } = this;
+    path.keepLeaf();
     this.reportRemoval(number);
     this.release(number);
     collection.editor.removeSlots(path.leaf, path.slot, number);

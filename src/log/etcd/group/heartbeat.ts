@@ -28,9 +28,9 @@ const incarnationBytes = 16;
  * Otherwise each new leader would be further ahead.
  */
 const catchUpSpeed = 15 / 16;
-/** A longer time between two renewals is an interruption. A part of `validMs`, like the next one. */
+/** If this part of `validMs` passes without a renewal, etcd was interrupted. */
 const interruptionShare = 0.5;
-/** The other nodes get this long to renew their lives after an interruption. */
+/** The other nodes then get this part of `validMs` to renew their lives. */
 const graceShare = 0.25;
 
 /** The clocks when a renewal was sent. */
