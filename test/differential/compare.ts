@@ -227,6 +227,9 @@ function sameTree(
   if (typeof one !== "string" || !one.startsWith("-")) {
     const words = args.slice(0, 2).join(" ").toLowerCase();
     if (words === "acl dryrun" && checkedIncompletely(args[3], other)) return true;
+    const countsKeys = /^(.intercard|b?.mpop|z(union|inter|diff)|eval|fcall)/i.test(`${args[3]}`);
+    const isUnchecked = other === "+OK" && countsKeys && hasLooseNumber(args.slice(4, 6));
+    if (words === "acl dryrun" && isUnchecked) return true;
     const isRefused = other === "-ERR Invalid arguments specified for command";
     if (words.startsWith("command getkeys") && isRefused && hasLooseNumber(args)) return true;
     // In Strongroom's scripts, every NaN has the same sign.
