@@ -129,10 +129,10 @@ export class Leadership {
     void this.settle(this.term).catch(() => {});
   }
 
-  /** Closes clients that have waited too long, also while the log cannot be reached. */
-  abandonLate(): void {
+  /** True if the clients of a write have waited too long for its outcome. */
+  get isLate(): boolean {
     const { proposer, node } = this.runtime;
-    if (node.clock.monotonicMs() - proposer.oldestMs > outcomeMsMax) proposer.abandon();
+    return node.clock.monotonicMs() - proposer.oldestMs > outcomeMsMax;
   }
 
   /** Answers the writes that did not get into the log, once that is certain. */

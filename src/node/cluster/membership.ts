@@ -98,14 +98,11 @@ export class Membership {
   /** Call it a few times per second. */
   tick(): void {
     const { applier, node } = this.runtime;
-    this.leadership.abandonLate();
+    this.checkLog();
     this.enroll();
     void this.spreadLeaders();
     if (this.log.leads) this.checkLeader();
-    else {
-      this.cutOff = false;
-      if (applier.haltedBy === null) void this.register();
-    }
+    else if (applier.haltedBy === null) void this.register();
     if (!this.leadership.serves || !node.keeper.exists) return;
     this.slotMoves?.tick();
     node.cluster?.groups?.publish(this.runtime.engine.slots.text, this.log.self.incarnation);
@@ -128,7 +125,6 @@ export class Membership {
   private checkLeader(): void {
     const { applier, executor, node } = this.runtime;
     const now = node.clock.monotonicMs();
-    this.checkLog(now);
     const refuses = this.leadership.serves && this.runtime.writeRefusal !== null;
     if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
     else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
@@ -174,13 +170,14 @@ export class Membership {
 
   /**
    * Bounds the time that clients wait while the log does not answer. Another node may lead by then,
-   * so the outcome of their writes is open.
+   * so the outcome of their writes is open. New writes are not accepted meanwhile: a client that
+   * sends its write again after each closed connection would have it executed many times.
    */
-  private checkLog(now: number): void {
-    const { runtime, log } = this;
-    const waits = now - runtime.proposer.oldestMs > answerMsMax;
+  private checkLog(): void {
+    const { runtime, log, leadership } = this;
+    const waits = runtime.node.clock.monotonicMs() - runtime.proposer.oldestMs > answerMsMax;
     // `mayRead` alone proves nothing: a log may want to confirm every read.
-    const silent = waits && !log.mayRead && this.leadership.serves;
+    const silent = leadership.isLate || (waits && !log.mayRead && leadership.serves);
     if (silent) runtime.proposer.abandon();
     if (silent === this.cutOff) return;
     this.cutOff = silent;

@@ -33,6 +33,8 @@ test("unreachable: a write without an outcome ends its client; the node can stop
   expect(client.closed).toBe(false);
   aheadMs = 5000;
   await until(() => client.closed);
+  // It could still serve reads. But it would close the client of each new write in the same way.
+  expect([cluster.group.leader?.mayRead, node.cluster?.leads]).toEqual([true, false]);
   await node.close();
   expect(reply.take().length).toBe(0);
 }, 15_000);
