@@ -51,6 +51,10 @@ export interface ForwardingDeps {
 
 type Operation = (...args: unknown[]) => Promise<Applied>;
 
+function errorAt({ nodeId }: Member, error: StrongroomError): StrongroomError {
+  return new StrongroomError(error.code, `node ${nodeId}: ${error.message}`, { cause: error });
+}
+
 export class KeyForwarding {
   private readonly deps: ForwardingDeps;
 
@@ -103,7 +107,13 @@ export class KeyForwarding {
     const { leader, self } = view;
     if (leader === null || leader.incarnation === self.incarnation)
       throw new StrongroomError("CLUSTER_NO_LEADER");
-    return (await peers.to(leader).keys(name, args)) as Applied;
+    try {
+      return (await peers.to(leader).keys(name, args)) as Applied;
+    } catch (error) {
+      // Each node has its own KEK settings. The operator must learn which node to correct.
+      const isOfKek = error instanceof StrongroomError && error.code.startsWith("KEK_");
+      throw isOfKek ? errorAt(leader, error) : error;
+    }
   }
 
   /** @returns the result of this node. @throws an error that names the node that has failed. */
@@ -115,9 +125,7 @@ export class KeyForwarding {
       } catch (error) {
         // That node may have finished its rewrite.
         if (isStrongroomError(error, "REWRITE_NOT_FOUND")) return;
-        if (!(error instanceof StrongroomError)) throw error;
-        const text = `node ${member.nodeId}: ${error.message}`;
-        throw new StrongroomError(error.code, text, { cause: error });
+        throw error instanceof StrongroomError ? errorAt(member, error) : error;
       }
     };
     const [result] = await Promise.all([this.here(name, args), ...liveOthers(view).map(ask)]);

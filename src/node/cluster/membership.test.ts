@@ -196,6 +196,11 @@ test("membership: every node accepts key operations, and the leader runs them on
   const epoch = one.capability().localEpochs[keyId] as number;
   await one.registerWriter(fresh());
   expect(one.capability().localEpochs[keyId]).toBe(epoch + 1);
+  // The operator learns which node cannot use its KEK.
+  const leaderKeks = [...providers[nodes.indexOf(leader)]!.made.values()];
+  for (const kek of leaderKeks) kek.gone = true;
+  await expect(one.rotate(fresh(), "log", 0)).rejects.toThrow(/^\[KEK_\w+\] node [abc]: /);
+  for (const kek of leaderKeks) kek.gone = false;
   // A node that could not start again with the other KEK keeps this one.
   const third = { openKek: new Providers().open };
   const joined = await cluster.open("d", { keks: ["test:b"] }, third);
