@@ -323,10 +323,9 @@ export interface Engine {
 
   /**
    * True if reads may run now (always, on the embedded log). False if they need a barrier: the
-   * engine then calls `client.readReady()` once after the barrier. `local` asks for reads without a
-   * barrier (READONLY).
+   * engine then calls `client.readReady()` once after the barrier.
    */
-  mayRead(client: Client, local: boolean): boolean;
+  mayRead(client: Client): boolean;
 
   /**
    * EXEC. With a write among them, all commands take one place in the log; otherwise they run at

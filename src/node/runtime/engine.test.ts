@@ -24,11 +24,11 @@ test("engine: without the lead, reads wait for one barrier of the log", async ()
       ready++;
     },
   };
-  expect(engine.mayRead(client, false)).toBe(true);
+  expect(engine.mayRead(client)).toBe(true);
   let lead = (): void => {};
   const barrier = () => new Promise<void>((resolve) => (lead = resolve));
   Object.assign(log, { mayRead: false, barrier });
-  expect([engine.mayRead(client, false), engine.mayRead(client, true)]).toEqual([false, true]);
+  expect(engine.mayRead(client)).toBe(false);
   await new Promise((resolve) => setImmediate(resolve));
   expect(ready).toBe(0);
   lead();

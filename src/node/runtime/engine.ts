@@ -238,9 +238,9 @@ export class GroupEngine implements Engine {
     return flusher.full || space.crowded;
   }
 
-  mayRead(client: Client, local: boolean): boolean {
+  mayRead(client: Client): boolean {
     const { log } = this.deps;
-    if (local || log.mayRead) return true;
+    if (log.mayRead) return true;
     log.barrier().then(
       () => client.readReady(),
       // The log is closed, or another node leads: this node cannot answer.

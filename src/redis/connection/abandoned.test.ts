@@ -43,3 +43,12 @@ test("abandoned: a confirmation is valid for one command only", () => {
   expect(client.transport.sent()).toBe("");
   expect(server.engine.barred).toHaveLength(2);
 });
+
+test("abandoned: a leader checks its term again for commands that arrive later", () => {
+  const client = new FakeServer().connect();
+  const { engine } = client.server;
+  expect(client.call("get a", "get b")).toBe("$-1\r\n$-1\r\n");
+  engine.barrier = true;
+  expect(client.call("readonly", "get a", "readwrite", "get a")).toBe("+OK\r\n$-1\r\n+OK\r\n");
+  expect(engine.barred).toHaveLength(1);
+});

@@ -29,6 +29,10 @@ export abstract class ClientState implements OutputGuard {
   private noting: QueuedCommand | null = null;
   /** Commands need further checks. */
   protected guarded = false;
+  /** The barrier or the promise that the waiting command needs has completed. */
+  protected passed = false;
+  /** This node has led after the commands that are being parsed had arrived. */
+  protected confirmed = false;
   /** Reads are noted for CLIENT TRACKING. */
   protected tracked = false;
   /** The user may not run everything. */

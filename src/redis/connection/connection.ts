@@ -350,7 +350,7 @@ export class Connection extends Dispatcher {
       this.perform();
       if (writer.pending > outputBytesHigh && !this.overLimit) this.awaitOutput();
     }
-    this.parsing = false;
+    this.parsing = this.confirmed = false;
     this.relay?.flush();
     if (this.closed) {
       parser.close();

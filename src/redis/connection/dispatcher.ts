@@ -64,8 +64,6 @@ export abstract class Dispatcher
 
   protected halt: PauseReason = running;
   protected waiting: WaitingCommand | null = null;
-  /** The barrier or the promise that the waiting command needs has completed. */
-  protected passed = false;
   private readonly args = new Args();
   /** CLIENT REPLY SKIP: discard the reply of the current command. */
   private skipping = false;
@@ -247,7 +245,7 @@ export abstract class Dispatcher
     const isWrite = entry.isWrite || spec !== entry.spec;
     const isRead = !isWrite || (this.idle && engine.changesNothing(spec, db, args));
     if (!isRead) this.submit(entry, args, db, spec);
-    else if (!this.passed && !engine.mayRead(this, this.session.localReads)) {
+    else if (!this.mayRead()) {
       entry.stats.calls--;
       this.waitWith(barrier, entry, args);
     } else if (this.idle) this.read(entry, args, db);
@@ -255,6 +253,13 @@ export abstract class Dispatcher
       this.order.deferRead(entry, copyArgs(args), db);
       this.boundDeferred();
     }
+  }
+
+  /** If false, `readReady` follows. A leader reads two clocks, so a pipeline asks only once. */
+  private mayRead(): boolean {
+    if (this.passed || this.confirmed || this.session.localReads) return true;
+    this.confirmed = this.server.engine.mayRead(this);
+    return this.confirmed;
   }
 
   private submit(entry: TableEntry, args: Args, db: number, spec: CommandSpec): void {
@@ -348,7 +353,7 @@ export abstract class Dispatcher
       this.waitWith(order, entry, args);
       return;
     }
-    if (reads && !this.passed && !this.server.engine.mayRead(this, this.session.localReads)) {
+    if (reads && !this.mayRead()) {
       this.waitWith(barrier, entry, args);
       return;
     }

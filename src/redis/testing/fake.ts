@@ -95,8 +95,8 @@ export class FakeEngine implements Engine {
     this.perform(spec, db, args, reply);
   }
 
-  mayRead(client: Client, local: boolean): boolean {
-    if (!this.barrier || local) return true;
+  mayRead(client: Client): boolean {
+    if (!this.barrier) return true;
     this.barred.push(client);
     return false;
   }
