@@ -124,7 +124,7 @@ func checkHistories(path, directory string) error {
 	sort.Strings(objects)
 	unchecked := 0
 	for _, object := range objects {
-		history := histories[object]
+		history := resolveAppends(histories[object])
 		switch porcupine.CheckOperationsTimeout(model, history, checkTimeMax) {
 		case porcupine.Unknown:
 			unchecked++
