@@ -14,8 +14,8 @@ const normalMin = 2 ** -1022;
 export function weightIn(bytes: Buffer): number {
   const short = shortDouble(bytes, 0, bytes.length);
   if (!Number.isNaN(short)) return short;
-  if (bytes.length > textBytesMax) return Number.NaN;
-  const [text = ""] = bytes.toString("latin1").split("\0", 1);
+  const [text = ""] = bytes.toString("latin1", 0, textBytesMax + 1).split("\0", 1);
+  if (text.length > textBytesMax) return Number.NaN;
   if (text === "") return 0;
   const value = parseDouble(text.replace(/^[\t-\r ]+/, "")) ?? Number.NaN;
   return value !== 0 && Math.abs(value) < normalMin ? Number.NaN : value;
