@@ -65,8 +65,8 @@ async function round(number: number): Promise<string[]> {
   return [...wrong, ...check.stdout.toString().split("\n").filter(Boolean)];
 }
 
-/** Shows errors that the nodes logged, each with its number. */
-function noteErrors(): void {
+/** Shows errors that the nodes logged, each with its number. @returns the crashes. */
+function noteErrors(): string[] {
   const counts = new Map<string, number>();
   for (const name of nodes)
     for (const line of readFileSync(join(directory, `${name}.log`), "utf8").split("\n")) {
@@ -75,6 +75,8 @@ function noteErrors(): void {
       counts.set(text, (counts.get(text) ?? 0) + 1);
     }
   for (const [text, count] of counts) note(`logged ${count} times: ${text}`);
+  const crashes = [...counts.keys()].filter((text) => text.startsWith('"crash"'));
+  return crashes.map((text) => `a node has crashed: ${text}`);
 }
 
 /** Searches the disks, the logs and the packets for the marker. */
@@ -101,8 +103,7 @@ let wrong = await compareGroups();
 note("the cluster is ready");
 const endMs = performance.now() + durationMs;
 for (let n = 1; wrong.length === 0 && performance.now() < endMs; n++) wrong = await round(n);
-noteErrors();
-wrong.push(...(await findPlaintext()));
+wrong.push(...noteErrors(), ...(await findPlaintext()));
 for (const text of wrong) note(`WRONG: ${text}`);
 if (wrong.length > 0) note(`seed ${seed}; logs and histories are in ${directory}`);
 await cluster.stop();

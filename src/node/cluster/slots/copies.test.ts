@@ -6,12 +6,15 @@ import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import type { GroupRuntime } from "../../runtime/group-runtime.ts";
 import { openTestNode, type TestNode } from "../../testing/harness.ts";
 import { SlotCopies } from "./copies.ts";
+import { OwnSide } from "./group-side.ts";
 
 function copiesOf({ node }: TestNode, slots = allSlots, deletes = false): SlotCopies {
   const { keyring: runtime } = node as unknown as { keyring: GroupRuntime };
   const { engine, databases } = runtime;
   const monotonicMs = (): number => 0;
-  const copies = new SlotCopies({ engine, databases, monotonicMs }, parseSlots(slots), deletes);
+  const needLeader = (): void => new OwnSide(runtime).needLeader();
+  const deps = { engine, databases, monotonicMs, needLeader };
+  const copies = new SlotCopies(deps, parseSlots(slots), deletes);
   databases.resident.changeObservers.add(copies);
   return copies;
 }
@@ -50,4 +53,13 @@ test("copies: only keys of the slots count, and a deletion reads no values", asy
   expect(copies.changes).toBe(1);
   expect(scanned(copies)).toEqual(["a false"]);
   await opened.node.close();
+});
+
+test("copies: a move that outlasts its node ends with an error that is no crash", async () => {
+  const opened = await openTestNode(new MemoryDisk());
+  const copies = copiesOf(opened);
+  await opened.run("set", "a", "1");
+  await opened.node.engine.evictAll();
+  await opened.node.close();
+  expect(() => copies.nextChanged()).toThrow("[NODE_STOPPING]");
 });

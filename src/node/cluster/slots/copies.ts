@@ -30,6 +30,8 @@ export interface CopiesDeps {
   readonly engine: Pick<Engine, "read">;
   readonly databases: Databases;
   readonly monotonicMs: () => number;
+  /** @throws StrongroomError if the node may not read any more. Its store may be closed then. */
+  readonly needLeader: () => void;
 }
 
 export class SlotCopies implements ChangeObserver {
@@ -74,7 +76,7 @@ export class SlotCopies implements ChangeObserver {
 
   /**
    * Reads the next part of the scan. Null: all keys were read.
-   * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED.
+   * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED; as `needLeader`.
    */
   next(): MovedKey[] | null {
     if (this.isScanned) return null;
@@ -110,7 +112,8 @@ export class SlotCopies implements ChangeObserver {
   /** Continues large collections, then calls `step` until it returns false or the part is full. */
   private part(step: (context: CommandContext) => boolean, msMax = partMsMax): MovedKey[] {
     const { queue, values } = this;
-    const { engine, monotonicMs } = this.deps;
+    const { engine, monotonicMs, needLeader } = this.deps;
+    needLeader();
     const begin = monotonicMs();
     let failure: unknown = null;
     // The engine would turn an error into a reply for clients.

@@ -37,10 +37,12 @@ export class OwnSide implements GroupSide {
     this.runtime = runtime;
   }
 
-  private needLeader(): void {
-    const { following, applier } = this.runtime;
+  /** @throws NODE_NOT_LEADER, NODE_STOPPING, or the reason of a halt. */
+  needLeader(): void {
+    const { following, applier, state } = this.runtime;
     const error = following ?? applier.haltedBy;
     if (error !== null) throw error;
+    if (state === "stopping") throw new StrongroomError("NODE_STOPPING");
   }
 
   async state(): Promise<SlotState> {

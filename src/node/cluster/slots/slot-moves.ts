@@ -12,7 +12,7 @@ import {
   type SlotTable,
 } from "../../../keyspace/slots/state.ts";
 import type { GroupRuntime } from "../../runtime/group-runtime.ts";
-import { SlotCopies } from "./copies.ts";
+import { type CopiesDeps, SlotCopies } from "./copies.ts";
 import { OwnSide } from "./group-side.ts";
 import { beginMove, finishMove, type MoveDeps, runMove } from "./move.ts";
 import { answer, RemoteSide } from "./wire.ts";
@@ -36,6 +36,7 @@ export class SlotMoves {
   private readonly runtime: GroupRuntime;
   private readonly own: OwnSide;
   private readonly deps: MoveDeps;
+  private readonly source: CopiesDeps;
   private isMoving = false;
   private isDeleting = false;
 
@@ -46,12 +47,13 @@ export class SlotMoves {
     const monotonicMs = (): number => clock.monotonicMs();
     this.runtime = runtime;
     this.own = new OwnSide(runtime);
+    this.source = { engine, databases, monotonicMs, needLeader: () => this.own.needLeader() };
     this.deps = {
       source: groups.own,
       own: this.own,
       group: (number) => new RemoteSide((request) => groups.call(number, request)),
       watch: (slots) => {
-        const copies = new SlotCopies({ engine, databases, monotonicMs }, slots);
+        const copies = new SlotCopies(this.source, slots);
         changeObservers.add(copies);
         return copies;
       },
@@ -125,12 +127,10 @@ export class SlotMoves {
 
   private async deleteLeftover(): Promise<void> {
     const { own, deps } = this;
-    const { engine, databases } = this.runtime;
-    const { monotonicMs } = deps;
     const state = await own.state();
     const text = state.rows.get(leftoverRow) ?? "";
     const row = { name: leftoverRow, from: text, to: text };
-    const keys = new SlotCopies({ engine, databases, monotonicMs }, state.leftover, true);
+    const keys = new SlotCopies(this.source, state.leftover, true);
     for (let part = keys.next(); part !== null; part = keys.next()) {
       if (part.length > 0 && !(await own.write(row, part))) return;
       await deps.scheduler.delay(pauseMs);
