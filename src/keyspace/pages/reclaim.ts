@@ -1,8 +1,8 @@
 /**
  * Lists the pages of a deleted collection, so that a background job can delete them in small steps.
- * COPY lists the pages of its source in the same way.
  * Each page follows all pages that it refers to. After an interruption the job starts again from
- * the root record: what is still stored can still be found.
+ * the root record: what is still stored can still be found. COPY lists the pages of its source in
+ * the same way.
  * @module
  */
 import { Element } from "./page/element.ts";

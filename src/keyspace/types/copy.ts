@@ -11,7 +11,7 @@ import { ResidentPages } from "../resident/page-store.ts";
 import type { ResidentSet } from "../resident/resident.ts";
 import { allPagesBytes } from "./changed-pages.ts";
 
-/** The copy is written in one step and stays in memory until the next flush. */
+/** Bytes of pages that one command may change. They stay in memory until the next flush. */
 export const commandChangeMax = 512 << 20;
 
 function opened(resident: ResidentSet, id: number): Collection {

@@ -31,7 +31,7 @@ export abstract class ClientState implements OutputGuard {
   protected guarded = false;
   /** The barrier or the promise that the waiting command needs has completed. */
   protected passed = false;
-  /** This node has led after the commands that are being parsed had arrived. */
+  /** True if this node has checked that it leads since the current commands arrived. */
   protected confirmed = false;
   /** Reads are noted for CLIENT TRACKING. */
   protected tracked = false;
