@@ -155,7 +155,7 @@ export async function openKeyMaterial(
       const formerNodeId = rebuild?.formerNodeId ?? null;
       const ids = { nodeId, formerNodeId, servedBy: known?.nodeId ?? null };
       const input = { disk, dataDir, primitives, keks, waiting, encryption, reading, ...ids };
-      const document = await rebuildDocument(input, keystore);
+      const document = await rebuildDocument({ ...input, inCluster: root !== undefined }, keystore);
       confirm(document);
       const keeper = new SidecarKeeper(disk, dataDir, macs, document);
       return { document, keeper, keystore, macs, first: false, rebuilt: true };

@@ -52,6 +52,7 @@ export interface RebuildInput {
   readonly formerNodeId: string | null;
   /** The node that served the database, from the state directory. */
   readonly servedBy: string | null;
+  readonly inCluster: boolean;
   /** True if nothing will be sealed under the node id. The id may then stay unknown. */
   readonly reading: boolean;
 }
@@ -110,11 +111,12 @@ function beyond(lastSeen: number): number {
  * here.
  */
 function nodeIdFor(
-  { nodeId, formerNodeId, servedBy, reading }: RebuildInput,
+  { nodeId, formerNodeId, servedBy, reading, inCluster }: RebuildInput,
   stored: string | null,
   wrote: (fullNodeId: bigint) => boolean,
 ): string {
-  const known = stored ?? formerNodeId;
+  // A snapshot contains the id of the node that sent it.
+  const known = inCluster ? (formerNodeId ?? stored) : (stored ?? formerNodeId);
   if (known !== null && nodeId !== null && known !== nodeId)
     throw new StrongroomError("NODE_ID_CHANGED", `created by node ${known}`);
   const id = known ?? nodeId ?? servedBy;
