@@ -19,7 +19,7 @@ export default defineConfig({
       {
         test: {
           name: "unit",
-          include: ["{src,native,bench,sim}/**/*.test.ts"],
+          include: ["{src,native,bench}/**/*.test.ts"],
           setupFiles: ["test/support/event-loop.ts"],
           testTimeout: 120_000,
           hookTimeout: 60_000,

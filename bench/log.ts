@@ -7,9 +7,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LogIndex } from "../src/base/brand.ts";
-import { openSegmentLog, type SegmentLog } from "../src/log/segments/open.ts";
 import { NodeDisk } from "../src/platform/disk/disk.ts";
 import { systemScheduler as scheduler } from "../src/platform/process/scheduler.ts";
+import { openSegmentLog, type SegmentLog } from "../src/storage/log/segments/open.ts";
 
 const batchKiB = [4, 64, 256, 800];
 const fileBytes = 64 * 1024 * 1024;

@@ -6,14 +6,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { noLogDigest } from "../src/codec/logentry.ts";
-import { keyRecord } from "../src/codec/record.ts";
+import { noLogDigest } from "../src/formats/codec/log-entry.ts";
+import { keyRecord } from "../src/formats/codec/record.ts";
 import { loadPrimitives } from "../src/platform/crypto/primitives.ts";
 import { systemRandom as random } from "../src/platform/crypto/random.ts";
 import { NodeDisk } from "../src/platform/disk/disk.ts";
 import { systemScheduler as scheduler } from "../src/platform/process/scheduler.ts";
-import { RecordIndex } from "../src/store/segments/index/record-index.ts";
-import { openSegmentStore, type SegmentStore } from "../src/store/segments/store.ts";
+import { RecordIndex } from "../src/storage/store/segments/index/record-index.ts";
+import { openSegmentStore, type SegmentStore } from "../src/storage/store/segments/store.ts";
 
 const indexKeys = 1_000_000;
 const recordBytes = 1024;

@@ -17,19 +17,19 @@ import type { AuditLog } from "./audit/log.ts";
 import { openAuditLog } from "./audit/place.ts";
 import { StrongroomError } from "./base/errors.ts";
 import { type Argument, Session } from "./library/session.ts";
-import type { NodeOptions, NodeStatus, RotateResult } from "./node/api.ts";
-import { cacheBytesFor, valueBytesFor } from "./node/memory-budget.ts";
-import { openNode, type StrongroomNode } from "./node/startup/open.ts";
-import { defaultStateDir } from "./node/startup/state-directory.ts";
+import { openNode, type StrongroomNode } from "./node/open.ts";
+import { defaultStateDir } from "./node/state-directory.ts";
 import { NodeDisk } from "./platform/disk/disk.ts";
 import { systemClock } from "./platform/process/clock.ts";
 import { memoryBytes } from "./platform/process/memory.ts";
 import { systemScheduler } from "./platform/process/scheduler.ts";
+import type { NodeOptions, NodeStatus, RotateResult } from "./replica/api/api.ts";
+import { cacheBytesFor, valueBytesFor } from "./replica/api/memory-budget.ts";
 import { type Value as RawValue, ReplyError } from "./resp/values.ts";
 
 export type { ErrorCode } from "./base/errors.ts";
 export type { Argument } from "./library/session.ts";
-export type { KeyStatus, NodeStatus, RotateResult } from "./node/api.ts";
+export type { KeyStatus, NodeStatus, RotateResult } from "./replica/api/api.ts";
 export { ReplyError, StrongroomError };
 
 /** Settings, with the defaults of the command line. Sizes are in bytes. */

@@ -1,6 +1,6 @@
 /*
- * The parts of the frame and record formats that the addon needs. src/files/framing.ts and
- * src/codec/record.ts define them, and the numbers must match.
+ * The parts of the frame and record formats that the addon needs. src/formats/files/framing.ts and
+ * src/formats/codec/record.ts define them, and the numbers must match.
  */
 #ifndef STRONGROOM_FORMATS_H
 #define STRONGROOM_FORMATS_H

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { makeKeyFile } from "../../src/cli/keyfile.ts";
+import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import type { ClusterOptions } from "./options.ts";

@@ -6,15 +6,15 @@ import { readFileSync } from "node:fs";
 import { StrongroomError } from "../base/errors.ts";
 import { clusterAddresses } from "../cli/settings/cluster.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
-import type { EtcdServers } from "../log/etcd/client/channel.ts";
-import { openEtcdGroups } from "../log/etcd/groups.ts";
-import { openEtcdRoot } from "../log/etcd/open.ts";
-import type { ClusterParts } from "../node/peer-api.ts";
-import { PeerConnections } from "../peers/network.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { GrpcConnection } from "../platform/net/grpc.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { patientScheduler } from "../platform/process/scheduler.ts";
+import type { ClusterParts } from "../replica/api/peer-api.ts";
+import { PeerConnections } from "../servers/peers/network.ts";
+import type { EtcdServers } from "../storage/log/etcd/client/channel.ts";
+import { openEtcdGroups } from "../storage/log/etcd/groups.ts";
+import { openEtcdRoot } from "../storage/log/etcd/open.ts";
 
 export interface Cluster extends ClusterParts {
   readonly peers: PeerConnections;

@@ -6,23 +6,23 @@
 import type { Audit } from "../audit/event.ts";
 import { descriptorsLeast, shareDescriptors } from "../base/descriptors.ts";
 import { StrongroomError } from "../base/errors.ts";
-import type { Logger } from "../cli/logger.ts";
-import { loggableFields } from "../cli/logger.ts";
-import type { Listening } from "../cli/serve.ts";
+import type { Logger } from "../cli/serve/logger.ts";
+import { loggableFields } from "../cli/serve/logger.ts";
+import type { Listening } from "../cli/serve/serve.ts";
+import type { StopRequest } from "../cli/serve/stop.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
-import type { StopRequest } from "../cli/stop.ts";
-import { commands } from "../commands/table.ts";
-import { openAclFile } from "../net/acl-file.ts";
-import { type ListenOptions, serveRedis } from "../net/listen.ts";
-import type { ClusterView } from "../node/peer-api.ts";
-import type { StrongroomNode } from "../node/startup/open.ts";
-import { ClusterConnections } from "../peers/cluster.ts";
-import type { PeerConnections } from "../peers/network.ts";
+import type { StrongroomNode } from "../node/open.ts";
 import { descriptorsMax } from "../platform/disk/descriptors.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
-import type { ServerOptions, TlsPaths } from "../redis/config/options.ts";
-import { commandMetrics } from "../redis/server/command-metrics.ts";
-import { replaceEngine } from "../redis/server/engine-change.ts";
+import type { ClusterView } from "../replica/api/peer-api.ts";
+import { openAclFile } from "../servers/net/acl-file.ts";
+import { type ListenOptions, serveRedis } from "../servers/net/listen.ts";
+import { ClusterConnections } from "../servers/peers/cluster.ts";
+import type { PeerConnections } from "../servers/peers/network.ts";
+import type { ServerOptions, TlsPaths } from "../servers/redis/config/options.ts";
+import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
+import { replaceEngine } from "../servers/redis/server/engine-change.ts";
+import { commands } from "../state/commands/table.ts";
 
 /** The PEM files of the client port. */
 function pems(settings: Settings): TlsPaths {

@@ -11,20 +11,20 @@ import { homedir } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { alarmMessages } from "../cli/alarms.ts";
 import type { CliContext } from "../cli/context.ts";
-import { type Logger, loggableFields, openLogger } from "../cli/logger.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
-import type { ServedNode } from "../cli/serve.ts";
+import { alarmMessages } from "../cli/serve/alarms.ts";
+import { type Logger, loggableFields, openLogger } from "../cli/serve/logger.ts";
+import type { ServedNode } from "../cli/serve/serve.ts";
+import { StopRequest } from "../cli/serve/stop.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
-import { StopRequest } from "../cli/stop.ts";
 import { lockForReading } from "../cli/verify/lock.ts";
-import type { NodeOptions } from "../node/api.ts";
-import type { StrongroomNode } from "../node/startup/open.ts";
-import type { PeerConnections } from "../peers/network.ts";
+import type { StrongroomNode } from "../node/open.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemClock } from "../platform/process/clock.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import type { PeerConnections } from "../servers/peers/network.ts";
 
 // Every small Buffer keeps the whole pool that it was cut from. With the default pool of 64 KiB,
 // long-lived names and MACs of a few dozen bytes retained 30 MiB after an hour.
@@ -97,7 +97,7 @@ function nodeOptions(settings: Settings): NodeOptions {
 }
 
 async function openServed(settings: Settings, stop: StopRequest, logger: Logger, audit: Audit) {
-  const { openNode } = await import("../node/startup/open.ts");
+  const { openNode } = await import("../node/open.ts");
   const shutdown = (): Promise<void> => {
     stop.request({ kind: "shutdown" });
     return new Promise(() => {});
@@ -142,7 +142,7 @@ const parts: Parts<StrongroomNode & ServedNode> = {
   verifyDirectory: async (settings, keks) => {
     const { disk, random } = context;
     const { loadPrimitives } = await import("../platform/crypto/primitives.ts");
-    const { verifyDirectory } = await import("../cli/verify/directory.ts");
+    const { verifyDirectory } = await import("../node/verify/directory.ts");
     const deps = { disk, random, primitives: loadPrimitives(), stateDir: settings["state-dir"] };
     return verifyDirectory(deps, settings["data-dir"], keks);
   },

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { KnownData } from "../node/startup/known-database.ts";
+import { KnownData } from "../node/known-database.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemClock } from "../platform/process/clock.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 import type { Command } from "commander";
-import { KnownData } from "../node/startup/known-database.ts";
+import { KnownData } from "../node/known-database.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
 import { addPlaces } from "./admin/target.ts";
 import type { CliContext } from "./context.ts";

@@ -4,7 +4,7 @@
  */
 import { Command, CommanderError } from "commander";
 import { StrongroomError } from "../base/errors.ts";
-import { kekForms } from "../kek/spec.ts";
+import { kekForms } from "../crypto/kek/spec.ts";
 import { inGroups } from "./admin/groups.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
 import { addCluster } from "./cluster/commands.ts";
@@ -14,14 +14,14 @@ import { addEncryption } from "./encryption/commands.ts";
 import { addSettingFlags, sourcesHelp } from "./flags.ts";
 import { addForget } from "./forget.ts";
 import { addImport } from "./import/command.ts";
-import { makeKeyFile } from "./keyfile.ts";
+import { makeKeyFile } from "./key-file.ts";
 import { addKeys } from "./keys/commands.ts";
-import { loggableFields, openLogger } from "./logger.ts";
-import { type ServedNode, type ServeParts, serve } from "./serve.ts";
+import { loggableFields, openLogger } from "./serve/logger.ts";
+import { type ServedNode, type ServeParts, serve } from "./serve/serve.ts";
+import type { StopRequest } from "./serve/stop.ts";
 import { checkEnvironment } from "./settings/environment.ts";
 import { settingsOf } from "./settings/read.ts";
 import { renderStatus } from "./status.ts";
-import type { StopRequest } from "./stop.ts";
 import { type VerifyParts, verify } from "./verify/command.ts";
 
 export interface Parts<Node extends ServedNode> extends ServeParts<Node>, VerifyParts {}

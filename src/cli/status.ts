@@ -2,7 +2,7 @@
  * Renders the output of `status`.
  * @module
  */
-import type { NodeStatus } from "../node/api.ts";
+import type { NodeStatus } from "../replica/api/api.ts";
 import { renderBytes, renderTable } from "./table.ts";
 
 /** The lines of the output. */

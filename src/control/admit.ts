@@ -9,7 +9,7 @@
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
-import type { EntryHeader, EntryTurn } from "../codec/logentry.ts";
+import type { EntryHeader, EntryTurn } from "../formats/codec/log-entry.ts";
 import type { ControlState, Incarnation } from "./state.ts";
 
 export type Admission =

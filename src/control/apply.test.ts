@@ -1,8 +1,8 @@
 // Goal: one test per property of the writer registry and the keyring. Repeated and reordered
 // entries change nothing and do not halt. A forged entry halts and changes nothing.
 import { beforeEach, describe, expect, test } from "vitest";
-import { controlOpcodes, encodeRegistration } from "../codec/control.ts";
-import { encodeKeyChange, type KeyChange } from "../codec/keychange.ts";
+import { controlOpcodes, encodeRegistration } from "../formats/codec/control.ts";
+import { encodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
 import { classify } from "./admit.ts";
 import { identityOf } from "./planning.ts";
 import {

@@ -14,11 +14,11 @@ import {
   splitTrailer,
   stampOf,
   type Trailer,
-} from "../codec/control.ts";
-import { decodeKeyChange, type KeyChange } from "../codec/keychange.ts";
-import type { EntryHeader } from "../codec/logentry.ts";
-import { type Registration, sessionIdOf } from "../codec/registration.ts";
-import { isAsked, noStamp, type Stamp } from "../codec/stamp.ts";
+} from "../formats/codec/control.ts";
+import { decodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
+import type { EntryHeader } from "../formats/codec/log-entry.ts";
+import { type Registration, sessionIdOf } from "../formats/codec/registration.ts";
+import { isAsked, noStamp, type Stamp } from "../formats/codec/stamp.ts";
 import { applyBootstrap, applyClearIndexKey } from "./bootstrap.ts";
 import { describeChange, keepEvent } from "./events.ts";
 import type { ControlEvent } from "./history.ts";

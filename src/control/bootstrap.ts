@@ -9,12 +9,17 @@
  * @module
  */
 import type { KeyId, LogIndex } from "../base/brand.ts";
-import { type Bootstrap, decodeBootstrap, splitTrailer, stampOf } from "../codec/control.ts";
-import type { KeyChange } from "../codec/keychange.ts";
-import type { EntryHeader } from "../codec/logentry.ts";
-import { node16Of, type Registration, sessionIdOf } from "../codec/registration.ts";
-import type { Stamp } from "../codec/stamp.ts";
-import type { Purpose, Wrap } from "../codec/wraps.ts";
+import {
+  type Bootstrap,
+  decodeBootstrap,
+  splitTrailer,
+  stampOf,
+} from "../formats/codec/control.ts";
+import type { KeyChange } from "../formats/codec/key-change.ts";
+import type { EntryHeader } from "../formats/codec/log-entry.ts";
+import { node16Of, type Registration, sessionIdOf } from "../formats/codec/registration.ts";
+import type { Stamp } from "../formats/codec/stamp.ts";
+import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import { describeChange, keepEvent } from "./events.ts";
 import { needMac, type VerifyMac } from "./macs.ts";
 import {

@@ -9,8 +9,8 @@ import type { KeyId } from "../base/brand.ts";
 import { ByteWriter, equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Random } from "../base/ports.ts";
-import type { Bootstrap } from "../codec/control.ts";
-import { type Purpose, purposeNumber, type Wrap } from "../codec/wraps.ts";
+import type { Bootstrap } from "../formats/codec/control.ts";
+import { type Purpose, purposeNumber, type Wrap } from "../formats/codec/wraps.ts";
 
 /** The part of a KEK provider that this folder needs. `kek/provider.ts` implements it. */
 export interface Kek {

@@ -3,7 +3,7 @@
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
-import type { Purpose, Wrap } from "../codec/wraps.ts";
+import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import type { KeyState } from "./state.ts";
 
 export interface SidecarKey {

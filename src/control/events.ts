@@ -4,9 +4,9 @@
  * @module
  */
 import type { FullNodeId } from "../base/brand.ts";
-import type { KeyChange } from "../codec/keychange.ts";
-import type { Stamp } from "../codec/stamp.ts";
-import type { Purpose, Wrap } from "../codec/wraps.ts";
+import type { KeyChange } from "../formats/codec/key-change.ts";
+import type { Stamp } from "../formats/codec/stamp.ts";
+import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import { type ControlEvent, detailText, type EventKind } from "./history.ts";
 import type { ControlState, KeyRow } from "./state.ts";
 

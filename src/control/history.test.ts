@@ -3,8 +3,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { FullNodeId } from "../base/brand.ts";
-import { controlOpcodes } from "../codec/control.ts";
-import { encodeKeyChange, type KeyChange, wrapsDigest } from "../codec/keychange.ts";
+import { controlOpcodes } from "../formats/codec/control.ts";
+import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
 import { newestKek } from "./events.ts";
 import { detailMax, detailText, eventsMax, History } from "./history.ts";
 import { stateBytes, takeChangedRecords, toRecords } from "./records.ts";

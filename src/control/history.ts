@@ -8,8 +8,8 @@
  */
 import { assert } from "../base/assert.ts";
 import type { FullNodeId } from "../base/brand.ts";
-import { isAsked } from "../codec/stamp.ts";
-import type { Purpose } from "../codec/wraps.ts";
+import { isAsked } from "../formats/codec/stamp.ts";
+import type { Purpose } from "../formats/codec/wraps.ts";
 
 /** Number of events kept, and so of requests that are remembered. */
 export const eventsMax = 4096;

@@ -9,12 +9,12 @@
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
-import { isDiskFull } from "../files/batchfile.ts";
+import { isDiskFull } from "../formats/files/batch-file.ts";
 import type { ReadSidecar, SidecarDocument } from "./document.ts";
+import { decodeSidecar, documentOf, encodeSidecar, verifySidecar } from "./keyring-file.ts";
+import { needOlder, sameDocument } from "./keyring-file-compare.ts";
+import { sidecarBytesMax } from "./keyring-file-parse.ts";
 import type { MacSource } from "./macs.ts";
-import { decodeSidecar, documentOf, encodeSidecar, verifySidecar } from "./sidecar.ts";
-import { needOlder, sameDocument } from "./sidecar-compare.ts";
-import { sidecarBytesMax } from "./sidecar-parse.ts";
 import type { ControlState } from "./state.ts";
 
 export const sidecarFolder = "encryption";

@@ -1,8 +1,8 @@
 // Goal: one test per property of the keyring: rotation in two steps, rewrap, fence, retire,
 // cutovers, skip, feature levels, and a log that starts unencrypted.
 import { beforeEach, describe, expect, test } from "vitest";
-import { controlOpcodes } from "../codec/control.ts";
-import { encodeKeyChange, type KeyChange, wrapsDigest } from "../codec/keychange.ts";
+import { controlOpcodes } from "../formats/codec/control.ts";
+import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
 import { classify } from "./admit.ts";
 import { readSkip } from "./apply.ts";
 import { verifierOf } from "./macs.ts";

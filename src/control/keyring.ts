@@ -5,9 +5,9 @@
  * docs/formats/log-entry.md.
  * @module
  */
-import { type KeyChange, wrapsDigest } from "../codec/keychange.ts";
-import type { Stamp } from "../codec/stamp.ts";
-import { sameWraps } from "../codec/wraps.ts";
+import { type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
+import type { Stamp } from "../formats/codec/stamp.ts";
+import { sameWraps } from "../formats/codec/wraps.ts";
 import { checkRegistrations, newKey } from "./bootstrap.ts";
 import { accepted, type Draft, halt, noop, type Outcome, refused } from "./outcome.ts";
 import { checkRegistration, closeSessionsOf, dropSlices, enterRegistration } from "./registry.ts";

@@ -12,7 +12,7 @@ import {
   controlMacInput,
   encodeControlPayload,
   type Trailer,
-} from "../codec/control.ts";
+} from "../formats/codec/control.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { type ControlEntry, halt, type Outcome } from "./outcome.ts";
 

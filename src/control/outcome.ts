@@ -5,9 +5,9 @@
  */
 import type { KeyId, SessionId } from "../base/brand.ts";
 import type { ErrorCode } from "../base/errors.ts";
-import type { ControlOpcode } from "../codec/control.ts";
-import type { EntryHeader } from "../codec/logentry.ts";
-import type { Registration } from "../codec/registration.ts";
+import type { ControlOpcode } from "../formats/codec/control.ts";
+import type { EntryHeader } from "../formats/codec/log-entry.ts";
+import type { Registration } from "../formats/codec/registration.ts";
 
 export interface ControlEntry {
   readonly index: number;

@@ -6,6 +6,7 @@ import { Keystore } from "../crypto/keystore.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import { moveToKeystore, unwrapAll, unwrapDek, wrapBinding, wrapDek, wrappedKeys } from "./deks.ts";
 import { planStart } from "./guards.ts";
+import { documentOf } from "./keyring-file.ts";
 import {
   epochMax,
   epochRotateAt,
@@ -18,7 +19,6 @@ import {
   planMigration,
   planRotation,
 } from "./planning.ts";
-import { documentOf } from "./sidecar.ts";
 import { nextStep } from "./start.ts";
 import { ControlState } from "./state.ts";
 import { add, Cluster, cluster, key, nodeA, wrapsOf } from "./testing/cluster.ts";

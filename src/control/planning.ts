@@ -10,8 +10,13 @@ import type { Epoch, FullNodeId, KeyId, NodeId16, SessionId } from "../base/bran
 import { fnv1a64 } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Random } from "../base/ports.ts";
-import { node16Of, type Registration, saltBytes, sessionIdOf } from "../codec/registration.ts";
-import type { Purpose } from "../codec/wraps.ts";
+import {
+  node16Of,
+  type Registration,
+  saltBytes,
+  sessionIdOf,
+} from "../formats/codec/registration.ts";
+import type { Purpose } from "../formats/codec/wraps.ts";
 import { type Kek, newDek, type RawDek, wrapDek } from "./deks.ts";
 import { activeKey, type SidecarDocument, type SidecarKey } from "./document.ts";
 import type { ControlState } from "./state.ts";

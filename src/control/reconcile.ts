@@ -10,7 +10,7 @@ import type { ClusterId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { SidecarDocument } from "./document.ts";
 import { type Encryption, needEncryption } from "./guards.ts";
-import { matchesState, needOlder } from "./sidecar-compare.ts";
+import { matchesState, needOlder } from "./keyring-file-compare.ts";
 import type { ControlState } from "./state.ts";
 
 export type Reconciliation =

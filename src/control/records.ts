@@ -7,8 +7,8 @@
  */
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { clusterBytes } from "../codec/control.ts";
-import { purposeNumber, writeWraps } from "../codec/wraps.ts";
+import { clusterBytes } from "../formats/codec/control.ts";
+import { purposeNumber, writeWraps } from "../formats/codec/wraps.ts";
 import { type ControlEvent, eventKinds } from "./history.ts";
 import type { ControlState, Incarnation, KeyRow, KeyState, WriterRow } from "./state.ts";
 

@@ -8,9 +8,9 @@
 import { assert } from "../base/assert.ts";
 import type { FullNodeId, SessionId } from "../base/brand.ts";
 import type { ErrorCode } from "../base/errors.ts";
-import type { EntryTurn } from "../codec/logentry.ts";
-import { node16Of, type Registration, sessionIdOf } from "../codec/registration.ts";
-import type { Purpose } from "../codec/wraps.ts";
+import type { EntryTurn } from "../formats/codec/log-entry.ts";
+import { node16Of, type Registration, sessionIdOf } from "../formats/codec/registration.ts";
+import type { Purpose } from "../formats/codec/wraps.ts";
 import { type ControlState, type Incarnation, type KeyRow, placeOf } from "./state.ts";
 
 export type Verdict =

@@ -4,9 +4,9 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { controlOpcodes, encodeRegistration, splitTrailer } from "../codec/control.ts";
-import { encodeKeyChange, type KeyChange, wrapsDigest } from "../codec/keychange.ts";
-import { noLogDigest } from "../codec/logentry.ts";
+import { controlOpcodes, encodeRegistration, splitTrailer } from "../formats/codec/control.ts";
+import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
+import { noLogDigest } from "../formats/codec/log-entry.ts";
 import { applyControl } from "./apply.ts";
 import { verifierOf } from "./macs.ts";
 import { identityOf } from "./planning.ts";

@@ -6,9 +6,9 @@
 import type { Epoch, FullNodeId, KeyId, LogIndex, NodeId16 } from "../base/brand.ts";
 import { ByteReader } from "../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
-import { clusterBytes } from "../codec/control.ts";
-import { node16Of, saltBytes, sessionIdOf } from "../codec/registration.ts";
-import { requestBytes } from "../codec/stamp.ts";
+import { clusterBytes } from "../formats/codec/control.ts";
+import { node16Of, saltBytes, sessionIdOf } from "../formats/codec/registration.ts";
+import { requestBytes } from "../formats/codec/stamp.ts";
 import {
   type Purpose,
   purposeOf,
@@ -16,7 +16,7 @@ import {
   readText,
   readWraps,
   type Wrap,
-} from "../codec/wraps.ts";
+} from "../formats/codec/wraps.ts";
 import { type ControlEvent, detailText, eventKinds, eventsMax } from "./history.ts";
 import {
   afterPrefix,

@@ -14,9 +14,9 @@ import {
   encodeBootstrap,
   encodeControlPayload,
   encodeRegistration,
-} from "../codec/control.ts";
-import { encodeKeyChange, type KeyChange } from "../codec/keychange.ts";
-import { noStamp, type Stamp } from "../codec/stamp.ts";
+} from "../formats/codec/control.ts";
+import { encodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
+import { noStamp, type Stamp } from "../formats/codec/stamp.ts";
 import { activeKey, type SidecarDocument } from "./document.ts";
 import type { Encryption } from "./guards.ts";
 import { type MacSource, signControl } from "./macs.ts";

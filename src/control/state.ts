@@ -16,8 +16,8 @@ import type {
   NodeId16,
   SessionId,
 } from "../base/brand.ts";
-import { noLogDigest } from "../codec/logentry.ts";
-import type { Purpose, Wrap } from "../codec/wraps.ts";
+import { noLogDigest } from "../formats/codec/log-entry.ts";
+import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import { History } from "./history.ts";
 
 /** `decrypt-only`: not active yet, or no longer. `fenced`: no entry may use the key. */

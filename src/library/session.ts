@@ -3,20 +3,20 @@
  * @module
  */
 import { createHash } from "node:crypto";
-import { refusalOf } from "../acl/refusal.ts";
 import type { Audit, AuditEvent } from "../audit/event.ts";
 import { type ErrorCode, errorTable, StrongroomError } from "../base/errors.ts";
 import { Queue } from "../base/queue.ts";
-import { Args } from "../commands/args.ts";
-import { type CommandSpec, isWrite } from "../commands/command.ts";
-import { arityFits, arityText } from "../commands/errors.ts";
-import { commandNamed, withoutContainer } from "../commands/table.ts";
-import { CommandError } from "../keyspace/errors.ts";
-import type { Client, QueuedCommand } from "../node/engine-api.ts";
-import { writeAlone } from "../node/runtime/lone-client.ts";
-import type { StrongroomNode } from "../node/startup/open.ts";
-import { UserDirectory } from "../redis/users.ts";
+import type { StrongroomNode } from "../node/open.ts";
+import type { Client, QueuedCommand } from "../replica/api/engine-api.ts";
+import { writeAlone } from "../replica/api/lone-client.ts";
 import { type Value as RawValue, ReplyError, ValueReply } from "../resp/values.ts";
+import { UserDirectory } from "../servers/redis/users.ts";
+import { refusalOf } from "../state/acl/refusal.ts";
+import { Args } from "../state/commands/args.ts";
+import { type CommandSpec, isWrite } from "../state/commands/command.ts";
+import { arityFits, arityText } from "../state/commands/errors.ts";
+import { commandNamed, withoutContainer } from "../state/commands/table.ts";
+import { CommandError } from "../state/keyspace/errors.ts";
 
 const sha256 = (data: Uint8Array): Buffer => createHash("sha256").update(data).digest();
 

@@ -4,15 +4,15 @@
 // hand.
 
 import { expect, test } from "vitest";
-import { noLogDigest } from "../codec/logentry.ts";
-import { Args } from "../commands/args.ts";
-import { set } from "../commands/strings/set.ts";
 import { advance, classify } from "../control/admit.ts";
 import { Cluster, nodeB, sessionOf } from "../control/testing/cluster.ts";
-import type { AppendDone, ReplicatedLog } from "../log/log.ts";
-import { CommandProbe } from "./counters/latency-probe.ts";
-import type { Client } from "./engine-api.ts";
-import { Proposer } from "./replication/proposer.ts";
+import { noLogDigest } from "../formats/codec/log-entry.ts";
+import type { Client } from "../replica/api/engine-api.ts";
+import { CommandProbe } from "../replica/counters/latency-probe.ts";
+import { Proposer } from "../replica/propose/proposer.ts";
+import { Args } from "../state/commands/args.ts";
+import { set } from "../state/commands/strings/set.ts";
+import type { AppendDone, ReplicatedLog } from "../storage/log/log.ts";
 
 interface World {
   readonly cluster: Cluster;

@@ -4,7 +4,7 @@
 import { expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { Proposer } from "./replication/proposer.ts";
+import { Proposer } from "../replica/propose/proposer.ts";
 import { damagedDisk, rotStore } from "./testing/damage.ts";
 import { fresh, openTestNode, type TestNode, until } from "./testing/harness.ts";
 

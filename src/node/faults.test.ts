@@ -2,15 +2,15 @@
 // appends nothing to the log after a halt, and keeps the log bounded.
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
-import { Args } from "../commands/args.ts";
-import type { CommandSpec } from "../commands/command.ts";
-import { commandNamed } from "../commands/table.ts";
-import { blockBytes } from "../files/framing.ts";
-import { openKek as openProvider } from "../kek/open.ts";
-import type { KekProvider } from "../kek/provider.ts";
+import { openKek as openProvider } from "../crypto/kek/open.ts";
+import type { KekProvider } from "../crypto/kek/provider.ts";
+import { blockBytes } from "../formats/files/framing.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { RespWriter } from "../resp/writer.ts";
-import { rewriteFile } from "../store/testing/faults.ts";
+import { Args } from "../state/commands/args.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
+import { commandNamed } from "../state/commands/table.ts";
+import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { damagedDisk } from "./testing/damage.ts";
 import { openTestNode, type TestNode, testClient, until } from "./testing/harness.ts";
 

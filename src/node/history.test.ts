@@ -4,15 +4,15 @@
 // entries to a new log, as the scripts in test/attacks do.
 import { expect, test } from "vitest";
 import type { GroupId } from "../base/brand.ts";
-import { bootstrapIn, controlOpcodes, encodeBootstrap, stampOf } from "../codec/control.ts";
-import { entryHeaderBytes, logDigestOf } from "../codec/logentry.ts";
 import { readSidecar } from "../control/keeper.ts";
-import { openSegmentLog, type SegmentLog } from "../log/segments/open.ts";
-import { appendOne } from "../log/suite.ts";
-import { entriesOf } from "../log/testing/segments.ts";
+import { bootstrapIn, controlOpcodes, encodeBootstrap, stampOf } from "../formats/codec/control.ts";
+import { entryHeaderBytes, logDigestOf } from "../formats/codec/log-entry.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { openSegmentLog, type SegmentLog } from "../storage/log/segments/open.ts";
+import { appendOne } from "../storage/log/suite.ts";
+import { entriesOf } from "../storage/log/testing/segments.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 /** Keeps all entries in the log. The node has a name, so that it starts without its sidecar. */

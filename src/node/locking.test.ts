@@ -2,8 +2,8 @@
 // programs or a directory that another node holds.
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import type { NodeOptions } from "./api.ts";
-import { lockDirectory } from "./startup/key-material.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import { lockDirectory } from "./key-material.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 /** Files outside the state directory. */

@@ -5,14 +5,14 @@
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import { decodeSidecar, encodeSidecar } from "../control/keyring-file.ts";
 import { macSource } from "../control/macs.ts";
-import { decodeSidecar, encodeSidecar } from "../control/sidecar.ts";
+import { openKeks } from "../crypto/kek/kek-set.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { rewriteFile } from "../store/testing/faults.ts";
-import type { NodeOptions } from "./api.ts";
-import { openKeks } from "./keystate/kek-set.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 
 const sidecar = "/data/encryption/keys.json";

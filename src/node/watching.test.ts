@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from "vitest";
 import type { Clock } from "../base/ports.ts";
-import { Args } from "../commands/args.ts";
-import { commandNamed } from "../commands/table.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import type { WatchToken } from "../replica/api/engine-api.ts";
 import { RespWriter } from "../resp/writer.ts";
-import type { WatchToken } from "./engine-api.ts";
+import { Args } from "../state/commands/args.ts";
+import { commandNamed } from "../state/commands/table.ts";
 import { openTestNode, type TestNode, testClient, until } from "./testing/harness.ts";
 
 const nodes: TestNode[] = [];

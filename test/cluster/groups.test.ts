@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import type { KeyringInfo } from "../../src/node/key-api.ts";
+import type { KeyringInfo } from "../../src/replica/api/key-api.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
 import { freePort, pause, runProgram, temporaryFolder } from "../support/server.ts";
 

@@ -2,10 +2,10 @@
 // them, and what they allow. Refused commands have the same errors.
 // Method: documented examples, and random rules and commands, on both servers.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { categories, listedCommands } from "../../src/acl/catalog.ts";
-import { commands } from "../../src/commands/table.ts";
-import { type Listening, serveRedis } from "../../src/net/listen.ts";
-import { QuickEngine } from "../../src/net/testing/quick.ts";
+import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
+import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
+import { categories, listedCommands } from "../../src/state/acl/catalog.ts";
+import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
 import { randomCommand } from "./generator.ts";
 import { Choices } from "./random.ts";

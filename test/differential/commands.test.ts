@@ -2,7 +2,7 @@
 // memory, flushed or evicted.
 // Method: send the same random commands to Redis and to the real keyspace in this process.
 import { afterAll, expect, test } from "vitest";
-import { families, scriptsOf, showReply } from "../../src/commands/testing/script.ts";
+import { families, scriptsOf, showReply } from "../../src/state/commands/testing/script.ts";
 import { Choices, seeds } from "./random.ts";
 import { redisOfTests, sendToRedis } from "./redis.ts";
 import { differenceIn } from "./restarts/difference.ts";

@@ -3,7 +3,7 @@
  * and of the elements of large hashes, in cursors, in random choices, and in remaining lifetimes.
  * @module
  */
-import { rdbType } from "../../src/commands/keys/rdb/payload.ts";
+import { rdbType } from "../../src/state/commands/rdb/payload.ts";
 import { innerCommand, innerCommands } from "./generate/scripts.ts";
 import { readTree, type Tree } from "./wire.ts";
 

@@ -3,9 +3,9 @@
 // Method: send the same changes to both servers, in the same order, and read back the changed
 // parameters.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { commands } from "../../src/commands/table.ts";
-import { type Listening, serveRedis } from "../../src/net/listen.ts";
-import { QuickEngine } from "../../src/net/testing/quick.ts";
+import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
+import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
+import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
 import { redisOfTests } from "./redis.ts";
 

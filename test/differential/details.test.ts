@@ -1,14 +1,14 @@
 // Goal: patterns and floats, where implementations differ most easily, behave as in redis-server.
 // Method: match random patterns with random keys, and add random numbers.
 import { expect, test } from "vitest";
-import { globMatches, matchesAll } from "../../src/commands/glob.ts";
+import { globMatches, matchesAll } from "../../src/state/commands/glob.ts";
 import {
   addLongDouble,
   formatLongDouble,
   type LongDouble,
   longDoubleZero,
   parseLongDouble,
-} from "../../src/commands/longdouble.ts";
+} from "../../src/state/commands/long-double.ts";
 import { Choices, seeds } from "./random.ts";
 import { redisOfTests } from "./redis.ts";
 import { readTree } from "./wire.ts";

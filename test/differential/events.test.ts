@@ -2,11 +2,11 @@
 // Method: send the same random commands to Redis and to the oracle. A connection receives the
 // events of Redis. A message that the test publishes ends the events of each command.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { Args } from "../../src/commands/args.ts";
-import { runCommand } from "../../src/commands/dispatch.ts";
-import { commandNamed } from "../../src/commands/table.ts";
-import { OracleKeyspace } from "../../src/commands/testing/oracle.ts";
 import { RespWriter } from "../../src/resp/writer.ts";
+import { Args } from "../../src/state/commands/args.ts";
+import { runCommand } from "../../src/state/commands/dispatch.ts";
+import { commandNamed } from "../../src/state/commands/table.ts";
+import { OracleKeyspace } from "../../src/state/commands/testing/oracle.ts";
 import { RawClient } from "./client.ts";
 import { randomCommand } from "./generator.ts";
 import { Choices } from "./random.ts";

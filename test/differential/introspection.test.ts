@@ -2,11 +2,11 @@
 // redis-server 7.0: arity, flags, keys, ACL categories, tips and key specifications.
 // Method: ask both servers for every command of the table, with RESP2 and RESP3.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { commands } from "../../src/commands/table.ts";
-import { type Listening, serveRedis } from "../../src/net/listen.ts";
-import { QuickEngine } from "../../src/net/testing/quick.ts";
-import { makeTable } from "../../src/redis/server/command-table.ts";
-import { serverCommands } from "../../src/redis/server/commands.ts";
+import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
+import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
+import { makeTable } from "../../src/servers/redis/server/command-table.ts";
+import { serverCommands } from "../../src/servers/redis/server/commands.ts";
+import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
 import { redisOfTests } from "./redis.ts";
 import { readTree, type Tree } from "./wire.ts";

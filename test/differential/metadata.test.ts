@@ -1,6 +1,6 @@
 // Goal: COMMAND INFO and COMMAND DOCS return the same as in redis-server 7.0.
 import { expect, test } from "vitest";
-import { commands } from "../../src/commands/table.ts";
+import { commands } from "../../src/state/commands/table.ts";
 import { redisOfTests } from "./redis.ts";
 import { readTree, type Tree } from "./wire.ts";
 

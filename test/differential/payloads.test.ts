@@ -2,14 +2,14 @@
 // restores the payloads of the other one. RESTORE also accepts the encodings of older versions.
 // Method: random values on the oracle and on Redis. The test writes the old encodings itself.
 import { expect, test } from "vitest";
-import { Args } from "../../src/commands/args.ts";
-import { runCommand } from "../../src/commands/dispatch.ts";
-import { encodeEntry, joinEntries } from "../../src/commands/keys/rdb/listpack.ts";
-import { rdbType, sealPayload } from "../../src/commands/keys/rdb/payload.ts";
-import { encodeLength, encodeString } from "../../src/commands/keys/rdb/strings.ts";
-import { commandNamed } from "../../src/commands/table.ts";
-import { OracleKeyspace } from "../../src/commands/testing/oracle.ts";
 import { RespWriter } from "../../src/resp/writer.ts";
+import { Args } from "../../src/state/commands/args.ts";
+import { runCommand } from "../../src/state/commands/dispatch.ts";
+import { encodeEntry, joinEntries } from "../../src/state/commands/rdb/listpack.ts";
+import { rdbType, sealPayload } from "../../src/state/commands/rdb/payload.ts";
+import { encodeLength, encodeString } from "../../src/state/commands/rdb/strings.ts";
+import { commandNamed } from "../../src/state/commands/table.ts";
+import { OracleKeyspace } from "../../src/state/commands/testing/oracle.ts";
 import { Choices } from "./random.ts";
 import { redisOfTests } from "./redis.ts";
 

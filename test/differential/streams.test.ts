@@ -3,12 +3,12 @@
 // Method: send the same random commands to Redis and to the real keyspace in this process, which
 // flushes and evicts its data again and again.
 import { expect, test } from "vitest";
-import { Args } from "../../src/commands/args.ts";
-import type { CommandSpec } from "../../src/commands/command.ts";
-import { runCommand } from "../../src/commands/dispatch.ts";
-import { commandNamed } from "../../src/commands/table.ts";
-import { ResidentSubject } from "../../src/commands/testing/resident.ts";
 import { RespWriter } from "../../src/resp/writer.ts";
+import { Args } from "../../src/state/commands/args.ts";
+import type { CommandSpec } from "../../src/state/commands/command.ts";
+import { runCommand } from "../../src/state/commands/dispatch.ts";
+import { commandNamed } from "../../src/state/commands/table.ts";
+import { ResidentSubject } from "../../src/state/commands/testing/resident.ts";
 import { describeDifference, sameReply } from "./compare.ts";
 import { longStreamCommand } from "./generate/long-streams.ts";
 import { Words } from "./generate/words.ts";

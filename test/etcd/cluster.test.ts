@@ -1,8 +1,8 @@
 // Goal: the log in etcd keeps the promises of every log that nodes share.
 // Method: the shared suite against a real etcd cluster of three members.
 import { afterAll, beforeAll } from "vitest";
-import { clusterSuite } from "../../src/log/cluster-suite.ts";
-import type { EtcdLog } from "../../src/log/etcd/log.ts";
+import { clusterSuite } from "../../src/storage/log/cluster-suite.ts";
+import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { isolate, newRoot, openTestLog, type TestLog } from "../support/etcd-log.ts";
 

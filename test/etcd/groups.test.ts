@@ -3,10 +3,10 @@
 // Method: the logs of two groups against a real etcd server, with short periods.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { formatSlots } from "../../src/base/slots.ts";
-import { type EtcdGroups, openEtcdGroups } from "../../src/log/etcd/groups.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
+import { type EtcdGroups, openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog, type TestLog } from "../support/etcd-log.ts";
 

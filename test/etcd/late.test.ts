@@ -3,11 +3,18 @@
 // Method: record every request of several leaders, and send all of them again at different moments.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
-import { ListNode } from "../../src/log/cluster-suite.ts";
-import { encodeTransaction, method, type Transaction } from "../../src/log/etcd/client/requests.ts";
-import { decodeTransaction, type TransactionResult } from "../../src/log/etcd/client/responses.ts";
-import { GroupKeys } from "../../src/log/etcd/format/keys.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
+import { ListNode } from "../../src/storage/log/cluster-suite.ts";
+import {
+  encodeTransaction,
+  method,
+  type Transaction,
+} from "../../src/storage/log/etcd/client/requests.ts";
+import {
+  decodeTransaction,
+  type TransactionResult,
+} from "../../src/storage/log/etcd/client/responses.ts";
+import { GroupKeys } from "../../src/storage/log/etcd/format/keys.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { isolate, newRoot, openTestLog, type TestLog } from "../support/etcd-log.ts";
 import { pause } from "../support/server.ts";

@@ -2,9 +2,9 @@
 // Method: kill and stop members of a real cluster while a node appends and reads.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
-import { ListNode } from "../../src/log/cluster-suite.ts";
-import { numbered } from "../../src/log/suite.ts";
 import { until } from "../../src/node/testing/harness.ts";
+import { ListNode } from "../../src/storage/log/cluster-suite.ts";
+import { numbered } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog } from "../support/etcd-log.ts";
 import { pause } from "../support/server.ts";

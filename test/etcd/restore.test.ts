@@ -3,8 +3,8 @@
 // Method: stop a real etcd server, put an older copy of its data back, start it again.
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
-import { ListNode } from "../../src/log/cluster-suite.ts";
-import { numbered } from "../../src/log/suite.ts";
+import { ListNode } from "../../src/storage/log/cluster-suite.ts";
+import { numbered } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog, testLimits } from "../support/etcd-log.ts";
 import { pause } from "../support/server.ts";

@@ -2,10 +2,10 @@
 // Method: write more than the quota of a real server, or raise its alarm.
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
-import { ListNode } from "../../src/log/cluster-suite.ts";
-import { MessageWriter } from "../../src/log/etcd/client/protobuf.ts";
-import { method } from "../../src/log/etcd/client/requests.ts";
-import { numbered } from "../../src/log/suite.ts";
+import { ListNode } from "../../src/storage/log/cluster-suite.ts";
+import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
+import { method } from "../../src/storage/log/etcd/client/requests.ts";
+import { numbered } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog } from "../support/etcd-log.ts";
 import { pause } from "../support/server.ts";

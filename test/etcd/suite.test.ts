@@ -1,15 +1,15 @@
 // Goal: the log in etcd keeps the promises of every log.
 // Method: the shared suite against a real etcd server, with short periods.
 import { afterAll, beforeAll } from "vitest";
-import { MessageWriter } from "../../src/log/etcd/client/protobuf.ts";
-import { GroupKeys } from "../../src/log/etcd/format/keys.ts";
-import type { EtcdLog } from "../../src/log/etcd/log.ts";
-import { type EtcdRoot, openEtcdRoot } from "../../src/log/etcd/open.ts";
-import { logSuite } from "../../src/log/suite.ts";
 import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
+import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
+import { GroupKeys } from "../../src/storage/log/etcd/format/keys.ts";
+import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
+import { type EtcdRoot, openEtcdRoot } from "../../src/storage/log/etcd/open.ts";
+import { logSuite } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 
 const limits = { storesMin: 1, keptMs: 0, entryBytesMax: 3_000_000, partBytesMax: 1_000_000 };

@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdMembers } from "../../scripts/cluster/etcd.ts";
 import { type Service, Supervisor } from "../../scripts/cluster/supervisor.ts";
-import { makeKeyFile } from "../../src/cli/keyfile.ts";
+import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import type { Network } from "./network.ts";

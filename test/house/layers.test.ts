@@ -4,12 +4,11 @@
 import { posix } from "node:path";
 import { expect, test } from "vitest";
 import {
-  folderOf,
   forbiddenNames,
-  mayImportBeside,
+  hasLayer,
+  mayImport,
   mayImportBuiltin,
-  packageFolders,
-  stepOf,
+  mayImportPackage,
 } from "./layers.ts";
 import { importsOf, isTestFile, type SourceFile, sourceFiles, withoutText } from "./sources.ts";
 
@@ -22,34 +21,28 @@ function internalImports(file: SourceFile): string[] {
     .map((name) => posix.normalize(posix.join(posix.dirname(file.path), name)));
 }
 
-function eachModule(complaint: (file: SourceFile, folder: string) => string[]): string[] {
-  return modules.flatMap((file) =>
-    complaint(file, folderOf(file.path)).map((text) => `${file.path}: ${text}`),
-  );
+function eachModule(complaint: (file: SourceFile) => string[]): string[] {
+  return modules.flatMap((file) => complaint(file).map((text) => `${file.path}: ${text}`));
 }
 
-test("layers: every folder of src belongs to a layer", () => {
-  expect(
-    eachModule((_file, folder) => (stepOf(folder) < 0 ? [`no step for ${folder}`] : [])),
-  ).toEqual([]);
+test("layers: every module of src belongs to a layer", () => {
+  expect(modules.map((file) => file.path).filter((path) => !hasLayer(path))).toEqual([]);
 });
 
 test("layers: imports only go down", () => {
-  const upward = eachModule((file, folder) =>
-    internalImports(file).filter((path) => {
-      if (!path.startsWith("src/")) return false;
-      const target = folderOf(path);
-      return target !== folder && stepOf(target) >= stepOf(folder);
-    }),
+  const upward = eachModule((file) =>
+    internalImports(file).filter((path) => !mayImport(file.path, path)),
   );
   expect(upward).toEqual([]);
 });
 
-test("layers: imports between sub-folders only go down", () => {
-  const upward = eachModule((file) =>
-    internalImports(file).filter((path) => !mayImportBeside(file.path, path)),
-  );
-  expect(upward).toEqual([]);
+test("layers: an import that goes up or sideways is refused, at every depth", () => {
+  expect(mayImport("src/node/open.ts", "src/replica/replica.ts")).toBe(true);
+  expect(mayImport("src/replica/replica.ts", "src/node/open.ts")).toBe(false);
+  expect(mayImport("src/state/machine/machine.ts", "src/storage/log/log.ts")).toBe(false);
+  expect(mayImport("src/replica/propose/proposer.ts", "src/replica/replica.ts")).toBe(false);
+  expect(mayImport("src/state/keyspace/api.ts", "src/state/keyspace/pages/root.ts")).toBe(false);
+  expect(mayImportBuiltin("src/servers/redis/host.ts", "node:net")).toBe(false);
 });
 
 test("layers: src imports no tests and no files outside src", () => {
@@ -64,27 +57,27 @@ test("layers: src imports no tests and no files outside src", () => {
 });
 
 test("layers: built-in modules are only used where they are allowed", () => {
-  const refused = eachModule((file, folder) =>
+  const refused = eachModule((file) =>
     importsOf(file.text).filter(
-      (name) => name.startsWith("node:") && !mayImportBuiltin(folder, name),
+      (name) => name.startsWith("node:") && !mayImportBuiltin(file.path, name),
     ),
   );
   expect(refused).toEqual([]);
 });
 
 test("layers: packages are only used where they are allowed", () => {
-  const refused = eachModule((file, folder) =>
+  const refused = eachModule((file) =>
     importsOf(file.text)
       .filter((name) => /^[a-z@]/.test(name) && !name.startsWith("node:"))
-      .filter((name) => !packageFolders[name]?.includes(folder)),
+      .filter((name) => !mayImportPackage(file.path, name)),
   );
   expect(refused).toEqual([]);
 });
 
 test("layers: clocks, randomness and the process are only used where they are allowed", () => {
-  const refused = eachModule((file, folder) => {
+  const refused = eachModule((file) => {
     const code = withoutText(file.text);
-    return forbiddenNames(folder).flatMap((name) => code.match(name)?.[0] ?? []);
+    return forbiddenNames(file.path).flatMap((name) => code.match(name)?.[0] ?? []);
   });
   expect(refused).toEqual([]);
 });

@@ -1,35 +1,47 @@
 /**
- * The layers of the source code. A folder may only import folders of lower layers, not of its own
- * or a higher layer. This file also lists which folders may use I/O, clocks and packages.
+ * The layers of the source code. A module may only import from lower layers, or from its own
+ * folder. This file also lists which folders may use I/O, clocks and packages.
  * @module
  */
 
-/** Folders of `src` (or files directly in it), from the lowest to the highest layer. */
-const steps: readonly (readonly string[])[] = [
-  ["base", "proto"],
-  ["platform"],
-  ["crypto", "kek", "resp", "audit"],
-  ["files", "codec"],
-  ["sealed", "keyspace", "lua"],
-  ["log", "store", "commands"],
-  ["acl"],
-  ["state-machine"],
-  ["control"],
-  ["node"],
-  ["redis", "admin"],
-  ["net", "peers", "import"],
-  ["library"],
-  ["index.ts", "cli"],
-  ["bin"],
-];
-
 /**
- * Sub-folders of large folders, from the lowest to the highest layer. "" stands for the files
- * directly in the folder: the entry point if it is at the top, or shared interfaces if it is at the
- * bottom.
+ * The contents of a folder, from the lowest layer to the highest. Members of one layer may not
+ * import each other. "" stands for all other files directly in the folder.
  */
-const subSteps: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  "src/store/segments": [
+const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  src: [
+    ["base", "proto"],
+    ["platform", "resp", "audit"],
+    ["crypto"],
+    ["formats"],
+    ["state", "storage", "control"],
+    ["replica", "import"],
+    ["key-management"],
+    ["cluster"],
+    ["node"],
+    ["servers"],
+    ["cli", "library"],
+    ["bin", "index.ts"],
+  ],
+  "src/platform": [["native"], ["crypto", "process", "net"], ["disk"]],
+  "src/crypto": [[""], ["kek"]],
+  "src/formats": [["files", "codec"], ["sealed"]],
+  "src/state": [["keyspace", "lua"], ["commands"], ["acl"], ["machine"]],
+  "src/state/keyspace": [
+    ["collections.ts", "deletions.ts", "errors.ts"],
+    ["pages", "streams"],
+    ["encoding-limits.ts"],
+    ["api.ts", "stored-rows.ts"],
+    ["resident"],
+    ["removal.ts"],
+    ["implied-events.ts"],
+    ["types", "slots"],
+    ["rehearsal"],
+    [""],
+  ],
+  "src/storage": [["log", "store"]],
+  "src/storage/log/etcd": [["client"], ["format"], ["group"], ["leader"], [""]],
+  "src/storage/store/segments": [
     ["format", "index"],
     ["worker"],
     ["state"],
@@ -38,86 +50,98 @@ const subSteps: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["compaction"],
     [""],
   ],
-  "src/log/etcd": [["client"], ["format"], ["group"], ["leader"], [""]],
-  "src/node": [
-    ["", "read", "flush"],
-    ["counters", "keystate"],
-    ["replication"],
-    ["runtime"],
-    ["keys"],
-    ["cluster"],
-    ["startup"],
+  "src/replica": [
+    ["api", "read"],
+    ["counters", "flush", "keystate"],
+    ["propose"],
+    ["prepare", "reply", "shared"],
+    ["apply"],
+    [""],
   ],
-  "src/redis": [[""], ["connection", "monitor", "config"], ["commands"], ["server"]],
-  "src/platform": [["native"], ["crypto", "process", "net"], ["disk"]],
+  "src/servers": [
+    ["redis", "admin"],
+    ["net", "peers"],
+  ],
+  "src/servers/redis": [[""], ["connection", "monitor", "config"], ["commands"], ["server"]],
 };
 
-/** True if one module may import another one of the same folder. */
-export function mayImportBeside(from: string, to: string): boolean {
-  for (const [folder, order] of Object.entries(subSteps)) {
-    if (!from.startsWith(`${folder}/`) || !to.startsWith(`${folder}/`)) continue;
-    const [one, other] = [from, to].map((path) => {
-      const rest = path.slice(folder.length + 1).split("/");
-      return rest.length === 1 ? "" : (rest[0] as string);
-    }) as [string, string];
-    const stepOfSub = (sub: string): number => order.findIndex((step) => step.includes(sub));
-    if (one !== other && stepOfSub(other) >= stepOfSub(one)) return false;
-  }
-  return true;
+/** The member of `folder` that contains `path`, and its layer. The layer is -1 if it has none. */
+function placeIn(folder: string, path: string): { member: string; layer: number } {
+  const order = orders[folder];
+  const [name, ...rest] = path.slice(folder.length + 1).split("/");
+  const member = rest.length > 0 || order.flat().includes(name) ? name : "";
+  return { member, layer: order.findIndex((layer) => layer.includes(member)) };
 }
 
-/** The folder of a path `src/<folder>/…`, or the file name of `src/<file>`. */
-export function folderOf(path: string): string {
-  return path.split("/")[1] ?? "";
+function orderedFoldersOf(path: string): string[] {
+  return Object.keys(orders).filter((folder) => path.startsWith(`${folder}/`));
 }
 
-/** Layer of a folder; -1 if it has none. */
-export function stepOf(folder: string): number {
-  return steps.findIndex((step) => step.includes(folder));
+/** True if each ordered folder above a module has a layer for it. */
+export function hasLayer(path: string): boolean {
+  return orderedFoldersOf(path).every((folder) => placeIn(folder, path).layer >= 0);
 }
+
+/** True if one module may import another one. Both paths start at the repository's root. */
+export function mayImport(from: string, to: string): boolean {
+  return orderedFoldersOf(from)
+    .filter((folder) => to.startsWith(`${folder}/`))
+    .every((folder) => {
+      const [importer, imported] = [placeIn(folder, from), placeIn(folder, to)];
+      return importer.member === imported.member || imported.layer < importer.layer;
+    });
+}
+
+/** True if `path` is one of these folders or files of `src`, or lies below one. */
+function isIn(path: string, places: readonly string[]): boolean {
+  return places.some((place) => `${path}/`.startsWith(`src/${place}/`));
+}
+
+const nodeFolders = ["replica", "key-management", "cluster", "node"];
+const programFolders = ["index.ts", "cli", "bin"];
 
 /** Folders that may use Node's sockets, processes and timers directly. */
-const worldly = new Set([
-  ...["platform", "node", "admin", "net", "peers", "import"],
-  ...["library", "index.ts", "cli", "bin"],
-]);
+const foldersWithIo = [
+  ...["platform", "import", "library", "servers/admin", "servers/net", "servers/peers"],
+  ...nodeFolders,
+  ...programFolders,
+];
 
 /** Built-in modules without I/O, clocks or randomness: allowed everywhere. */
 const pureModules = ["node:assert", "node:buffer", "node:util"];
 
-/** Additional built-in modules for folders that are not in `worldly`. */
-const grantedModules: Readonly<Record<string, readonly string[]>> = {
-  crypto: ["node:crypto", "node:zlib"],
-  kek: ["node:crypto", "node:path"],
-  audit: ["node:path"],
-  files: ["node:zlib", "node:path"],
-  codec: ["node:zlib"],
-  sealed: ["node:zlib"],
-  log: ["node:zlib", "node:path"],
-  store: ["node:zlib", "node:path"],
+/** Built-in modules that these folders may import, besides `foldersWithIo`. */
+const builtinFolders: Readonly<Record<string, readonly string[]>> = {
+  "node:crypto": ["crypto"],
+  "node:zlib": ["crypto", "formats", "storage"],
+  "node:path": ["crypto/kek", "audit", "formats/files", "storage"],
 };
 
-/** True if code in `folder` may import this built-in module. */
-export function mayImportBuiltin(folder: string, module: string): boolean {
-  if (worldly.has(folder)) return true;
-  const granted = grantedModules[folder] ?? [];
-  return pureModules.includes(module) || granted.includes(module);
+/** True if the module at `path` may import this built-in module. */
+export function mayImportBuiltin(path: string, name: string): boolean {
+  if (pureModules.includes(name)) return true;
+  return isIn(path, [...foldersWithIo, ...(builtinFolders[name] ?? [])]);
 }
 
 /** Packages, with the only folders that may import them. */
-export const packageFolders: Readonly<Record<string, readonly string[]>> = {
-  "@bufbuild/protobuf": ["proto", "admin"],
+const packageFolders: Readonly<Record<string, readonly string[]>> = {
+  "@bufbuild/protobuf": ["proto", "servers/admin"],
   "@bufbuild/protobuf/codegenv2": ["proto"],
-  "@connectrpc/connect": ["admin"],
-  "@connectrpc/connect-node": ["admin"],
-  "prom-client": ["admin"],
-  "@aws-sdk/client-kms": ["kek"],
-  "@azure/identity": ["kek"],
-  "@azure/keyvault-keys": ["kek"],
-  "@google-cloud/kms": ["kek"],
+  "@connectrpc/connect": ["servers/admin"],
+  "@connectrpc/connect-node": ["servers/admin"],
+  "prom-client": ["servers/admin"],
+  "@aws-sdk/client-kms": ["crypto/kek"],
+  "@azure/identity": ["crypto/kek"],
+  "@azure/keyvault-keys": ["crypto/kek"],
+  "@google-cloud/kms": ["crypto/kek"],
   commander: ["cli"],
-  pino: ["platform", "node", "admin", "net", "index.ts", "cli", "bin"],
+  pino: ["platform", "servers/admin", "servers/net", ...nodeFolders, ...programFolders],
 };
+
+/** True if the module at `path` may import this package. */
+export function mayImportPackage(path: string, name: string): boolean {
+  return isIn(path, packageFolders[name] ?? []);
+}
 
 const clocksAndChance: readonly RegExp[] = [
   /\bDate\.now\b/,
@@ -132,9 +156,9 @@ const clocksAndChance: readonly RegExp[] = [
 
 const processState: readonly RegExp[] = [/\bprocess\.\w/, /(?<![.\w])fetch\(/];
 
-/** Global names that code in `folder` must not use. */
-export function forbiddenNames(folder: string): readonly RegExp[] {
-  if (worldly.has(folder)) return [];
-  if (folder === "kek" || folder === "redis") return clocksAndChance;
+/** Global names that the module at `path` must not use. */
+export function forbiddenNames(path: string): readonly RegExp[] {
+  if (isIn(path, foldersWithIo)) return [];
+  if (isIn(path, ["crypto/kek", "servers/redis"])) return clocksAndChance;
   return [...clocksAndChance, ...processState];
 }

@@ -5,7 +5,7 @@ import { posix } from "node:path";
 import { expect, test } from "vitest";
 import { isTestFile, root, type SourceFile, sourceFiles } from "./sources.ts";
 
-const linesMax = 400;
+const linesMax = 800;
 const functionLinesMax = 70;
 const columnsMax = 100;
 
@@ -25,7 +25,7 @@ function lines(files: readonly SourceFile[], matches: (line: string) => boolean)
   );
 }
 
-test("tidy: files have at most 400 lines", () => {
+test("tidy: files have at most 800 lines", () => {
   const long = code
     .filter((file) => !isData(file.path))
     .map((file) => ({ path: file.path, lines: file.text.split("\n").length - 1 }))

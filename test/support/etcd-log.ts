@@ -2,13 +2,18 @@
  * Opens logs in a test's etcd cluster. Each one has connections of its own, which a test can cut.
  * @module
  */
-import type { EtcdServers } from "../../src/log/etcd/client/channel.ts";
-import type { EtcdLogLimits } from "../../src/log/etcd/format/limits.ts";
-import type { EtcdLog } from "../../src/log/etcd/log.ts";
-import { type EtcdRoot, type EtcdRootOptions, openEtcdRoot } from "../../src/log/etcd/open.ts";
+
 import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
+import type { EtcdServers } from "../../src/storage/log/etcd/client/channel.ts";
+import type { EtcdLogLimits } from "../../src/storage/log/etcd/format/limits.ts";
+import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
+import {
+  type EtcdRoot,
+  type EtcdRootOptions,
+  openEtcdRoot,
+} from "../../src/storage/log/etcd/open.ts";
 import { Network } from "./cuttable.ts";
 import type { EtcdCluster } from "./etcd.ts";
 import { pause } from "./server.ts";

@@ -4,9 +4,9 @@
  */
 import { cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { EtcdChannel } from "../../src/log/etcd/client/channel.ts";
-import { MessageWriter } from "../../src/log/etcd/client/protobuf.ts";
 import { GrpcConnection, type GrpcTls } from "../../src/platform/net/grpc.ts";
+import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
+import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { freePort, Process, pause, root, temporaryFolder } from "./server.ts";
 
 const program = join(root, ".etcd/etcd");

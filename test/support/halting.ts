@@ -4,19 +4,19 @@
  * @module
  */
 
+import { activeKey } from "../../src/control/document.ts";
+import { readSidecar } from "../../src/control/keeper.ts";
 import {
   entryHeaderBytes,
   logDigestOf,
   noLogDigest,
   readEntryHeader,
   writeEntryHeader,
-} from "../../src/codec/logentry.ts";
-import { activeKey } from "../../src/control/document.ts";
-import { readSidecar } from "../../src/control/keeper.ts";
-import { openSegmentLog } from "../../src/log/segments/open.ts";
+} from "../../src/formats/codec/log-entry.ts";
 import { loadPrimitives } from "../../src/platform/crypto/primitives.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { systemScheduler } from "../../src/platform/process/scheduler.ts";
+import { openSegmentLog } from "../../src/storage/log/segments/open.ts";
 
 const textBytes = 60;
 const envelopeVersion = 1;

@@ -8,10 +8,14 @@ import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ByteReader } from "../../src/base/bytes.ts";
-import { entryHeaderBytes } from "../../src/codec/logentry.ts";
-import { fileSeed } from "../../src/files/framing.ts";
-import { decodeFileHeader, type FileKind, readHeaderBlock } from "../../src/files/header.ts";
-import { FrameScanner } from "../../src/files/scanner.ts";
+import { entryHeaderBytes } from "../../src/formats/codec/log-entry.ts";
+import { fileSeed } from "../../src/formats/files/framing.ts";
+import {
+  decodeFileHeader,
+  type FileKind,
+  readHeaderBlock,
+} from "../../src/formats/files/header.ts";
+import { FrameScanner } from "../../src/formats/files/scanner.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 
 const disk = new NodeDisk();

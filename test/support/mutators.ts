@@ -6,8 +6,8 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import type { AdminClient, Done } from "../../src/admin/client.ts";
-import type { KeyInfo, KeyringInfo, RewriteInfo } from "../../src/node/key-api.ts";
+import type { KeyInfo, KeyringInfo, RewriteInfo } from "../../src/replica/api/key-api.ts";
+import type { AdminClient, Done } from "../../src/servers/admin/client.ts";
 import { pause, type Server, writeKek } from "./server.ts";
 
 export type Ask = (client: AdminClient, request: string) => Promise<Done>;

@@ -11,8 +11,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll } from "vitest";
-import { connectAdmin, findNode } from "../../src/admin/client.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { Client, ServerError } from "./resp.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -1,9 +1,9 @@
 /*
  * Encodes entries of the resident set as records of a run, in batches. The formats are defined in
- * src/keyspace/resident/entries.ts, src/codec/record.ts, src/codec/root.ts and
- * src/files/framing.ts. src/node/flush/record-encoder.ts does the same for single entries, but
- * spends most of its time on cache misses. This code prefetches later entries while it encodes
- * earlier ones.
+ * src/state/keyspace/resident/entries.ts, src/formats/codec/record.ts, src/formats/codec/root.ts
+ * and src/formats/files/framing.ts. src/replica/flush/record-encoder.ts does the same for single
+ * entries, but spends most of its time on cache misses. This code prefetches later entries while it
+ * encodes earlier ones.
  *
  * The call stops at the first entry that needs special treatment, and leaves it to the caller. The
  * hazard is memory safety: entries contain addresses as numbers, and each one is checked before it

@@ -1,6 +1,6 @@
 /*
  * The entries of the resident set and the arena that holds them, as laid out in
- * src/keyspace/resident/entries.ts and arena.ts. encode_records.c encodes entries, prefetch.c
+ * src/state/keyspace/resident/entries.ts and arena.ts. encode_records.c encodes entries, prefetch.c
  * prefetches them, set_many.c and evict.c change them. The hazard is memory that has moved: the
  * addresses of tables and pieces are cached between calls, so the caller must pass a new generation
  * after any of them has changed.
@@ -40,9 +40,9 @@
 #define TYPE_STRING 1
 #define TYPE_PAGE 7
 /* Bit of a keyspace number: the entry is a page of a collection. Same as pageBit in
- * src/keyspace/resident/entries.ts. */
+ * src/state/keyspace/resident/entries.ts. */
 #define PAGE_BIT 0x80000000u
-/* First byte of a collection's value if the collection has pages (src/keyspace/pages). */
+/* First byte of a collection's value if the collection has pages (src/state/keyspace/pages). */
 #define TREES_FORM 128
 /* Memory accounted for an entry besides its slot in the arena. */
 #define ENTRY_BYTES 80
@@ -85,7 +85,7 @@ struct entry_cache {
  * exception. */
 struct entry_cache *call_entries(struct call *call);
 
-/* Same as hashKey in src/keyspace/resident/hash.ts; `secret` points to its three integers. */
+/* Same as hashKey in src/state/keyspace/pages/hash.ts; `secret` points to its three integers. */
 uint32_t hash_of(const int32_t *secret, uint32_t tweak, const uint8_t *key, size_t length);
 
 /* Adds with wrap-around, which avoids undefined behaviour. Results are checked where they are used.

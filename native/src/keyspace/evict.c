@@ -53,7 +53,7 @@ static bool slot_of(const struct table *shard, size_t *at, uint32_t id) {
   return false;
 }
 
-/* Same as shiftBack in src/keyspace/resident/hash-table.ts. */
+/* Same as shiftBack in src/state/keyspace/resident/hash-table.ts. */
 static void shift_back(const struct table *shard, size_t hole) {
   size_t mask = shard->length - 1, left = shard->length;
   for (size_t at = (hole + 2) & mask; shard->words[at + 1] != 0; at = (at + 2) & mask) {

@@ -1,8 +1,8 @@
 /*
  * Prefetches into the CPU cache what look-ups of many keys in the resident set will read: the hash
  * table slot, the entry, and the start of its key and value. It changes nothing except that it
- * returns the hashes. src/keyspace/resident/bulk-entries.ts does the same without the addon, but
- * waits for more cache misses.
+ * returns the hashes. src/state/keyspace/resident/bulk-entries.ts does the same without the addon,
+ * but waits for more cache misses.
  */
 #include "keyspace/entries.h"
 

@@ -1,9 +1,9 @@
 /*
  * The index operations of a compaction, in batches: classifies the records of a segment as live or
  * dead, and later points the slots of live records to their copies. The JavaScript version for
- * single records is in src/store/segments/compaction, live-records.ts and relocate.ts. Special
- * cases are left to it. This code prefetches the slots of later records while it processes earlier
- * ones.
+ * single records is in src/storage/store/segments/compaction, live-records.ts and relocate.ts.
+ * Special cases are left to it. This code prefetches the slots of later records while it processes
+ * earlier ones.
  *
  * The hazard is memory safety: every offset from JavaScript is checked before it is used.
  */

@@ -1,8 +1,8 @@
 /*
  * Updates slots of the record index in batches. The slot layout and the meaning of an update are
- * defined in src/store/segments/index, shard.ts and record-index.ts, which update single slots, but
- * spend most of their time on cache misses. This code prefetches the slots of later records while
- * it updates earlier ones.
+ * defined in src/storage/store/segments/index, shard.ts and record-index.ts, which update single
+ * slots, but spend most of their time on cache misses. This code prefetches the slots of later
+ * records while it updates earlier ones.
  *
  * Only existing slots are changed. The records of a key without a slot are left to the caller. The
  * hazard is memory safety: every offset in the table and the shards is checked when it is used,

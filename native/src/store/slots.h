@@ -1,6 +1,6 @@
 /*
- * The slots of the record index, as laid out in src/store/segments/index/shard.ts. index_slots.c
- * finds and updates them, index_compact.c serves compactions.
+ * The slots of the record index, as laid out in src/storage/store/segments/index/shard.ts.
+ * index_slots.c finds and updates them, index_compact.c serves compactions.
  */
 #ifndef STRONGROOM_SLOTS_H
 #define STRONGROOM_SLOTS_H

@@ -3,7 +3,7 @@
  * sentences.
  * @module
  */
-import type { Applied } from "../../node/key-api.ts";
+import type { Applied } from "../../replica/api/key-api.ts";
 import type { CliContext } from "../context.ts";
 import type { Options } from "./target.ts";
 

@@ -5,9 +5,9 @@
  * @module
  */
 import type { Command } from "commander";
-import type { AdminClient } from "../../admin/client.ts";
-import { type AdminTarget, findNode } from "../../admin/find.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import type { AdminClient } from "../../servers/admin/client.ts";
+import { type AdminTarget, findNode } from "../../servers/admin/find.ts";
 import type { CliContext } from "../context.ts";
 import { settingsOf } from "../settings/read.ts";
 import { settingTable } from "../settings/table.ts";
@@ -86,6 +86,6 @@ export async function clientOf(context: CliContext, options: Options): Promise<A
   // The setting `group` of `serve` has another meaning.
   const { group, ...others } = options;
   const target = targetOf(context, others);
-  const { connectAdmin } = await import("../../admin/client.ts");
+  const { connectAdmin } = await import("../../servers/admin/client.ts");
   return connectAdmin(typeof group === "number" ? { ...target, group } : target);
 }

@@ -2,8 +2,9 @@
  * Plans moves of slots, so that all groups own the same number of them.
  * @module
  */
-import type { SlotGroup } from "../../admin/client.ts";
+
 import { difference, formatSlots, parseSlots, shareOfSlots, slotCount } from "../../base/slots.ts";
+import type { SlotGroup } from "../../servers/admin/client.ts";
 
 export interface PlannedMove {
   readonly source: number;

@@ -1,6 +1,6 @@
 // Goal: an operator sees each problem of a cluster, and nothing else.
 import { expect, test } from "vitest";
-import type { ClusterMember } from "../../admin/client.ts";
+import type { ClusterMember } from "../../servers/admin/client.ts";
 import { problemsOf } from "./doctor.ts";
 import { renderMembers } from "./status.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 import type { Command } from "commander";
-import type { ClusterMember } from "../../admin/client.ts";
+import type { ClusterMember } from "../../servers/admin/client.ts";
 import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";

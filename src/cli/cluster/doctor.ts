@@ -2,9 +2,10 @@
  * Finds problems in the descriptions of all nodes. Each line names a problem and what to do.
  * @module
  */
-import type { ClusterMember } from "../../admin/client.ts";
+
 import { parseSlots, slotCount, union } from "../../base/slots.ts";
-import type { KekInfo } from "../../node/key-api.ts";
+import type { KekInfo } from "../../replica/api/key-api.ts";
+import type { ClusterMember } from "../../servers/admin/client.ts";
 import { groupsOf, lagOf } from "./status.ts";
 
 /** A follower that is this far behind needs seconds to take over. */

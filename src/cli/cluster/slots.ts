@@ -4,9 +4,9 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
-import type { AdminClient, SlotGroup, SlotMove } from "../../admin/client.ts";
 import { type ErrorCode, errorTable, StrongroomError } from "../../base/errors.ts";
 import { difference, formatSlots, parseSlots } from "../../base/slots.ts";
+import type { AdminClient, SlotGroup, SlotMove } from "../../servers/admin/client.ts";
 import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";

@@ -2,7 +2,7 @@
  * The table of `cluster status`.
  * @module
  */
-import type { ClusterMember } from "../../admin/client.ts";
+import type { ClusterMember } from "../../servers/admin/client.ts";
 import { renderTable } from "../table.ts";
 
 /** Number of log entries that the most advanced node has applied and this one has not. */

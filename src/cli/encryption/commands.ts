@@ -3,7 +3,7 @@
  * @module
  */
 import type { Command } from "commander";
-import type { AdminClient, Done } from "../../admin/client.ts";
+import type { AdminClient, Done } from "../../servers/admin/client.ts";
 import { change } from "../admin/call.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";

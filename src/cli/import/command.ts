@@ -8,8 +8,8 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint } from "../../import/client.ts";
 import type { Outcome, Report } from "../../import/report.ts";
 import type { CliContext } from "../context.ts";
+import type { StopRequest } from "../serve/stop.ts";
 import { settingsOf } from "../settings/read.ts";
-import type { StopRequest } from "../stop.ts";
 import { endpointOf, sourceOptions, targetOptions } from "./endpoint.ts";
 
 type Options = Readonly<Record<string, unknown>>;

@@ -5,7 +5,7 @@
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Proof } from "../../node/key-api.ts";
+import type { Proof } from "../../replica/api/key-api.ts";
 import { keyIdOf } from "../admin/arguments.ts";
 import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
@@ -54,9 +54,9 @@ function save(path: string, text: string): void {
 /** Checks a saved proof against a data directory of its cluster. Needs no running node. */
 async function checked(context: CliContext, path: string, options: Options): Promise<Proof> {
   // Loaded only here, so that the other commands start faster.
-  const { checkProof } = await import("../../node/keys/proofcheck.ts");
+  const { checkProof } = await import("../../key-management/proof-check.ts");
   const { loadPrimitives } = await import("../../platform/crypto/primitives.ts");
-  const { openKeks } = await import("../../node/keystate/kek-set.ts");
+  const { openKeks } = await import("../../crypto/kek/kek-set.ts");
   const { disk } = context;
   const settings = settingsOf(context, { ...options });
   const opened = await openKeks(keksOf(context, settings));

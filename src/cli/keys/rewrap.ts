@@ -4,7 +4,7 @@
  */
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
-import { absoluteSpec } from "../../kek/spec.ts";
+import { absoluteSpec } from "../../crypto/kek/spec.ts";
 import { change, confirmed } from "../admin/call.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";

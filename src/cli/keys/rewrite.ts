@@ -5,9 +5,9 @@
  * @module
  */
 import type { Command } from "commander";
-import type { AdminClient, RewriteDone } from "../../admin/client.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import type { RewriteInfo } from "../../node/key-api.ts";
+import type { RewriteInfo } from "../../replica/api/key-api.ts";
+import type { AdminClient, RewriteDone } from "../../servers/admin/client.ts";
 import { keyIdOf, rateOf } from "../admin/arguments.ts";
 import { change } from "../admin/call.ts";
 import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
@@ -15,7 +15,7 @@ import { print } from "../admin/print.ts";
 import { Progress } from "../admin/progress.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
-import { partDone, progressNote, rewriteLine } from "./rewriteview.ts";
+import { partDone, progressNote, rewriteLine } from "./rewrite-view.ts";
 
 const verbs = ["pause", "resume", "cancel"] as const;
 type Verb = (typeof verbs)[number] | "throttle" | "start";

@@ -4,13 +4,13 @@
  * @module
  */
 import type { Command } from "commander";
-import type { KekInfo, KeyringInfo } from "../../node/key-api.ts";
+import type { KekInfo, KeyringInfo } from "../../replica/api/key-api.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderBytes, renderTable } from "../table.ts";
-import { rewriteLine } from "./rewriteview.ts";
+import { rewriteLine } from "./rewrite-view.ts";
 
 function envelope(cutover: number): string {
   return cutover === 0 ? "not encrypted" : `encrypted after log entry ${cutover}`;

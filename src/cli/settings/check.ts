@@ -4,8 +4,8 @@
  */
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { isKekSpec, kekForms } from "../../kek/spec.ts";
-import { cacheProblem } from "../../node/memory-budget.ts";
+import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
+import { cacheProblem } from "../../replica/api/memory-budget.ts";
 import { clusterAddresses } from "./cluster.ts";
 import type { Settings } from "./resolve.ts";
 

@@ -4,7 +4,7 @@
  * for a Service whose name starts with `strongroom`; they are no settings.
  * @module
  */
-import { splitSpec } from "../../kek/spec.ts";
+import { splitSpec } from "../../crypto/kek/spec.ts";
 import { invalid } from "./parse.ts";
 import { environmentName } from "./spec.ts";
 import { settingNames } from "./table.ts";

@@ -2,7 +2,7 @@
  * The settings of `serve`. Settings with a Redis name have the same meaning as in Redis.
  * @module
  */
-import { kekForms } from "../../kek/spec.ts";
+import { kekForms } from "../../crypto/kek/spec.ts";
 import { clusterSettings } from "./cluster-table.ts";
 import type { Setting } from "./spec.ts";
 

@@ -6,13 +6,13 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
+import type { VerifyResult } from "../../node/verify/findings.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
 import type { CliContext } from "../context.ts";
-import { defaultKeyPath } from "../keyfile.ts";
+import { defaultKeyPath } from "../key-file.ts";
 import { patternsOf, type ScanResult, scanDirectory } from "../scan.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { renderTable } from "../table.ts";
-import type { VerifyResult } from "./findings.ts";
 import { verifyOnline } from "./online.ts";
 
 export interface VerifyParts {

@@ -5,8 +5,8 @@
  * @module
  */
 import type { Disk } from "../../base/ports.ts";
-import { folders } from "../../node/data-directory.ts";
 import { isUnwritable } from "../../platform/disk/lock.ts";
+import { folders } from "../../replica/api/data-directory.ts";
 
 /** Without a lock file, no node uses the directory. */
 const unheld = { release(): void {} };

@@ -2,12 +2,13 @@
  * Verifies a directory through the node that uses it. The node checks all data while it serves.
  * @module
  */
-import { findNode } from "../../admin/find.ts";
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { VerifyProgress } from "../../node/keys/verify-node.ts";
+import type { VerifyProgress } from "../../key-management/verify-node.ts";
+import type { VerifyResult } from "../../node/verify/findings.ts";
+import { findNode } from "../../servers/admin/find.ts";
 import type { CliContext } from "../context.ts";
 import type { Settings } from "../settings/resolve.ts";
-import type { VerifyResult } from "./findings.ts";
 
 function resultOf({ records, entries, failures, findings }: VerifyProgress): VerifyResult {
   const damage = findings.map(({ code, place }) => ({
@@ -29,7 +30,7 @@ export async function verifyOnline(context: CliContext, settings: Settings): Pro
   let last: VerifyProgress | null = null;
   try {
     const target = findNode(context.disk, settings["state-dir"], settings["data-dir"]);
-    const { connectAdmin } = await import("../../admin/client.ts");
+    const { connectAdmin } = await import("../../servers/admin/client.ts");
     const client = connectAdmin(target);
     for await (const progress of client.verify(0)) last = progress;
   } catch (cause) {

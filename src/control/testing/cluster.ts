@@ -13,11 +13,11 @@ import {
   encodeBootstrap,
   encodeControlPayload,
   encodeRegistration,
-} from "../../codec/control.ts";
-import { encodeKeyChange, type KeyChange } from "../../codec/keychange.ts";
-import { type EntryHeader, type EntryTurn, noLogDigest } from "../../codec/logentry.ts";
-import { type Registration, sessionIdOf } from "../../codec/registration.ts";
-import type { Wrap } from "../../codec/wraps.ts";
+} from "../../formats/codec/control.ts";
+import { encodeKeyChange, type KeyChange } from "../../formats/codec/key-change.ts";
+import { type EntryHeader, type EntryTurn, noLogDigest } from "../../formats/codec/log-entry.ts";
+import { type Registration, sessionIdOf } from "../../formats/codec/registration.ts";
+import type { Wrap } from "../../formats/codec/wraps.ts";
 import { type Admission, advance, classify } from "../admit.ts";
 import { applyControl } from "../apply.ts";
 import { type MacSource, signControl, verifierOf } from "../macs.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 import { ByteReader, ByteWriter } from "../../base/bytes.ts";
-import { logDigestBytes, noLogDigest } from "../../codec/logentry.ts";
+import { logDigestBytes, noLogDigest } from "../../formats/codec/log-entry.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { ControlRow } from "../records.ts";
 

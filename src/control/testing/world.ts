@@ -9,16 +9,16 @@ import { assert } from "../../base/assert.ts";
 import type { GroupId, KeyId } from "../../base/brand.ts";
 import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
-import { bootstrapIn, isControlOpcode } from "../../codec/control.ts";
-import type { KeyChange } from "../../codec/keychange.ts";
+import { Keystore } from "../../crypto/keystore.ts";
+import { bootstrapIn, isControlOpcode } from "../../formats/codec/control.ts";
+import type { KeyChange } from "../../formats/codec/key-change.ts";
 import {
   type EntryHeader,
   entryHeaderBytes,
   logDigestOf,
   readEntryHeader,
   writeEntryHeader,
-} from "../../codec/logentry.ts";
-import { Keystore } from "../../crypto/keystore.ts";
+} from "../../formats/codec/log-entry.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { type Admission, advance, classify, needSameHistory } from "../admit.ts";
@@ -26,6 +26,7 @@ import { applyControl } from "../apply.ts";
 import { bootstrapDeks, type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../deks.ts";
 import { planStart, probeDirectorySync } from "../guards.ts";
 import { readSidecar, SidecarKeeper } from "../keeper.ts";
+import { verifySidecar } from "../keyring-file.ts";
 import { type MacSource, macSource, verifierOf } from "../macs.ts";
 import type { Outcome } from "../outcome.ts";
 import {
@@ -40,7 +41,6 @@ import {
 import { confirmReplayed, planRebuild, reconcile } from "../reconcile.ts";
 import { takeChangedRecords, toRecords } from "../records.ts";
 import { fromRecords } from "../restore.ts";
-import { verifySidecar } from "../sidecar.ts";
 import { nextStep, type Proposal, payloadOf, proposalOf, proposeChange } from "../start.ts";
 import { type ControlDeps, ControlState } from "../state.ts";
 import { dataDir, readStore, rowName, storePath, writeStore } from "./store-image.ts";

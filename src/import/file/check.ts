@@ -3,7 +3,7 @@
  * @module
  */
 import type { FileHandle } from "node:fs/promises";
-import { Crc64 } from "../../commands/keys/rdb/crc64.ts";
+import { Crc64 } from "../../state/commands/rdb/crc64.ts";
 import { damaged } from "../rdb/input.ts";
 import { checkStop, mebibytes, type Report } from "../report.ts";
 

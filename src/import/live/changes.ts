@@ -4,10 +4,11 @@
  * this process, could send CONFIG SET or ACL SETUSER. Only changes of data are therefore applied.
  * @module
  */
-import { findListed } from "../../acl/catalog.ts";
+
 import { StrongroomError } from "../../base/errors.ts";
 import { ReplyReader } from "../../resp/replies.ts";
 import type { Word } from "../../resp/requests.ts";
+import { findListed } from "../../state/acl/catalog.ts";
 import { sideError } from "../client.ts";
 import { withMovedExpiry } from "./expiry.ts";
 import { withoutLimit } from "./trimming.ts";

@@ -2,9 +2,9 @@
  * Finds the end of a value in RDB data without decoding it (rdb.c of Redis 7.0).
  * @module
  */
-import { rdbType } from "../../commands/keys/rdb/payload.ts";
-import type { RdbReader } from "../../commands/keys/rdb/strings.ts";
-import { idBytes } from "../../keyspace/streams/ids.ts";
+import { rdbType } from "../../state/commands/rdb/payload.ts";
+import type { RdbReader } from "../../state/commands/rdb/strings.ts";
+import { idBytes } from "../../state/keyspace/streams/ids.ts";
 import { damaged } from "./input.ts";
 
 function need(valid: boolean): void {

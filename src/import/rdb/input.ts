@@ -5,9 +5,9 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import { Crc64 } from "../../commands/keys/rdb/crc64.ts";
-import { RdbReader } from "../../commands/keys/rdb/strings.ts";
-import { stringBytesMax } from "../../commands/limits.ts";
+import { stringBytesMax } from "../../state/commands/limits.ts";
+import { Crc64 } from "../../state/commands/rdb/crc64.ts";
+import { RdbReader } from "../../state/commands/rdb/strings.ts";
 
 /** Returns the next bytes; null at the end. */
 export type ReadPart = () => Promise<Buffer | null>;

@@ -2,8 +2,8 @@
 // and a damaged file is refused.
 // Method: values of every type from DUMP, whose encoders are compared with redis-server elsewhere.
 import { expect, test } from "vitest";
-import { encodeEntry, joinEntries } from "../../commands/keys/rdb/listpack.ts";
-import { encodeLength, encodeString } from "../../commands/keys/rdb/strings.ts";
+import { encodeEntry, joinEntries } from "../../state/commands/rdb/listpack.ts";
+import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";
 import { Database, databaseRow, rdbFile } from "../testing/rdb.ts";
 
 const names = (count: number, name = "n"): string[] =>

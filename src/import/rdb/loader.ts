@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import { rdbType, sealPayload } from "../../commands/keys/rdb/payload.ts";
+import { rdbType, sealPayload } from "../../state/commands/rdb/payload.ts";
 import type { Send } from "../client.ts";
 import { countOf, passValue } from "./extent.ts";
 import { damaged, type PartReader, type RdbInput, stringOf } from "./input.ts";

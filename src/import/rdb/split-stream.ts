@@ -3,8 +3,8 @@
  * consumers and pending entries.
  * @module
  */
-import { Invalid, readNode } from "../../commands/keys/rdb/stream-loading.ts";
-import { idBytes } from "../../keyspace/streams/ids.ts";
+import { Invalid, readNode } from "../../state/commands/rdb/stream-loading.ts";
+import { idBytes } from "../../state/keyspace/streams/ids.ts";
 import type { Send } from "../client.ts";
 import { countOf } from "./extent.ts";
 import { damaged, type PartReader, type RdbInput, stringOf } from "./input.ts";

@@ -3,12 +3,13 @@
  * target needs the whole value in memory at once.
  * @module
  */
-import { decodeIntset, decodeZiplist, decodeZipmap } from "../../commands/keys/rdb/compact.ts";
-import { decodeListpack } from "../../commands/keys/rdb/listpack.ts";
-import { textScore } from "../../commands/keys/rdb/loading.ts";
-import { rdbType } from "../../commands/keys/rdb/payload.ts";
+
 import { formatDouble } from "../../resp/numbers.ts";
 import type { Word } from "../../resp/requests.ts";
+import { decodeIntset, decodeZiplist, decodeZipmap } from "../../state/commands/rdb/compact.ts";
+import { decodeListpack } from "../../state/commands/rdb/listpack.ts";
+import { textScore } from "../../state/commands/rdb/loading.ts";
+import { rdbType } from "../../state/commands/rdb/payload.ts";
 import type { Send } from "../client.ts";
 import { countOf } from "./extent.ts";
 import { damaged, type PartReader, type RdbInput } from "./input.ts";

@@ -2,14 +2,15 @@
  * For tests: a database in memory that writes and reads RDB files.
  * @module
  */
-import { Args } from "../../commands/args.ts";
-import { runCommand } from "../../commands/dispatch.ts";
-import { crc64 } from "../../commands/keys/rdb/crc64.ts";
-import { encodeLength, encodeString } from "../../commands/keys/rdb/strings.ts";
-import { commandNamed } from "../../commands/table.ts";
-import { OracleKeyspace } from "../../commands/testing/oracle.ts";
+
 import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value, ValueReply } from "../../resp/values.ts";
+import { Args } from "../../state/commands/args.ts";
+import { runCommand } from "../../state/commands/dispatch.ts";
+import { crc64 } from "../../state/commands/rdb/crc64.ts";
+import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";
+import { commandNamed } from "../../state/commands/table.ts";
+import { OracleKeyspace } from "../../state/commands/testing/oracle.ts";
 import { RdbInput } from "../rdb/input.ts";
 import { RdbLoader } from "../rdb/loader.ts";
 

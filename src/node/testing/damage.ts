@@ -2,10 +2,10 @@
  * Damages records in the store of a stopped node.
  * @module
  */
-import { kindPut } from "../../codec/record.ts";
-import { alignUp, blockBytes, frameHeaderBytes } from "../../files/framing.ts";
+import { kindPut } from "../../formats/codec/record.ts";
+import { alignUp, blockBytes, frameHeaderBytes } from "../../formats/files/framing.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import type { NodeOptions } from "../api.ts";
+import type { NodeOptions } from "../../replica/api/api.ts";
 import { openTestNode, type TestNode } from "./harness.ts";
 
 /** Longer than every other record of a small store. */

@@ -3,15 +3,15 @@
  * @module
  */
 import type { Clock } from "../../base/ports.ts";
-import { Args } from "../../commands/args.ts";
-import { isWrite } from "../../commands/command.ts";
-import { commandNamed, withoutContainer } from "../../commands/table.ts";
-import { CommandError } from "../../keyspace/errors.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import type { NodeOptions } from "../../replica/api/api.ts";
+import type { Client, QueuedCommand } from "../../replica/api/engine-api.ts";
 import { RespWriter } from "../../resp/writer.ts";
-import type { NodeOptions } from "../api.ts";
-import type { Client, QueuedCommand } from "../engine-api.ts";
-import { type NodeDeps, openNode, type StrongroomNode } from "../startup/open.ts";
+import { Args } from "../../state/commands/args.ts";
+import { isWrite } from "../../state/commands/command.ts";
+import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import { type NodeDeps, openNode, type StrongroomNode } from "../open.ts";
 
 const kek = "07".repeat(32);
 

@@ -2,7 +2,7 @@
  * Commands that create collections with pages of their own, and the contents of all databases.
  * @module
  */
-import { elementsOf } from "../../commands/testing/contents.ts";
+import { elementsOf } from "../../state/commands/testing/contents.ts";
 import type { TestNode } from "./harness.ts";
 import { databasesOf } from "./page-audit.ts";
 

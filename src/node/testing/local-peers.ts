@@ -3,8 +3,8 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import type { Member } from "../../log/cluster-log.ts";
-import type { LocalPeer, PeerCalls, PeerNetwork } from "../peer-api.ts";
+import type { LocalPeer, PeerCalls, PeerNetwork } from "../../replica/api/peer-api.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
 
 /** All nodes, by `peerAddress`. */
 export class LocalPeers {

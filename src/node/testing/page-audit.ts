@@ -2,17 +2,20 @@
  * Compares the pages in the store of a node with those that its collections refer to.
  * @module
  */
-import { sealedPutOverhead } from "../../codec/record.ts";
+
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
-import { frameHeaderBytes } from "../../files/framing.ts";
-import type { Databases } from "../../keyspace/databases.ts";
-import { DroppedPages } from "../../keyspace/pages/reclaim.ts";
-import { collectionBytes, collectionOffset } from "../../keyspace/pages/root.ts";
-import { pageBit } from "../../keyspace/resident/entries.ts";
-import { ResidentPages } from "../../keyspace/resident/page-store.ts";
+import { sealedPutOverhead } from "../../formats/codec/record.ts";
+import { frameHeaderBytes } from "../../formats/files/framing.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import type { StateMachine } from "../../state-machine/machine.ts";
-import { IndexCursor } from "../../store/segments/index/cursor.ts";
+import { PageReclaimer } from "../../replica/flush/page-reclaimer.ts";
+import type { RecordLoader } from "../../replica/read/record-loader.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { DroppedPages } from "../../state/keyspace/pages/reclaim.ts";
+import { collectionBytes, collectionOffset } from "../../state/keyspace/pages/root.ts";
+import { pageBit } from "../../state/keyspace/resident/entries.ts";
+import { ResidentPages } from "../../state/keyspace/resident/page-store.ts";
+import type { StateMachine } from "../../state/machine/machine.ts";
+import { IndexCursor } from "../../storage/store/segments/index/cursor.ts";
 import {
   slotCollection,
   slotPlaced,
@@ -22,12 +25,10 @@ import {
   wordKeyspace,
   wordOffset,
   wordSegment,
-} from "../../store/segments/index/shard.ts";
-import type { StoreState } from "../../store/segments/state/store-state.ts";
-import type { SegmentStore } from "../../store/segments/store.ts";
-import { PageReclaimer } from "../flush/page-reclaimer.ts";
-import type { RecordLoader } from "../read/record-loader.ts";
-import type { StrongroomNode } from "../startup/open.ts";
+} from "../../storage/store/segments/index/shard.ts";
+import type { StoreState } from "../../storage/store/segments/state/store-state.ts";
+import type { SegmentStore } from "../../storage/store/segments/store.ts";
+import type { StrongroomNode } from "../open.ts";
 
 interface Parts {
   readonly databases: Databases;

@@ -72,9 +72,10 @@ export type RelocateRecords = (
 ) => void;
 
 /**
- * Bulk operations on entries of the resident set. src/keyspace documents the single operations.
- * Each call receives all tables of the set (`EntryTables.words` of keyspace/resident/entries.ts)
- * and the memory of the arena. The addon reads them again only if `generation` has changed.
+ * Bulk operations on entries of the resident set. src/state/keyspace documents the single
+ * operations. Each call receives all tables of the set (`EntryTables.words` of
+ * keyspace/resident/entries.ts) and the memory of the arena. The addon reads them again only if
+ * `generation` has changed.
  */
 export interface EntriesNative {
   /**

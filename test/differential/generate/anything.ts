@@ -3,7 +3,7 @@
  * servers check the arguments, the types of the keys and the options.
  * @module
  */
-import { commands } from "../../../src/commands/table.ts";
+import { commands } from "../../../src/state/commands/table.ts";
 import type { Words } from "./words.ts";
 
 /**

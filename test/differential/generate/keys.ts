@@ -3,7 +3,7 @@
  * servers divide pages differently.
  * @module
  */
-import { stringPayload } from "../../../src/commands/keys/rdb/payload.ts";
+import { stringPayload } from "../../../src/state/commands/rdb/payload.ts";
 import type { Maker } from "../generator.ts";
 import type { Words } from "./words.ts";
 

@@ -2,7 +2,7 @@
  * Describes a difference between Redis and Strongroom by the shortest script that shows it.
  * @module
  */
-import { showReply } from "../../../src/commands/testing/script.ts";
+import { showReply } from "../../../src/state/commands/testing/script.ts";
 import { lineOf, minimalSteps, recorded } from "./minimal.ts";
 import type { Pair, Step } from "./pair.ts";
 

@@ -4,11 +4,12 @@
  * unfinished.
  * @module
  */
-import { Args } from "../../../src/commands/args.ts";
-import { runCommand } from "../../../src/commands/dispatch.ts";
-import { commandNamed } from "../../../src/commands/table.ts";
-import { ResidentSubject } from "../../../src/commands/testing/resident.ts";
+
 import { RespWriter } from "../../../src/resp/writer.ts";
+import { Args } from "../../../src/state/commands/args.ts";
+import { runCommand } from "../../../src/state/commands/dispatch.ts";
+import { commandNamed } from "../../../src/state/commands/table.ts";
+import { ResidentSubject } from "../../../src/state/commands/testing/resident.ts";
 import { Choices } from "../random.ts";
 import type { Step, Subject } from "./pair.ts";
 

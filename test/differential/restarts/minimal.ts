@@ -1,9 +1,9 @@
 /**
  * Reduces steps after which two servers differ to a short script, in the format of
- * `src/commands/testing/script.ts`.
+ * `src/state/commands/testing/script.ts`.
  * @module
  */
-import { showReply } from "../../../src/commands/testing/script.ts";
+import { showReply } from "../../../src/state/commands/testing/script.ts";
 import { RawClient } from "../client.ts";
 import { sendToRedis } from "../redis.ts";
 import { isEvent, nameOf, type Pair, type Step } from "./pair.ts";

@@ -1,11 +1,12 @@
 // Goal: a node replies as redis-server 7.0 does, in RESP2 and RESP3, although it is killed,
 // restarted, and evicts data.
 // Method: send random batches of commands and transactions to both and compare all replies. If one
-// differs, print the shortest script that shows it, for src/commands/testdata, or for `scripts.txt`
-// here if it needs a restart, an eviction or a transaction. STRONGROOM_TEST_MINUTES sets the time.
+// differs, print the shortest script that shows it, for src/state/commands/testdata, or for
+// `scripts.txt` here if it needs a restart, an eviction or a transaction. STRONGROOM_TEST_MINUTES
+// sets the time.
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { readScripts } from "../../../src/commands/testing/script.ts";
+import { readScripts } from "../../../src/state/commands/testing/script.ts";
 import { Choices, seeds } from "../random.ts";
 import { type Running, startRedis } from "../redis.ts";
 import { differenceIn } from "./difference.ts";

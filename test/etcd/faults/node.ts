@@ -4,11 +4,11 @@
  */
 import type { LogIndex } from "../../../src/base/brand.ts";
 import { isStrongroomError } from "../../../src/base/errors.ts";
-import type { EtcdLog } from "../../../src/log/etcd/log.ts";
-import { openEtcdRoot } from "../../../src/log/etcd/open.ts";
 import { systemRandom as random } from "../../../src/platform/crypto/random.ts";
 import { systemClock } from "../../../src/platform/process/clock.ts";
 import { patientScheduler as scheduler } from "../../../src/platform/process/scheduler.ts";
+import type { EtcdLog } from "../../../src/storage/log/etcd/log.ts";
+import { openEtcdRoot } from "../../../src/storage/log/etcd/open.ts";
 import { type NodeCalls, type ReadAnswer, type Report, Talk, type TestCalls } from "./messages.ts";
 import { RepeatingConnection } from "./repeating.ts";
 import { ChainState, entryOf, partBytesMax } from "./state.ts";

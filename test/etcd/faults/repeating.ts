@@ -2,8 +2,9 @@
  * Connections that deliver some requests a second time, up to eight seconds later.
  * @module
  */
-import { method } from "../../../src/log/etcd/client/requests.ts";
+
 import { type GrpcCall, GrpcConnection } from "../../../src/platform/net/grpc.ts";
+import { method } from "../../../src/storage/log/etcd/client/requests.ts";
 
 const repeatedShare = 0.03;
 const delayMsMax = 8000;

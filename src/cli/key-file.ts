@@ -1,0 +1,127 @@
+/**
+ * Creates key files. A key file has 32 random bytes (docs/formats, "KEK file"). Two mistakes must
+ * not happen: a new key replaces one that is still needed, or a key lies next to the data that it
+ * protects. So no file is ever overwritten, and the default key is only created for an empty data
+ * directory.
+ * @module
+ */
+import { dirname, join, relative, resolve } from "node:path";
+import { StrongroomError } from "../base/errors.ts";
+import type { Disk, Random } from "../base/ports.ts";
+import { KnownData } from "../node/known-database.ts";
+import { whereUsable } from "../platform/disk/path-errors.ts";
+import { foreignNames, holdsData } from "../replica/api/data-directory.ts";
+import type { CliContext } from "./context.ts";
+
+const kekBytes = 32;
+
+function failure(path: string, cause: unknown): StrongroomError {
+  const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
+  const why = code === "EEXIST" ? "the file already exists" : code;
+  return new StrongroomError("KEYGEN_FAILED", `${path}: ${why}`, { cause });
+}
+
+/**
+ * Writes a new key file (O_EXCL, mode 0600) and syncs it before it returns.
+ * @throws KEYGEN_FAILED if `path` exists or cannot be written.
+ */
+export function makeKeyFile(disk: Disk, random: Random, path: string): void {
+  const key = random.bytes(kekBytes);
+  try {
+    const file = disk.open(path, { mode: "create" });
+    try {
+      file.write(key, 0);
+      file.sync();
+    } catch (error) {
+      // On a full disk a part of a key would stay, and the next start would take it for the key.
+      disk.unlink(path);
+      throw error;
+    } finally {
+      file.close();
+    }
+    disk.syncDirectory(dirname(resolve(path)));
+  } catch (cause) {
+    throw failure(path, cause);
+  } finally {
+    key.fill(0);
+  }
+}
+
+/** True if `path` is `directory` or a path in it. */
+export function isInside(path: string, directory: string): boolean {
+  const way = relative(resolve(directory), resolve(path));
+  return way === "" || (!way.startsWith("..") && !way.startsWith("/"));
+}
+
+function isThere(disk: Disk, path: string): boolean {
+  try {
+    return disk.status(path) !== null;
+  } catch (cause) {
+    throw failure(path, cause);
+  }
+}
+
+interface Places {
+  readonly dataDir: string;
+  readonly stateDir: string;
+}
+
+/**
+ * Checks that `dataDir` can become a new database, before a key is created for it.
+ * @throws StrongroomError if the directory is not new.
+ */
+function checkNew(disk: Disk, { dataDir, stateDir }: Places, path: string): void {
+  if (holdsData(disk, dataDir)) throw new StrongroomError("KEK_COPY_MISSING", path);
+  if (disk.status(dataDir) !== null) {
+    const known = KnownData.claim(disk, stateDir, dataDir);
+    try {
+      known.refuseIfEmptied();
+    } finally {
+      known.release();
+    }
+  }
+  const foreign = foreignNames(disk, dataDir).length;
+  if (foreign > 0) throw new StrongroomError("DATA_DIR_FOREIGN", `${foreign} unknown files`);
+}
+
+/** Path of the default key file; null if the user has no home directory. */
+export function defaultKeyPath({ home }: CliContext): string | null {
+  return home === "" ? null : join(home, ".strongroom", "kek");
+}
+
+export interface DefaultKey {
+  readonly path: string;
+  readonly made: boolean;
+}
+
+/**
+ * The key file of `serve --default-key-file` without `--kek`: `~/.strongroom/kek`. Creates the file
+ * if it does not exist and the data directory is empty.
+ * @throws KEK_COPY_MISSING if there is data; CONFIG_INVALID if the key file would be in the data
+ *   directory; DATA_DIR_FOREIGN, DATA_DIR_EMPTIED, DATA_DIR_UNUSABLE, STATE_DIR_UNUSABLE,
+ *   KEYGEN_FAILED.
+ */
+export function defaultKeyFile(context: CliContext, places: Places): DefaultKey {
+  const { disk, random } = context;
+  const { dataDir } = places;
+  const path = defaultKeyPath(context);
+  if (path === null)
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "there is no home directory for a key file; use --kek",
+    );
+  if (isInside(path, dataDir))
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      `the key file ${path} would be in the data directory`,
+    );
+  if (isThere(disk, path)) return { path, made: false };
+  whereUsable(dataDir, () => checkNew(disk, places, path));
+  try {
+    disk.makeDirectory(dirname(path));
+  } catch (cause) {
+    throw failure(dirname(path), cause);
+  }
+  makeKeyFile(disk, random, path);
+  return { path, made: true };
+}

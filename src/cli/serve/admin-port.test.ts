@@ -1,0 +1,74 @@
+// Goal: the admin token goes to its own node, also while a node starts after one that was killed:
+// another program may have the old address by then.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { Random } from "../../base/ports.ts";
+import { stateFolderOf } from "../../node/state-directory.ts";
+import { systemRandom } from "../../platform/crypto/random.ts";
+import { NodeDisk } from "../../platform/disk/disk.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import { findNode } from "../../servers/admin/find.ts";
+import { readRunFile, tokenFile, writeRunFile } from "../../servers/admin/run-file.ts";
+import { NodeDouble } from "../../servers/admin/testing/double.ts";
+import { resolveSettings } from "../settings/resolve.ts";
+import { openAdminPort } from "./admin-port.ts";
+import { openLogger } from "./logger.ts";
+
+const stale = "http://127.0.0.1:9";
+
+class RacingDisk extends NodeDisk {
+  race: (path: string) => void = () => {};
+
+  override readFile(path: string): Buffer {
+    this.race(path);
+    return super.readFile(path);
+  }
+}
+
+test("confidentiality: no new token goes to the address of a killed node", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "adminport-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const [dataDir, stateDir] = [join(folder, "data"), join(folder, "state")];
+  const disk = new RacingDisk();
+  const own = stateFolderOf(stateDir, dataDir);
+  // By another path, such as a link.
+  const other = stateFolderOf(stateDir, join(folder, "link"));
+  for (const path of [dataDir, own, other]) disk.makeDirectory(path);
+  for (const one of [own, other]) writeRunFile(disk, one, dataDir, { pid: 1, url: stale });
+  const told: unknown[] = [];
+  const random: Random = {
+    bytes(count) {
+      told.push(readRunFile(disk, own));
+      return systemRandom.bytes(count);
+    },
+  };
+  const flags = { "data-dir": dataDir, "state-dir": stateDir, "admin-port": "0" };
+  const { settings } = resolveSettings({ flags, environment: {} });
+  const out = (): void => {};
+  const context = { disk, random, clock: systemClock, out, err: out, environment: {}, home: "" };
+  const backend = new NodeDouble();
+  const input = {
+    backend,
+    settings,
+    dataDir,
+    listens: () => true,
+    commands: () => null,
+    auditLog: null,
+  };
+  const port = await openAdminPort(context, input, openLogger("silent"));
+  onTestFinished(() => port.close());
+  expect(told).toEqual([null, null]);
+  expect(readRunFile(disk, other)).toBeNull();
+
+  // A command that read the old address finds the new token.
+  writeRunFile(disk, own, dataDir, { pid: 1, url: stale });
+  disk.race = (path) => {
+    if (path !== tokenFile(own)) return;
+    disk.race = () => {};
+    writeRunFile(disk, own, dataDir, { pid: 2, url: port.url });
+  };
+  expect(() => findNode(disk, stateDir, dataDir)).toThrow(/ADMIN_NOT_RUNNING/);
+  expect(findNode(disk, stateDir, dataDir).url).toBe(port.url);
+});

@@ -1,0 +1,160 @@
+/**
+ * Opens the admin port, and writes its address and tokens to the state directory, where the command
+ * line finds them.
+ * @module
+ */
+
+import type { AuditLog } from "../../audit/log.ts";
+import { shareDescriptors } from "../../base/descriptors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { sidecarFolder } from "../../control/keeper.ts";
+import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
+import type { CommandMetrics } from "../../replica/metrics.ts";
+import type { AdminBackend } from "../../servers/admin/backend.ts";
+import { healthPages } from "../../servers/admin/health.ts";
+import { doorLimits, type HttpTls } from "../../servers/admin/http-server.ts";
+import { metricsPage } from "../../servers/admin/metrics/page.ts";
+import { sidecarProbe } from "../../servers/admin/preconditions.ts";
+import {
+  identityOf,
+  readRunFile,
+  readTokenFile,
+  removeRunFile,
+  tokenFile,
+  writeRunFile,
+} from "../../servers/admin/run-file.ts";
+import { type AdminOptions, type AdminServer, serveAdmin } from "../../servers/admin/serve.ts";
+import { drawToken, keepToken } from "../../servers/admin/token.ts";
+import type { CliContext } from "../context.ts";
+import type { Settings } from "../settings/resolve.ts";
+import type { Logger } from "./logger.ts";
+
+const adminPortDefault = 6381;
+
+function readPem(context: CliContext, path: string): Buffer {
+  try {
+    return context.disk.readFile(path);
+  } catch (cause) {
+    const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
+    throw new StrongroomError("ADMIN_TLS_INVALID", `${path}: ${code}`, { cause });
+  }
+}
+
+function tlsOf(context: CliContext, settings: Settings): HttpTls | undefined {
+  const { "admin-tls-cert": cert, "admin-tls-key": key, "admin-tls-ca": ca } = settings;
+  if (cert === undefined || key === undefined) return undefined;
+  const read = (path: string): Buffer => readPem(context, path);
+  return { cert: read(cert), key: read(key), ...(ca === undefined ? {} : { ca: read(ca) }) };
+}
+
+/** Uses another free port if no port is configured and the default port is taken. */
+async function openPort(
+  options: Omit<AdminOptions, "port">,
+  port: number | undefined,
+  logger: Logger,
+): Promise<AdminServer> {
+  if (port !== undefined) return serveAdmin({ ...options, port });
+  try {
+    return await serveAdmin({ ...options, port: adminPortDefault });
+  } catch (error) {
+    if (!isStrongroomError(error, "SERVER_LISTEN_FAILED")) throw error;
+    const server = await serveAdmin({ ...options, port: 0 });
+    logger.warn(`admin port ${adminPortDefault} is in use; using ${server.url} instead`);
+    return server;
+  }
+}
+
+export interface AdminPort {
+  readonly url: string;
+  /**
+   * Reads the certificates again. The returned function applies them to new connections.
+   * @throws ADMIN_TLS_INVALID.
+   */
+  prepareTls(settings: Settings): () => void;
+  close(): Promise<void>;
+}
+
+export interface AdminPortInput {
+  readonly backend: AdminBackend;
+  readonly settings: Settings;
+  readonly dataDir: string;
+  /** True once clients can connect. */
+  readonly listens: () => boolean;
+  /** Metrics of the Redis server; null before it listens. */
+  readonly commands: () => CommandMetrics | null;
+  readonly auditLog: AuditLog | null;
+}
+
+/**
+ * @throws ADMIN_TLS_REQUIRED, ADMIN_TLS_INVALID, ADMIN_TOKEN_UNSAFE, SERVER_LISTEN_FAILED,
+ *   STATE_DIR_UNUSABLE.
+ */
+export async function openAdminPort(
+  context: CliContext,
+  { backend, settings, dataDir, listens, commands, auditLog }: AdminPortInput,
+  logger: Logger,
+): Promise<AdminPort> {
+  const { disk, random } = context;
+  const tls = tlsOf(context, settings);
+  const stateDir = settings["state-dir"];
+  const folder = stateFolderOf(stateDir, dataDir);
+  const tokens = whereStateUsable(stateDir, () => {
+    disk.makeDirectory(folder);
+    // A killed node left its address, which another program may have by now. It goes before there
+    // is a token that opens this node. The killed node may have used another path.
+    const directory = identityOf(dataDir);
+    for (const one of stateFolders(disk, stateDir))
+      if (one === folder || readRunFile(disk, one)?.directory === directory)
+        removeRunFile(disk, one);
+    return {
+      token: drawToken(disk, random, tokenFile(folder)),
+      readToken: keepToken(disk, random, readTokenFile(folder)),
+    };
+  });
+  const options = {
+    ...tokens,
+    backend,
+    random,
+    etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
+    probe: sidecarProbe(disk, `${dataDir}/${sidecarFolder}`),
+    host: settings["admin-bind"],
+    tls,
+    doorLimits: { ...doorLimits, connectionsMax: shareDescriptors(disk.descriptorsMax).admin },
+    pages: {
+      ...healthPages(backend, listens),
+      "/metrics": metricsPage(backend, commands, auditLog?.measures),
+    },
+    ...(auditLog === null ? {} : { audit: auditLog }),
+  };
+  const server = await openPort(options, settings["admin-port"], logger);
+  const announce = (used: HttpTls | undefined): void => {
+    const certificate = used === undefined ? {} : { certificate: used.cert.toString("latin1") };
+    const run = { pid: process.pid, url: server.url, ...certificate };
+    whereStateUsable(stateDir, () => writeRunFile(disk, folder, dataDir, run));
+  };
+  try {
+    announce(tls);
+  } catch (error) {
+    await server.close();
+    throw error;
+  }
+  return {
+    url: server.url,
+    prepareTls: (next) => {
+      const read = tlsOf(context, next);
+      if (tls === undefined || read === undefined) return () => {};
+      // Only a restart adds or removes the check of client certificates.
+      const { cert, key } = read;
+      const used = { cert, key, ...(tls.ca === undefined ? {} : { ca: read.ca ?? tls.ca }) };
+      const renew = server.prepareTls(used);
+      return () => {
+        announce(used);
+        renew();
+      };
+    },
+    close: async () => {
+      removeRunFile(disk, folder);
+      await server.close();
+    },
+  };
+}

@@ -1,0 +1,26 @@
+// Goal: a node that is halted or refuses writes never calls itself ready, and says what to do.
+import { expect, test } from "vitest";
+import { nodeStatus } from "../../servers/admin/testing/double.ts";
+import { resolveSettings } from "../settings/resolve.ts";
+import { type BannerFacts, banner } from "./banner.ts";
+
+const { settings } = resolveSettings({ flags: {}, environment: {} });
+const lines = (change: Partial<BannerFacts["status"]>): string[] => {
+  const status = { ...nodeStatus, ...change };
+  return banner({ version: "1.2.3", settings, dataDir: "/d", port: 7, created: false, status });
+};
+
+test("banner: ready only if writes are served; else the reason and a way out", () => {
+  expect(lines({})[0]).toBe("Strongroom 1.2.3 is ready");
+  const clock = "[NODE_CLOCK_AHEAD] writes are refused: …";
+  for (const [change, first, resolve] of [
+    [{ writesRefused: clock }, /REFUSES WRITES/, /redis-cli -p 7 CONFIG SET clock trusted/],
+    [{ writesRefused: "[LOG_DISK_FULL] free space" }, /REFUSES WRITES/, /free space/],
+    [{ state: "halted", haltReason: "entry 5: …" }, /HALTED/, /halted\.md/],
+  ] as const) {
+    const told = lines(change);
+    expect(told[0]).toMatch(first);
+    expect(told.join("\n")).toMatch(resolve);
+    expect(told.join("\n")).not.toMatch(/ready/);
+  }
+});

@@ -1,0 +1,82 @@
+/**
+ * The text that `serve` prints when clients can connect: the redis-cli command, the data directory,
+ * and, for a new key file, the advice to copy it. Never prints a password.
+ * @module
+ */
+import { isLoopback, parseBind } from "../../base/address.ts";
+import type { NodeStatus } from "../../replica/api/api.ts";
+import type { Settings } from "../settings/resolve.ts";
+
+export interface BannerFacts {
+  readonly version: string;
+  readonly settings: Settings;
+  /** Absolute path of the data directory. */
+  readonly dataDir: string;
+  /** Port without TLS; 0: none. */
+  readonly port: number;
+  readonly status: Pick<
+    NodeStatus,
+    "primitives" | "encryption" | "state" | "haltReason" | "writesRefused"
+  >;
+  /** True if this start created the database. */
+  readonly created: boolean;
+}
+
+function connectLine({ settings, port }: BannerFacts): string {
+  const password = settings.requirepass === undefined ? "" : " --askpass";
+  const hosts = settings.bind.map((one) => parseBind(one).host);
+  const loopback = hosts.some((host) => isLoopback(host) || /^(0\.0\.0\.0|::)$/.test(host));
+  const host = loopback ? "" : ` -h ${hosts[0]}`;
+  if (port > 0) return `redis-cli${host} -p ${port}${password}`;
+  if (settings.unixsocket !== undefined) return `redis-cli -s ${settings.unixsocket}${password}`;
+  return `redis-cli${host} -p ${settings["tls-port"]} --tls${password}`;
+}
+
+/** A node that refuses commands never calls itself ready. */
+function stateLines(facts: BannerFacts): string[] {
+  const { state, haltReason, writesRefused } = facts.status;
+  const name = `Strongroom ${facts.version}`;
+  if (state === "halted")
+    return [
+      `${name} is HALTED: it refuses all commands`,
+      `  reason    ${haltReason}`,
+      "  resolve   see docs/operations/halted.md",
+    ];
+  if (writesRefused === undefined) return [`${name} is ready`];
+  const clock = writesRefused.startsWith("[NODE_CLOCK_");
+  const trust = `${connectLine(facts)} CONFIG SET clock trusted`;
+  return [
+    `${name} REFUSES WRITES; it serves reads`,
+    `  reason    ${writesRefused}`,
+    ...(clock ? [`  resolve   check the time with \`date\`; if it is right: ${trust}`] : []),
+  ];
+}
+
+/** The lines for standard output. */
+export function banner(facts: BannerFacts): string[] {
+  const { settings, status } = facts;
+  const sealed = status.encryption ? "encrypted" : "NOT ENCRYPTED";
+  const plain =
+    status.primitives === "node"
+      ? ["  note      native addon not available: encryption is slower"]
+      : [];
+  return [
+    ...stateLines(facts),
+    `  connect   ${connectLine(facts)}`,
+    `  data      ${facts.dataDir} (${sealed}${facts.created ? ", new and empty" : ""})`,
+    `  state     ${settings["state-dir"]}`,
+    ...settings.kek.map((spec) => `  key       ${spec}`),
+    ...plain,
+    "  stop      Ctrl-C, or SIGTERM",
+  ];
+}
+
+/** Printed after `serve` has created a key file. */
+export function newKeyAdvice(path: string): string[] {
+  return [
+    `Created a new key file: ${path} (32 bytes, readable only by you)`,
+    "  Keep a copy in another place, separate from the data and its backups.",
+    "  Without this file, nobody can read the data, not even you.",
+    "",
+  ];
+}

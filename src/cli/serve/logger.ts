@@ -1,0 +1,47 @@
+/**
+ * The node's log: JSON lines on standard error. The code chooses each logged field by hand, so no
+ * command, key, value or password is logged. The message of an unexpected error may quote data, so
+ * the log contains only its kind and stack locations.
+ * @module
+ */
+import { destination, type Logger, pino } from "pino";
+import { StrongroomError } from "../../base/errors.ts";
+
+export type { Logger } from "pino";
+
+/** While the log cannot be written, lines beyond this size are lost. */
+const waitingBytesMax = 2 ** 20;
+
+/** Writes synchronously, so that the last line before an exit is not lost. */
+export function openLogger(level: string, fd = 2): Logger {
+  const options = { level, base: { pid: process.pid }, timestamp: () => `,"time":"${now()}"` };
+  const lines = destination({ fd, sync: true, maxLength: waitingBytesMax });
+  // A full disk must not end the node. Unwritten lines wait in memory.
+  lines.on("error", () => {});
+  return pino(options, lines);
+}
+
+function now(): string {
+  return new Date().toISOString();
+}
+
+/**
+ * The fields of an error that are safe to log: all of a StrongroomError; only kind and stack
+ * locations of others.
+ */
+export function loggableFields(error: unknown): Record<string, unknown> {
+  if (error instanceof StrongroomError) return { code: error.code, message: error.explain() };
+  if (!(error instanceof Error)) return { kind: typeof error };
+  const { code } = error as NodeJS.ErrnoException;
+  return {
+    kind: error.name,
+    ...(typeof code === "string" ? { code } : {}),
+    at: placesOf(error),
+  };
+}
+
+/** The `at …` lines of a stack, without the error message. */
+function placesOf(error: Error): string[] {
+  const lines = (error.stack ?? "").split("\n").map((line) => line.trim());
+  return lines.filter((line) => /^at .*:\d+:\d+\)?$/.test(line)).slice(0, 20);
+}

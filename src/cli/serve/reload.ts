@@ -1,0 +1,92 @@
+/**
+ * Handles SIGHUP: reads the settings again and passes them to the parts that can change while the
+ * node runs. Invalid settings change nothing and are logged.
+ * @module
+ */
+
+import type { Settings } from "../settings/resolve.ts";
+import type { Setting } from "../settings/spec.ts";
+import { type SettingName, settingNames, settingTable } from "../settings/table.ts";
+import { type Logger, loggableFields } from "./logger.ts";
+
+type Commit = () => void;
+
+/**
+ * Checks the new settings, or throws and changes nothing. The returned function applies them. It is
+ * called when no part has refused them. Only the last part may change something before.
+ */
+export type Reloadable = (settings: Settings) => Promise<Commit>;
+
+const reloaded: readonly SettingName[] = ["kek", "log-level", "tls-cert", "tls-key", "tls-ca"];
+/** Other files may take their place, but a restart adds or removes them. */
+const replaced: readonly SettingName[] = ["admin-tls-cert", "admin-tls-key", "admin-tls-ca"];
+
+/** The names of the changed settings that SIGHUP does not apply. */
+export function needRestart(before: Settings, after: Settings): SettingName[] {
+  return settingNames.filter((name) => {
+    const [old, now] = [before[name], after[name]];
+    if (reloaded.includes(name)) return false;
+    if (replaced.includes(name)) return (old === undefined) !== (now === undefined);
+    // A secret from the environment was deleted there after the first reading.
+    const row: Setting = settingTable[name];
+    if (row.secret === true && now === undefined) return false;
+    return JSON.stringify(old) !== JSON.stringify(now);
+  });
+}
+
+export class Reload {
+  private readonly read: () => Settings;
+  private readonly logger: Logger;
+  /**
+   * Null while the node starts. A reload that is requested during the start runs when the node
+   * serves.
+   */
+  private parts: readonly Reloadable[] | null = null;
+  private asked = false;
+  private busy = false;
+
+  /** @param read - Throws if the settings are invalid. */
+  constructor(read: () => Settings, logger: Logger) {
+    this.read = read;
+    this.logger = logger;
+  }
+
+  request(): void {
+    this.asked = true;
+    void this.run();
+  }
+
+  /** Called when the node serves. */
+  begin(parts: readonly Reloadable[]): void {
+    this.parts = parts;
+    void this.run();
+  }
+
+  /** Called before the node closes. A later request does nothing. */
+  end(): void {
+    this.parts = null;
+  }
+
+  private async run(): Promise<void> {
+    if (this.parts === null || this.busy) return;
+    this.busy = true;
+    while (this.asked) {
+      this.asked = false;
+      try {
+        const settings = this.read();
+        const commits: Commit[] = [];
+        for (const take of this.parts ?? []) commits.push(await take(settings));
+        // The node may be closing by now.
+        if (this.parts === null) break;
+        for (const commit of commits) commit();
+        this.logger.info("the configuration was reloaded");
+      } catch (error) {
+        this.logger.error(
+          loggableFields(error),
+          "the new configuration was rejected; the old one stays in use",
+        );
+      }
+    }
+    this.busy = false;
+  }
+}

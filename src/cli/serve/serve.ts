@@ -1,0 +1,239 @@
+/**
+ * `serve` opens the node, the admin port and the listeners, and closes them in reverse order. It
+ * also closes them if one of them fails to open, so that no failed start leaves a file or a socket
+ * open.
+ * @module
+ */
+import { resolve } from "node:path";
+import { type Audit, noAudit } from "../../audit/event.ts";
+import type { AuditLog } from "../../audit/log.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { pathError } from "../../platform/disk/path-errors.ts";
+import { memoryBytes } from "../../platform/process/memory.ts";
+import { holdsData } from "../../replica/api/data-directory.ts";
+import type { CommandMetrics } from "../../replica/metrics.ts";
+import type { AdminBackend } from "../../servers/admin/backend.ts";
+import type { CliContext } from "../context.ts";
+import { defaultKeyFile, isInside } from "../key-file.ts";
+import { checkMemory, checkSettings, warningsOf } from "../settings/check.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { noteFailedStart, noteStart, noteStop, openAudit } from "./audit.ts";
+import { banner, newKeyAdvice } from "./banner.ts";
+import { type Logger, loggableFields } from "./logger.ts";
+import { needRestart, Reload } from "./reload.ts";
+import type { StopReason, StopRequest } from "./stop.ts";
+
+/** The methods of a node that `serve` uses. */
+export interface ServedNode extends AdminBackend {
+  /** Flushes and closes everything. */
+  close(): Promise<void>;
+}
+
+export interface Listening {
+  /** Port without TLS; 0: none. */
+  readonly port: number;
+  /** Counters for metrics. */
+  measures?(): CommandMetrics;
+  /**
+   * Reads the TLS files again. The returned function applies them to new connections.
+   * @throws SERVER_TLS_INVALID.
+   */
+  prepareTls?(settings: Settings): () => void;
+  close(): Promise<void>;
+}
+
+/** The parts of a running server. `bin` passes the real ones, tests pass fakes. */
+export interface ServeParts<Node extends ServedNode> {
+  openNode(settings: Settings, stop: StopRequest, logger: Logger, audit: Audit): Promise<Node>;
+  listen(
+    node: Node,
+    settings: Settings,
+    stop: StopRequest,
+    logger: Logger,
+    audit: Audit,
+  ): Promise<Listening>;
+  /** Calls `reload` for each SIGHUP. Without it, settings cannot change while the node runs. */
+  readonly onHangup?: (reload: () => void) => void;
+}
+
+export interface ServeRequest {
+  readonly settings: Settings;
+  /** Reads the settings again, from flags, environment and file. */
+  readonly reread: () => Settings;
+  /** Use the default key file if no KEK is configured, and create it if necessary. */
+  readonly useDefaultKeyFile: boolean;
+  readonly version: string;
+}
+
+const closeMsMax = 15_000;
+
+/** Adds the default key file if it is requested and no KEK is configured. */
+function withKek(context: CliContext, request: ServeRequest): Settings {
+  const { settings } = request;
+  const wanted = request.useDefaultKeyFile && settings.encryption !== "off";
+  if (!wanted || settings.kek.length > 0) return settings;
+  const places = { dataDir: settings["data-dir"], stateDir: settings["state-dir"] };
+  const key = defaultKeyFile(context, places);
+  if (key.made) for (const line of newKeyAdvice(key.path)) context.out(line);
+  return { ...settings, kek: [`file:${key.path}`] };
+}
+
+/** Reads the settings again, with the same checks as at startup. */
+function rereadSettings(context: CliContext, request: ServeRequest): Settings {
+  const settings = request.reread();
+  checkSettings(settings);
+  return withKek(context, { ...request, settings });
+}
+
+function warn(settings: Settings, logger: Logger): void {
+  for (const warning of warningsOf(settings)) logger.warn(warning);
+  const beside = settings.kek.filter(
+    (spec) => spec.startsWith("file:") && isInside(spec.slice(5), settings["data-dir"]),
+  );
+  if (beside.length > 0)
+    logger.warn("a key file is in the data directory: a copy of the data includes the key");
+}
+
+const unchanged = (): void => {};
+
+type Close = () => void | Promise<void>;
+
+/** Opens all parts. Each opened part adds its `close` to `closers`. */
+async function start<Node extends ServedNode>(
+  context: CliContext,
+  parts: ServeParts<Node>,
+  request: ServeRequest & { stop: StopRequest; logger: Logger; auditLog: AuditLog | null },
+  closers: Close[],
+): Promise<string[]> {
+  const { settings, stop, logger, auditLog } = request;
+  const audit = auditLog ?? noAudit;
+  const dataDir = resolve(settings["data-dir"]);
+  // A new node of a cluster gets the data of the others.
+  const created = settings.etcd.length === 0 && isNew(context, dataDir);
+  const reload = new Reload(() => rereadSettings(context, request), logger);
+  parts.onHangup?.(() => reload.request());
+  const node = await parts.openNode(settings, stop, logger, audit);
+  closers.push(() => node.close());
+  const status = await node.status();
+  if (!status.encryption)
+    logger.warn("encryption is not fully enabled: some or all data is written as plaintext");
+  if (created) logger.info({ dataDir }, "created a new, empty database");
+  if (auditLog !== null) auditLog.nodeId = status.nodeId;
+  // Record the start before a client or an operator can send a request.
+  noteStart(audit, request.version, status);
+  let listening: Listening | null = null;
+  const commands = () => listening?.measures?.() ?? null;
+  const listens = () => listening !== null;
+  const input = { backend: node, settings, dataDir, listens, commands, auditLog };
+  // Loaded only here, so that the other commands start faster.
+  const { openAdminPort } = await import("./admin-port.ts");
+  const admin = await openAdminPort(context, input, logger).catch((error) => {
+    throw pathError(error, dataDir);
+  });
+  closers.push(() => admin.close());
+  const opened = await parts.listen(node, settings, stop, logger, audit);
+  listening = opened;
+  closers.push(() => opened.close());
+  reload.begin([
+    async (next) => admin.prepareTls(next),
+    async (next) => opened.prepareTls?.(next) ?? unchanged,
+    async (next) => () => {
+      logger.level = next["log-level"];
+      const names = needRestart(settings, next);
+      if (names.length > 0) logger.warn({ settings: names }, "these changes need a restart");
+    },
+    async ({ kek }) => {
+      await node.keys.configureKeks(kek);
+      return unchanged;
+    },
+  ]);
+  closers.push(() => reload.end());
+  const { version } = request;
+  const now = await node.status();
+  return banner({ version, settings, dataDir, port: opened.port, status: now, created });
+}
+
+/**
+ * True if this start will create the database. On a read error, false: the start itself reports it.
+ */
+function isNew({ disk }: CliContext, dataDir: string): boolean {
+  try {
+    return !holdsData(disk, dataDir);
+  } catch {
+    return false;
+  }
+}
+
+async function closeAll(closers: Close[]): Promise<Error | null> {
+  let failure: Error | null = null;
+  for (const close of closers.reverse()) {
+    try {
+      await close();
+    } catch (error) {
+      failure ??= error instanceof Error ? error : new StrongroomError("ADMIN_INTERNAL");
+    }
+  }
+  return failure;
+}
+
+async function closeInTime(closers: Close[], logger: Logger): Promise<number> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<"late">((tell) => {
+    timer = setTimeout(() => tell("late"), closeMsMax);
+  });
+  const failure = await Promise.race([closeAll(closers), late]);
+  clearTimeout(timer);
+  if (failure === null) return 0;
+  if (failure === "late")
+    logger.error({ closeMsMax }, "the shutdown timed out; the next start recovers from the log");
+  else logger.error(loggableFields(failure), "the shutdown failed");
+  return 1;
+}
+
+function tellStop(reason: StopReason, logger: Logger): void {
+  if (reason.kind === "fatal")
+    logger.fatal(loggableFields(reason.error), "a fatal error stopped the node");
+  else logger.info({ reason: reason.kind === "signal" ? reason.name : "SHUTDOWN" }, "stopping");
+}
+
+/**
+ * Runs a node until a signal, SHUTDOWN or a fatal error stops it.
+ * @returns the exit status: 0 after a clean stop.
+ * @throws the error that prevented the start, after everything is closed again.
+ */
+export async function serve<Node extends ServedNode>(
+  context: CliContext,
+  parts: ServeParts<Node>,
+  request: ServeRequest,
+  stop: StopRequest,
+  logger: Logger,
+): Promise<number> {
+  checkSettings(request.settings);
+  checkMemory(request.settings, memoryBytes(context.disk));
+  const settings = withKek(context, request);
+  warn(settings, logger);
+  const auditLog = await openAudit(context, settings, logger);
+  const audit = auditLog ?? noAudit;
+  const closers: Close[] = [() => auditLog?.close()];
+  try {
+    const all = { ...request, settings, stop, logger, auditLog };
+    for (const line of await start(context, parts, all, closers)) context.out(line);
+  } catch (error) {
+    noteFailedStart(audit, request.version, error);
+    await closeAll(closers);
+    if (stop.reason === null || !isStrongroomError(error, "NODE_STOPPING")) throw error;
+    tellStop(stop.reason, logger);
+    return 0;
+  }
+  const reason = await stop.requested;
+  tellStop(reason, logger);
+  noteStop(audit, reason);
+  const status = await closeInTime(closers, logger);
+  if (reason.kind === "fatal") {
+    const { error } = reason;
+    if (error instanceof StrongroomError) context.err(error.explain());
+    return status === 0 ? 1 : status;
+  }
+  if (status === 0) logger.info("stopped; all acknowledged writes are on disk");
+  return status;
+}

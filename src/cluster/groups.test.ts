@@ -1,0 +1,33 @@
+// Goal: a cluster with several groups records the first slots of each group in its log, and every
+// node of the group knows them, also after a restart.
+import { expect, test } from "vitest";
+import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
+
+const groups: ClusterGroups = {
+  own: 1,
+  firstSlots: "0-99",
+  all: [],
+  onChange: () => {},
+  publish: () => {},
+  refresh: async () => {},
+  keyring: async () => null,
+  close: () => {},
+};
+
+test("groups: the first slots are in the log before any write of a client", async () => {
+  const cluster = new TestCluster();
+  cluster.groups = groups;
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  const leader = await leaderOf(nodes);
+  const script = "return redis.call('get', 'foo')";
+  expect(await leader.run("eval", script, "0")).toMatch(/non local key/);
+  await inStep(nodes);
+  for (const { node } of nodes) expect(node.engine.slots.rows.get("owned")).toBe("0-99");
+  await closeAll(nodes);
+  const again = [await cluster.open("b"), await cluster.open("a")];
+  expect(await (await leaderOf(again)).run("eval", script, "0")).toMatch(/non local key/);
+  await inStep(again);
+  for (const { node } of again) expect(node.engine.slots.rows.get("owned")).toBe("0-99");
+  await closeAll(again);
+});

@@ -1,0 +1,176 @@
+/**
+ * Follows the log that several nodes share, leads the group when this node's turn comes, and
+ * follows again when another node has taken over. All of this happens within one process.
+ *
+ * Hazards: a deposed leader does not know which of its last entries are in the log. It reads on,
+ * and answers each batch according to its entry. A subkey that continues after a lost leadership
+ * could repeat a nonce, so each leadership registers a new session, with a new salt.
+ * docs/decisions/0092-cluster-node.md.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import type { Encryption } from "../control/guards.ts";
+import { registerWriter, rotateSoon } from "../key-management/register.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+import type { ClusterLog } from "../storage/log/cluster-log.ts";
+import { refuseOldCopy } from "./storage-registration.ts";
+
+/** Longest time that a client waits to learn the outcome of a write. */
+const outcomeMsMax = 5000;
+/** Pause after a failed registration, so that another node can lead. */
+const failedPauseMs = 1000;
+const pollMs = 1;
+
+export class Leadership {
+  private readonly runtime: GroupRuntime;
+  private readonly log: ClusterLog;
+  private readonly encryption: Encryption;
+  private stopping = false;
+  /** Counts the leaderships of this node. */
+  private term = 0;
+  /** The registration of the last leadership. It may still be running after its end. */
+  private registering: Promise<void> = Promise.resolve();
+  private running: Promise<void> = Promise.resolve();
+
+  constructor(runtime: GroupRuntime, log: ClusterLog, encryption: Encryption) {
+    this.runtime = runtime;
+    this.log = log;
+    this.encryption = encryption;
+    runtime.follow(this.notLeader());
+    log.onChange(() => {
+      // The error for writes names the present leader.
+      if (runtime.role.refusal !== null && !this.ends) runtime.follow(this.notLeader());
+    });
+  }
+
+  /** True while this node leads and accepts writes. */
+  get serves(): boolean {
+    return this.log.leads && this.runtime.following === null;
+  }
+
+  /** Resolves when this node has ceased to apply entries. */
+  get ended(): Promise<void> {
+    return this.running;
+  }
+
+  /** Begins to follow the log. Errors halt the group. */
+  start(): void {
+    this.running = this.run().catch((error: Error) => {
+      if (this.stopping) return;
+      const isBehind = isStrongroomError(error, "LOG_TRUNCATED");
+      this.runtime.applier.halt(isBehind ? new StrongroomError("NODE_LEFT_BEHIND") : error);
+    });
+  }
+
+  private notLeader(): StrongroomError {
+    const { leader } = this.log;
+    const named = leader === null ? "no node leads now" : `the leader is ${leader.clientAddress}`;
+    return new StrongroomError("NODE_NOT_LEADER", named);
+  }
+
+  private get ends(): boolean {
+    return this.stopping || this.runtime.applier.haltedBy !== null;
+  }
+
+  private async run(): Promise<void> {
+    while (!this.ends) {
+      await this.runtime.applier.follow();
+      this.lead();
+      await this.log.deposed();
+      await this.stepDown();
+    }
+  }
+
+  /** The log has ended, and no other node can append to it. Registers, then accepts writes. */
+  private lead(): void {
+    const { runtime, log } = this;
+    const term = ++this.term;
+    const leads = (): boolean => this.term === term && log.leads;
+    runtime.clockFloorMs = log.clockFloorMs;
+    // Entries that are not in the log by now can never get there.
+    runtime.proposer.giveUp(this.notLeader());
+    const before = this.registering;
+    this.registering = this.register(before, leads).catch(async (error: Error) => {
+      if (!leads() || this.stopping) return;
+      if (!isStrongroomError(error) || !(error as StrongroomError).retryable) {
+        runtime.applier.halt(error);
+        return;
+      }
+      runtime.node.alarm("leadership-failed", error.message);
+      await runtime.node.scheduler.delay(failedPauseMs);
+      if (leads()) await log.resign();
+    });
+  }
+
+  private async register(before: Promise<void>, leads: () => boolean): Promise<void> {
+    const { runtime, encryption } = this;
+    await before;
+    if (!leads()) return;
+    const { needed } = runtime.deps.port;
+    if (needed !== 0) refuseOldCopy(runtime, needed);
+    runtime.proposer.restart();
+    const ended = runtime.takeOver();
+    ended.catch(() => {});
+    const purposes = await registerWriter(runtime, encryption, leads);
+    if (!leads()) return;
+    runtime.lead();
+    await ended;
+    // A halt has its own alarm, and the next leader tries again.
+    rotateSoon(runtime, purposes).catch(() => {});
+  }
+
+  /** Refuses writes, and waits until everything that is durable has been applied. */
+  private async stepDown(): Promise<void> {
+    const { runtime } = this;
+    const { applier, node } = runtime;
+    this.term++;
+    runtime.follow(this.notLeader());
+    while (!applier.idle && !this.ends) await node.scheduler.delay(pollMs);
+    void this.settle(this.term).catch(() => {});
+  }
+
+  /** True if the clients of a write have waited too long for its outcome. */
+  get isLate(): boolean {
+    const { proposer, node } = this.runtime;
+    return node.clock.monotonicMs() - proposer.oldestMs > outcomeMsMax;
+  }
+
+  /** Answers the writes that did not get into the log, once that is certain. */
+  private async settle(term: number): Promise<void> {
+    const { proposer, machine, node } = this.runtime;
+    if (!proposer.hasOpenOutcomes) return;
+    const last = await this.log.settled();
+    const isOver = (): boolean => this.ends || this.term !== term;
+    while (machine.appliedIndex < last && !isOver()) await node.scheduler.delay(pollMs);
+    if (!isOver()) proposer.giveUp(this.notLeader());
+  }
+
+  /** Lets another node lead, after all writes have been answered. */
+  async resign(successor?: string): Promise<void> {
+    if (!this.log.leads) return;
+    const { runtime } = this;
+    runtime.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
+    await this.drained();
+    if (this.log.leads) await this.log.resign(successor);
+  }
+
+  private async drained(): Promise<void> {
+    const { proposer, node, applier } = this.runtime;
+    if (applier.haltedBy !== null) return;
+    await Promise.race([proposer.drained(), node.scheduler.delay(outcomeMsMax)]);
+  }
+
+  /** Ends the membership. Must come before the group stops. */
+  async stop(): Promise<void> {
+    this.stopping = true;
+    const { proposer, node } = this.runtime;
+    proposer.refuse(new StrongroomError("NODE_STOPPING"));
+    if (this.log.leads) await this.drained();
+    // This also hands over, but does not wait long for a log that cannot be reached.
+    await this.log.close();
+    proposer.abandon();
+    // An entry may wait for free space in memory, which a full disk never gives.
+    await Promise.race([this.running, node.scheduler.delay(outcomeMsMax)]);
+    proposer.giveUp(new StrongroomError("NODE_STOPPING"));
+  }
+}

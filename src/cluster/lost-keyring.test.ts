@@ -1,0 +1,44 @@
+// Goal: a member that has lost its keyring file returns by itself, with its own id and all keys.
+// Method: delete the file of a stopped node, and let the cluster go on in several ways.
+import { expect, test } from "vitest";
+import { fresh, type TestNode, until } from "../node/testing/harness.ts";
+import { closeAll, hashOf, inStep, TestCluster } from "./testing/nodes.ts";
+
+const path = "/data/encryption/keys.json";
+const rareFlushes = { flushIntervalMs: 60_000, flushBytes: 1 << 20 };
+
+const histories: Record<string, (cluster: TestCluster, leader: TestNode) => Promise<unknown>> = {
+  "nothing else happened": async () => {},
+  "its store lacks its last registration": async (cluster) =>
+    cluster.kill(await cluster.open("b", rareFlushes)),
+  "it needs a snapshot under a new key": async ({ group }, { node, run }) => {
+    await node.keys.rotate(fresh(), "storage", 0);
+    await run("set", "k", "2");
+    await node.checkpoint();
+    group.drop(group.last);
+  },
+  "its store came from a snapshot": async (cluster, { node, run }) => {
+    for (const value of "23") await run("set", "k", value);
+    await node.checkpoint();
+    cluster.group.drop(cluster.group.last);
+    const copied = await cluster.open("b");
+    expect(copied.alarms.join()).toContain("snapshot-received");
+    await until(() => copied.node.status().appliedIndex === node.status().appliedIndex);
+    await copied.node.close();
+  },
+};
+
+test.for(Object.entries(histories))("lost keyring: the node returns if %s", async ([, history]) => {
+  const cluster = new TestCluster();
+  const leader = await cluster.open("a");
+  await leader.run("set", "k", "1");
+  await (await cluster.open("b")).node.close();
+  await history(cluster, leader);
+  cluster.disks.get("b")?.unlink(path);
+  const back = await cluster.open("b");
+  await inStep([leader, back]);
+  expect(hashOf(back)).toBe(hashOf(leader));
+  expect(back.alarms.join()).toContain("sidecar-rebuilt");
+  expect(cluster.disks.get("b")?.status(path)).not.toBe(null);
+  await closeAll([leader, back]);
+});

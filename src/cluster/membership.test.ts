@@ -1,0 +1,350 @@
+// Goal: a copy of a node, an old disk and an id that is taken are refused with their own errors,
+// and all other nodes continue. Key changes reach every node.
+// Method: whole nodes on a shared log, with copied disks.
+import { expect, test } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
+import { Providers } from "../key-management/testing/providers.ts";
+import { fresh, type TestNode, testClient, until } from "../node/testing/harness.ts";
+import type { KeyOperations } from "../replica/api/key-api.ts";
+import { RespWriter } from "../resp/writer.ts";
+import { Args } from "../state/commands/args.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
+import { blpop } from "../state/commands/lists/blpop.ts";
+import { set } from "../state/commands/strings/set.ts";
+import type { Member } from "../storage/log/cluster-log.ts";
+import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
+
+async function started(cluster: TestCluster, ...names: string[]): Promise<TestNode[]> {
+  const nodes = await Promise.all(names.map((name) => cluster.open(name)));
+  await leaderOf(nodes);
+  return nodes;
+}
+
+/** The node still leads or follows, and the cluster accepts writes. */
+async function needUnharmed(nodes: readonly TestNode[]): Promise<void> {
+  const leader = await leaderOf(nodes);
+  expect(await leader.run("set", "k", "v")).toBe("+OK\r\n");
+  await inStep(nodes);
+  for (const { node } of nodes) expect(node.status().state).toBe("serving");
+}
+
+test("membership: an old copy of a disk is refused, and halts nobody", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b", "c");
+  const old = cluster.disks.get("c")?.fork({ kind: "kept" });
+  for (let start = 0; start < 2; start++) {
+    await nodes[2]?.node.close();
+    nodes[2] = await cluster.open("c");
+  }
+  await nodes.pop()?.node.close();
+  cluster.disks.set("c", old as NonNullable<typeof old>);
+  await expect(cluster.open("c")).rejects.toMatchObject({ code: "WRITER_ROLLED_BACK" });
+  await needUnharmed(nodes);
+  await closeAll(nodes);
+});
+
+test("membership: a clone of a running node is refused, and halts nobody", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b", "c");
+  const clone = cluster.disks.get("c")?.fork({ kind: "kept" });
+  cluster.disks.set("c", clone as NonNullable<typeof clone>);
+  let calls = 0;
+  const deps = {
+    clock: {
+      nowMs: () => Date.now(),
+      // The clone waits in vain for the end of the other process.
+      monotonicMs: () => performance.now() + 500 * calls++,
+      sinceBootMs: () => performance.now(),
+    },
+  };
+  await expect(cluster.open("c", {}, deps)).rejects.toMatchObject({ code: "NODE_ID_TAKEN" });
+  await needUnharmed(nodes);
+  await closeAll(nodes);
+});
+
+test("membership: two ids with one slot collide, and the second node is refused", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b");
+  const taken = new Set(["a", "b"].map(slotOf));
+  const other = Array.from({ length: 400_000 }, (_, n) => `n${n}`).find((name) =>
+    taken.has(slotOf(name)),
+  ) as string;
+  await expect(cluster.open(other)).rejects.toMatchObject({ code: "NODE_ID_COLLISION" });
+  await needUnharmed(nodes);
+  await closeAll(nodes);
+});
+
+test("membership: a leader that stops or halts does not halt a node that registers", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a");
+  const peers = cluster.peers.at("b");
+  const errors = ["LOG_CLOSED", "STORE_WRITE_FAILED", "ADMIN_INTERNAL"] as const;
+  const failures = errors.map((code) => new StrongroomError(code));
+  const failing = {
+    ...peers,
+    to: (member: Member) => {
+      const next = failures.shift();
+      const propose = () => Promise.reject(next);
+      return next === undefined ? peers.to(member) : { ...peers.to(member), propose };
+    },
+  };
+  const root = cluster.storage.connect(Date.now);
+  const parts = { root, peers: failing, peerAddress: "b", clientAddress: "b:6379" };
+  nodes.push(await cluster.open("b", {}, { cluster: parts }));
+  expect(failures).toEqual([]);
+  await needUnharmed(nodes);
+  await closeAll(nodes);
+});
+
+test("membership: a leader that refuses all writes lets a better node lead", async () => {
+  const cluster = new TestCluster();
+  let wrongMs = 0;
+  let skippedMs = 0;
+  const clock = {
+    nowMs: () => Date.now() + wrongMs,
+    monotonicMs: () => performance.now() + skippedMs,
+    sinceBootMs: () => performance.now(),
+  };
+  const nodes = [await cluster.open("a", {}, { clock })];
+  const first = await leaderOf(nodes);
+  expect(await first.run("set", "k", "v")).toBe("+OK\r\n");
+  cluster.group.mayLead = (id) => id !== "a";
+  wrongMs = 5 * 3_600_000;
+  expect(await first.run("set", "k", "v")).toMatch("NODE_CLOCK_AHEAD");
+  for (let turn = 0; turn < 3; turn++) {
+    await new Promise((resolve) => setTimeout(resolve, 250));
+    skippedMs += 6000;
+  }
+  // Without another node it goes on to serve reads.
+  expect(first.node.cluster?.leads).toBe(true);
+  nodes.push(await cluster.open("b"));
+  const skipping = setInterval(() => {
+    skippedMs += 6000;
+  }, 250);
+  await until(() => nodes[1]?.node.cluster?.leads === true);
+  clearInterval(skipping);
+  expect(await nodes[1]?.run("set", "k", "v")).toBe("+OK\r\n");
+  await closeAll(nodes);
+});
+
+test("membership: a node that cannot register does not fill its memory", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a");
+  cluster.group.truncates = false;
+  for (let n = 0; n < 200; n++) await nodes[0]?.run("set", `k${n}`, "v".repeat(1000));
+  cluster.peers.unreachable.add("b");
+  const opening = cluster.open("b", { pinnedBytes: 20_000 });
+  const { group } = cluster;
+  await until(() => group.members.size === 2);
+  await new Promise((resolve) => setTimeout(resolve, 500));
+  const [, log] = [...group.members] as unknown as { readers: Set<{ next: number }> }[];
+  const [reader] = log?.readers ?? [];
+  expect(reader?.next).toBeLessThan(group.last / 2);
+  cluster.peers.unreachable.delete("b");
+  nodes.push(await opening);
+  await inStep(nodes);
+  await closeAll(nodes);
+}, 20_000);
+
+/** The low 16 bits of the FNV-1a-64 of the id. */
+function slotOf(id: string): number {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of Buffer.from(id))
+    hash = ((hash ^ BigInt(byte)) * 0x100000001b3n) & (2n ** 64n - 1n);
+  return Number(hash & 0xffffn);
+}
+
+test("membership: a rotation reaches every node, and a new one", async () => {
+  const cluster = new TestCluster();
+  const providers = ["a", "b", "c"].map(() => new Providers());
+  const open = (at: number) =>
+    cluster.open("abc"[at] as string, { keks: ["test:a"] }, { openKek: providers[at]!.open });
+  const nodes = await Promise.all([0, 1, 2].map(open));
+  const leader = await leaderOf(nodes);
+  const { keyId } = await leader.node.keys.rotate(fresh(), "storage", 0);
+  const { keyId: logKey } = await leader.node.keys.rotate(fresh(), "log", 0);
+  await leader.run("set", "k", "v");
+  await inStep(nodes);
+  for (const { node } of nodes) {
+    expect(node.keys.keyring().active).toMatchObject({ storage: keyId, log: logKey });
+    await until(() => node.status().keys.some(({ id, records }) => id === keyId && records > 0));
+  }
+  // A new node starts with the keys of today.
+  const joined = await cluster.open("d", { keks: ["test:a"] }, { openKek: providers[0]!.open });
+  expect(joined.node.keys.keyring().active).toMatchObject({ storage: keyId, log: logKey });
+  await closeAll([...nodes, joined]);
+});
+
+test("membership: every node accepts key operations, and the leader runs them once", async () => {
+  const cluster = new TestCluster();
+  const providers = ["a", "b", "c"].map(() => new Providers());
+  const keks = ["test:a", "test:b"];
+  const open = (at: number) =>
+    cluster.open("abc"[at] as string, { keks }, { openKek: providers[at]!.open });
+  const nodes = await Promise.all([0, 1, 2].map(open));
+  const leader = await leaderOf(nodes);
+  const others = nodes.filter((one) => one !== leader);
+  const [one, other] = others.map(({ node }) => node.keys) as [KeyOperations, KeyOperations];
+  const request = fresh();
+  const { keyId, appliedIndex } = await one.rotate(request, "storage", 0);
+  expect(one.keyring().active.storage).toBe(keyId);
+  expect(await other.rotate(request, "storage", 0)).toEqual({
+    ...{ keyId, appliedIndex, changed: false },
+  });
+  await expect(one.retire(fresh(), keyId)).rejects.toMatchObject({ code: "CONTROL_KEY_ACTIVE" });
+  await until(() => one.capability().localEpochs[keyId] !== undefined);
+  const epoch = one.capability().localEpochs[keyId] as number;
+  await one.registerWriter(fresh());
+  expect(one.capability().localEpochs[keyId]).toBe(epoch + 1);
+  // The operator learns which node cannot use its KEK.
+  const leaderKeks = [...providers[nodes.indexOf(leader)]!.made.values()];
+  for (const kek of leaderKeks) kek.gone = true;
+  await expect(one.rotate(fresh(), "log", 0)).rejects.toThrow(/^\[KEK_\w+\] node [abc]: /);
+  for (const kek of leaderKeks) kek.gone = false;
+  // A node that could not start again with the other KEK keeps this one.
+  const third = { openKek: new Providers().open };
+  const joined = await cluster.open("d", { keks: ["test:b"] }, third);
+  await expect(one.removeKek(fresh(), "test:b")).rejects.toMatchObject({
+    ...{ code: "CONTROL_MEMBER_INCAPABLE", message: expect.stringMatching(/d: .*test:a/) },
+  });
+  await joined.node.close();
+  await one.removeKek(fresh(), "test:b");
+  expect(other.keyring().keys[0]?.kekIds).toEqual(["test:a"]);
+  await closeAll(nodes);
+});
+
+test("membership: a key is retired only when no node has data under it", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b");
+  const leader = await leaderOf(nodes);
+  await leader.run("set", "k", "v");
+  // Small segments would be compacted, and so get the new key by themselves.
+  for (let n = 0; n < 40; n++) await leader.run("set", `k${n}`, "v".repeat(10_000));
+  await inStep(nodes);
+  const { keys } = (nodes.find((one) => one !== leader) as TestNode).node;
+  for (const { node } of nodes) await node.checkpoint();
+  await keys.rotate(fresh(), "storage", 0);
+  await keys.rotate(fresh(), "log", 0);
+  await expect(keys.retire(fresh(), 1)).rejects.toMatchObject({ code: "KEY_IN_USE" });
+  await keys.startRewrite(fresh(), 1, 0);
+  for (const { node } of nodes) await until(() => node.keys.rewrite(1)?.state === "done");
+  for (const keyId of [1, 2]) await keys.retire(fresh(), keyId);
+  await inStep(nodes);
+  for (const { node, run } of nodes) {
+    const states = node.status().keys.map(({ id, state }) => `${id} ${state}`);
+    expect(states).toEqual(expect.arrayContaining(["1 retired", "2 retired"]));
+    expect(await run("get", "k")).toBe("$1\r\nv\r\n");
+    // Followers purge their files a little later.
+    for (let clean = false; !clean; ) ({ clean } = await node.keys.proof(1));
+    let last = null;
+    for await (const progress of node.verify(0)) last = progress;
+    expect(last).toMatchObject({ phase: "done", clean: true });
+  }
+  await closeAll(nodes);
+});
+
+test("membership: clients that block at a deposed leader get an error, no element", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b");
+  const leader = await leaderOf(nodes);
+  const reply = new RespWriter();
+  let answered = 0;
+  const client = testClient(reply, () => answered++);
+  leader.node.engine.write(client, blpop as CommandSpec, 0, Args.of("q", "0"));
+  await until(() => leader.node.engine.blocked.count === 1);
+  const other = nodes.find((one) => one !== leader) as TestNode;
+  const { nodeId } = other.node.status();
+  cluster.group.mayLead = (id) => id === nodeId;
+  cluster.depose();
+  await leaderOf([other]);
+  expect(await other.run("rpush", "q", "element")).toBe(":1\r\n");
+  expect(await other.run("lpop", "q")).toBe("$7\r\nelement\r\n");
+  await until(() => answered === 1);
+  expect(reply.take().toString()).toMatch(/^-UNBLOCKED force unblock from blocking operation/);
+  // The old leader serves again when its turn comes.
+  cluster.group.mayLead = (id) => id !== nodeId;
+  cluster.depose();
+  await leaderOf([leader]);
+  expect(await leader.run("rpush", "q", "element")).toBe(":1\r\n");
+  await closeAll(nodes);
+});
+
+test("membership: only an operator can continue a log that has lost entries", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b");
+  const leader = await leaderOf(nodes);
+  for (let n = 0; n < 20; n++) await leader.run("incr", "n");
+  await inStep(nodes);
+  await closeAll(nodes);
+  cluster.group.lose(cluster.group.last - 5);
+  for (const name of ["a", "b"])
+    await expect(cluster.open(name)).rejects.toMatchObject({ code: "LOG_LOST" });
+  const first = await cluster.open("a", { continueLog: true });
+  expect(await first.run("incr", "n")).toBe(":21\r\n");
+  const second = await cluster.open("b");
+  await inStep([first, second]);
+  expect(hashOf(first)).toBe(hashOf(second));
+  await closeAll([first, second]);
+});
+
+test("membership: clients do not wait for a log that does not answer", async () => {
+  const cluster = new TestCluster();
+  let skippedMs = 0;
+  const clock = {
+    nowMs: () => Date.now(),
+    monotonicMs: () => performance.now() + skippedMs,
+    sinceBootMs: () => performance.now(),
+  };
+  const node = await cluster.open("a", {}, { clock });
+  const { group } = cluster;
+  // A log that confirms every read still accepts writes.
+  Object.defineProperty(group.leader, "mayRead", { get: () => false });
+  skippedMs = 10_000;
+  await new Promise((resolve) => setTimeout(resolve, 250));
+  expect(node.node.cluster?.leads).toBe(true);
+  group.answers = false;
+  const reply = new RespWriter();
+  let abandoned = 0;
+  const client = { ...testClient(reply, () => {}), abandon: () => abandoned++ };
+  node.node.engine.write(client, set as CommandSpec, 0, Args.of("k", "v"));
+  skippedMs = 20_000;
+  await until(() => abandoned > 0);
+  expect(node.node.cluster?.leads).toBe(false);
+  group.answers = true;
+  group.changed();
+  await until(() => node.node.cluster?.leads === true);
+  expect(await node.run("get", "k")).toBe("$1\r\nv\r\n");
+  await node.node.close();
+});
+
+test("membership: a node that was off while its key was retired gets a new store", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a", "b", "c");
+  cluster.group.mayLead = (id) => id !== "c";
+  if ((await leaderOf(nodes)) === nodes[2]) cluster.depose();
+  const leader = await leaderOf(nodes.slice(0, 2));
+  for (let n = 0; n < 40; n++) await leader.run("set", `k${n}`, "v".repeat(10_000));
+  await inStep(nodes);
+  for (const { node } of nodes) await node.checkpoint();
+  await nodes.pop()?.node.close();
+  cluster.group.truncates = false;
+  await leader.node.keys.rotate(fresh(), "storage", 0);
+  for (const { node } of nodes) {
+    await node.keys.startRewrite(fresh(), 1, 0);
+    await until(() => node.keys.rewrite(1)?.state === "done");
+  }
+  await expect(leader.node.keys.retire(fresh(), 1)).rejects.toMatchObject({
+    ...{ code: "KEY_NODE_DOWN", message: expect.stringMatching(/node c, last at c:6379/) },
+  });
+  await leader.node.cluster?.remove("c");
+  // The log keeps all entries, so the removal of the old wraps does not end.
+  const retired = leader.node.keys.retire(fresh(), 1).catch(() => {});
+  await until(() => leader.node.status().keys.some(({ state }) => state === "retired"));
+  const again = await cluster.open("c");
+  await until(() => again.alarms.some((text) => /snapshot-received/.test(text)));
+  expect(again.alarms.join("\n")).toMatch(/left-behind: .*NODE_LEFT_BEHIND/);
+  await inStep([...nodes, again]);
+  expect(hashOf(again)).toBe(hashOf(leader));
+  await retired;
+  await closeAll([...nodes, again]);
+});

@@ -1,0 +1,238 @@
+/**
+ * A node's part in a cluster: it follows or leads, registers its store through the leader, and
+ * keeps the shared keyring document up to date.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import type { Encryption } from "../control/guards.ts";
+import type { PeerNetwork } from "../replica/api/peer-api.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+import type { ClusterLog, ClusterRoot, Member } from "../storage/log/cluster-log.ts";
+import { KeyringPublisher } from "./keyring.ts";
+import { Leadership } from "./leadership.ts";
+import { GroupCalls } from "./slots/group-calls.ts";
+import { SlotMoves } from "./slots/slot-moves.ts";
+import { RemoteSide } from "./slots/wire.ts";
+import { LeaderSpread } from "./spread-leaders.ts";
+import { StorageRegistration } from "./storage-registration.ts";
+
+const pollMs = 10;
+/** A leader that cannot apply or write for this long lets another node lead. */
+const stuckMsMax = 5000;
+/** While the leadership cannot be renewed, clients wait no longer than this for a write. */
+const answerMsMax = 3000;
+/** Pause between two attempts to register. */
+const retryMs = 200;
+/** A node that is farther behind would need too long to take over. */
+const behindEntriesMax = 50;
+
+export class Membership {
+  readonly leadership: Leadership;
+  /** Null if there is only one group. */
+  readonly slotMoves: SlotMoves | null = null;
+  private readonly groupCalls: GroupCalls | null = null;
+  private readonly runtime: GroupRuntime;
+  private readonly log: ClusterLog;
+  private readonly registration: StorageRegistration;
+  private readonly publisher: KeyringPublisher;
+  private readonly peers: PeerNetwork;
+  private readonly root: ClusterRoot;
+  /** This node's incarnation when it enrolled last. */
+  private enrolled: string;
+  private readonly changed: () => void;
+  private readonly spread = new LeaderSpread();
+  private attempting = false;
+  /** True while the log does not answer. */
+  private cutOff = false;
+  private retryAtMs = 0;
+  /** Since when a leader has lacked something: a KEK, disk space, a correct clock; 0: nothing. */
+  private stuckSinceMs = 0;
+
+  /** @param changed - Called after each change of `leads`. */
+  constructor(
+    runtime: GroupRuntime,
+    log: ClusterLog,
+    { root, peers }: { readonly root: ClusterRoot; readonly peers: PeerNetwork },
+    encryption: Encryption,
+    changed: () => void,
+  ) {
+    this.runtime = runtime;
+    this.log = log;
+    this.peers = peers;
+    this.root = root;
+    this.enrolled = log.self.incarnation;
+    this.changed = changed;
+    runtime.onRole = changed;
+    runtime.registerStore = async () => {
+      if (!(await this.registration.attempt(true))) throw new StrongroomError("CLUSTER_NO_LEADER");
+    };
+    this.leadership = new Leadership(runtime, log, encryption);
+    this.registration = new StorageRegistration(runtime, log, peers);
+    this.publisher = new KeyringPublisher(root, runtime.node.macs);
+    const groups = runtime.node.cluster?.groups;
+    if (groups === undefined) return;
+    this.groupCalls = new GroupCalls(groups, peers, runtime.node.scheduler);
+    this.slotMoves = new SlotMoves(runtime, this.groupCalls);
+  }
+
+  /**
+   * Follows the log until this node leads, or has applied all entries and may write its store.
+   * @throws the reason why the cluster refuses this node; NODE_LEFT_BEHIND; NODE_STOPPING.
+   */
+  async join(): Promise<void> {
+    const { node, applier, machine } = this.runtime;
+    const { last } = this.log;
+    this.runtime.state = "serving";
+    this.leadership.start();
+    while (applier.haltedBy === null) {
+      if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
+      if (this.leadership.serves) return;
+      if (machine.appliedIndex >= last && this.registration.done && !this.log.leads) return;
+      this.tick();
+      await node.scheduler.delay(pollMs);
+    }
+    // A node that cannot apply an entry starts halted, so that an operator can examine it.
+    if (applier.haltedAt === 0 || this.isLeftBehind) throw applier.haltedBy;
+  }
+
+  /** Call it a few times per second. */
+  tick(): void {
+    const { applier, node } = this.runtime;
+    this.checkLog();
+    this.enroll();
+    void this.spreadLeaders();
+    if (this.log.leads) this.checkLeader();
+    else if (applier.haltedBy === null) void this.register();
+    if (!this.leadership.serves || !node.keeper.exists) return;
+    this.slotMoves?.tick();
+    node.cluster?.groups?.publish(this.runtime.engine.slots.text, this.log.self.incarnation);
+    this.publisher.publish(node.keeper.document).catch((error: Error) => {
+      node.alarm("keyring-not-published", error.message);
+    });
+  }
+
+  /** An operator may have removed this node while it was silent. */
+  private enroll(): void {
+    const { self } = this.log;
+    if (self.incarnation === this.enrolled) return;
+    const before = this.enrolled;
+    this.enrolled = self.incarnation;
+    this.root.enroll(self).catch(() => {
+      this.enrolled = before;
+    });
+  }
+
+  private checkLeader(): void {
+    const { applier, executor, node } = this.runtime;
+    const now = node.clock.monotonicMs();
+    const refuses = this.leadership.serves && this.runtime.writeRefusal !== null;
+    if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
+    else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
+    const stuck = this.stuckSinceMs !== 0 && now - this.stuckSinceMs > stuckMsMax;
+    if (applier.haltedBy === null && !stuck) return;
+    this.stuckSinceMs = 0;
+    void this.handOver();
+  }
+
+  /** A leader that only refuses writes stays if no other node would accept them. */
+  private async handOver(): Promise<void> {
+    const { applier, executor } = this.runtime;
+    const fails = applier.haltedBy !== null || executor.waiting;
+    if (fails || (await this.othersWrite())) await this.leadership.resign();
+  }
+
+  private async othersWrite(): Promise<boolean> {
+    const { members, self } = this.log;
+    const others = members.filter(({ alive, nodeId }) => alive && nodeId !== self.nodeId);
+    return (await Promise.all(others.map((member) => this.couldWrite(member)))).includes(true);
+  }
+
+  /** @param applied - An entry that the node must have applied. */
+  private async couldWrite(member: Member, applied = 0): Promise<boolean> {
+    const status = await this.peers
+      .to(member)
+      .status()
+      .catch(() => null);
+    const serves = status?.state === "serving" && status.writesRefused === undefined;
+    return serves && status.appliedIndex >= applied;
+  }
+
+  /** Hands over to a node on a machine with fewer leaders. A move of slots would begin again. */
+  private async spreadLeaders(): Promise<void> {
+    const { node, machine } = this.runtime;
+    const groups = node.cluster?.groups;
+    if (groups === undefined || node.options.keepsLeader === true) return;
+    const to = this.spread.successor(groups.all, groups.own, node.clock.monotonicMs());
+    if (to === null || !this.leadership.serves || this.slotMoves?.isBusy === true) return;
+    if (await this.couldWrite(to, machine.appliedIndex - behindEntriesMax))
+      await this.leadership.resign(to.incarnation);
+  }
+
+  /**
+   * Bounds the time that clients wait while the log does not answer. Another node may lead by then,
+   * so the outcome of their writes is open. New writes are not accepted meanwhile: a client that
+   * sends its write again after each closed connection would have it executed many times.
+   */
+  private checkLog(): void {
+    const { runtime, log, leadership } = this;
+    const waits = runtime.node.clock.monotonicMs() - runtime.proposer.oldestMs > answerMsMax;
+    // `mayRead` alone proves nothing: a log may want to confirm every read.
+    const silent = leadership.isLate || (waits && !log.mayRead && leadership.serves);
+    if (silent) runtime.proposer.abandon();
+    if (silent === this.cutOff) return;
+    this.cutOff = silent;
+    this.changed();
+  }
+
+  /** Registers the store through the leader, if necessary. */
+  private async register(): Promise<void> {
+    const { applier, node } = this.runtime;
+    const now = node.clock.monotonicMs();
+    if (this.attempting || this.registration.done || now < this.retryAtMs) return;
+    this.attempting = true;
+    try {
+      if (!(await this.registration.attempt())) this.retryAtMs = now + retryMs;
+    } catch (error) {
+      if (isStrongroomError(error, "SIDECAR_DISK_FULL", "STORE_DISK_FULL"))
+        this.retryAtMs = now + retryMs;
+      else applier.halt(error as Error);
+    } finally {
+      this.attempting = false;
+    }
+  }
+
+  /** True while this node accepts writes. */
+  get leads(): boolean {
+    return this.log.leads && this.runtime.role.refusal === null && !this.cutOff;
+  }
+
+  /** True while this node applies the entries of the log. */
+  get follows(): boolean {
+    return this.runtime.applier.haltedBy === null;
+  }
+
+  /** True if this node needs the state of another one to continue. */
+  get isLeftBehind(): boolean {
+    return isStrongroomError(this.runtime.applier.haltedBy, "NODE_LEFT_BEHIND");
+  }
+
+  /** @throws CLUSTER_NONE, and as `GroupCalls.call`. */
+  slotsOf(group: number): RemoteSide {
+    const { groupCalls, slotMoves } = this;
+    if (groupCalls === null || slotMoves === null)
+      throw new StrongroomError("CLUSTER_NONE", "there is only one group");
+    const isHere = group === groupCalls.own && this.leads;
+    return new RemoteSide((request) =>
+      isHere ? slotMoves.answer(request) : groupCalls.call(group, request),
+    );
+  }
+
+  /** Resolves when this node does not apply entries any more: after a halt or `stop`. */
+  get ended(): Promise<void> {
+    return this.leadership.ended;
+  }
+
+  stop(): Promise<void> {
+    return this.leadership.stop();
+  }
+}

@@ -1,0 +1,93 @@
+// Goal: a node that joins, stops or restarts while it registers neither halts nor spoils its disk.
+// Method: whole nodes on a shared log, which the tests delay.
+import { expect, test } from "vitest";
+import { fresh, until } from "../node/testing/harness.ts";
+import type { Member } from "../storage/log/cluster-log.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
+
+test("registration: a node that stops before it got an entry can start again", async () => {
+  const cluster = new TestCluster();
+  const first = await cluster.open("a");
+  await first.run("set", "k", "1");
+  // The log does not deliver any entry.
+  const { entries } = cluster.group;
+  const kept = entries.splice(0);
+  let polls = 0;
+  const opening = cluster.open("b", {}, { stopping: () => polls++ > 3 });
+  await expect(opening).rejects.toThrow("NODE_STOPPING");
+  expect(cluster.disks.get("b")?.list("/data/store")).toEqual([]);
+  entries.push(...kept);
+  const second = await cluster.open("b");
+  expect(await second.run("get", "k")).toContain("1");
+  await closeAll([first, second]);
+});
+
+test("registration: a leader that was killed does not try to register at itself", async () => {
+  const cluster = new TestCluster();
+  const { group } = cluster;
+  const node = await cluster.open("a");
+  await leaderOf([node]);
+  const { leader } = group;
+  await cluster.kill(node);
+  group.leader = leader;
+  let polls = 0;
+  const opening = cluster.open("a", {}, { stopping: () => polls++ < 0 });
+  await until(() => polls > 50);
+  group.lead(null);
+  const again = await opening;
+  expect(again.alarms).toEqual([]);
+  await again.node.close();
+});
+
+test("registration: a key that changes while a node registers does not halt the node", async () => {
+  const cluster = new TestCluster();
+  const leader = await cluster.open("a");
+  await leaderOf([leader]);
+  const peers = cluster.peers.at("b");
+  let rotations = 0;
+  const late = {
+    ...peers,
+    to: (member: Member) => ({
+      ...peers.to(member),
+      propose: async (request: Uint8Array) => {
+        if (rotations++ === 0) await leader.node.keys.rotate(fresh(), "storage", 0);
+        return await cluster.peers.at("b").to(member).propose(request);
+      },
+    }),
+  };
+  const root = cluster.storage.connect(Date.now);
+  const parts = { root, peers: late, peerAddress: "b", clientAddress: "b:6379" };
+  const node = await cluster.open("b", {}, { cluster: parts });
+  expect(rotations).toBeGreaterThan(1);
+  await inStep([leader, node]);
+  expect(node.node.status().state).toBe("serving");
+  await closeAll([leader, node]);
+});
+
+test("registration: an emptied node with its old id returns, however slowly it reads", async () => {
+  const cluster = new TestCluster();
+  const leader = await cluster.open("a", { flushIntervalMs: 60_000, flushBytes: 1 << 20 });
+  const { group } = cluster;
+  const early = group.last;
+  for (let n = 0; n < 2; n++) await cluster.kill(await cluster.open("b"));
+  cluster.disks.delete("b");
+  // The node's earlier registrations arrive late.
+  const root = cluster.storage.connect(Date.now);
+  const openLog = root.openLog.bind(root);
+  root.openLog = async (self) => {
+    const log = await openLog(self);
+    const follow = log.follow.bind(log);
+    log.follow = async function* (from, to) {
+      for await (const entry of follow(from, to)) {
+        if (entry.index > early) await new Promise((resolve) => setTimeout(resolve, 300));
+        yield entry;
+      }
+    };
+    return log;
+  };
+  const parts = { root, peers: cluster.peers.at("b"), peerAddress: "b", clientAddress: "b:6379" };
+  const node = await cluster.open("b", {}, { cluster: parts });
+  await inStep([leader, node]);
+  expect(node.node.status().state).toBe("serving");
+  await closeAll([leader, node]);
+});

@@ -1,0 +1,109 @@
+/**
+ * One of the two groups of a move, as the leader of the source uses it. The same calls work
+ * for its own group and, over the network, for the target.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import { submitOwn } from "../../replica/propose/own-write.ts";
+import type { GroupRuntime } from "../../replica/replica.ts";
+import { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import { look } from "../../state/commands/look.ts";
+import { rowsChanged } from "../../state/commands/server/change-rows.ts";
+import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
+import { movedKeys, movedKeysArgs } from "../../state/commands/server/moved-keys.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import { SlotState } from "../../state/keyspace/slots/state.ts";
+import type { RowChange } from "../../state/keyspace/stored-rows.ts";
+import { discardReply } from "../../state/machine/discard.ts";
+
+/** Each call throws NODE_NOT_LEADER or PEER_UNREACHABLE if the group's leader does not answer. */
+export interface GroupSide {
+  state(): Promise<SlotState>;
+  /** @returns false if a row had another text by then. Nothing has changed then. */
+  change(changes: readonly RowChange[]): Promise<boolean>;
+  /** The time by which keys expire in this group, in ms since 1970. It never goes back. */
+  nowMs(): Promise<number>;
+  /** As `change`, and writes keys in the same step. */
+  write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean>;
+}
+
+const pollMs = 2;
+
+export class OwnSide implements GroupSide {
+  private readonly runtime: GroupRuntime;
+
+  constructor(runtime: GroupRuntime) {
+    this.runtime = runtime;
+  }
+
+  /** @throws NODE_NOT_LEADER, NODE_STOPPING, or the reason of a halt. */
+  needLeader(): void {
+    const { following, applier, state } = this.runtime;
+    const error = following ?? applier.haltedBy;
+    if (error !== null) throw error;
+    if (state === "stopping") throw new StrongroomError("NODE_STOPPING");
+  }
+
+  async state(): Promise<SlotState> {
+    this.needLeader();
+    const { slots } = this.runtime.engine;
+    // Without the row, the group would seem to own all slots.
+    await slots.claim();
+    return new SlotState(slots.rows);
+  }
+
+  async change(changes: readonly RowChange[]): Promise<boolean> {
+    this.needLeader();
+    const { engine, node, deps } = this.runtime;
+    try {
+      return await engine.slots.change(changes);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      throw new StrongroomError("SLOTS_MOVE_FAILED", error.message);
+    } finally {
+      // The other nodes learn at once where to send clients.
+      const incarnation = deps.cluster?.self.incarnation ?? "";
+      node.cluster?.groups?.publish(engine.slots.text, incarnation);
+    }
+  }
+
+  async nowMs(): Promise<number> {
+    this.needLeader();
+    let nowMs = 0;
+    const read = look(({ db }) => {
+      nowMs = db.nowMs;
+    });
+    this.runtime.engine.read(read, 0, new Args(), discardReply);
+    return nowMs;
+  }
+
+  /** Like a client, it waits while the group has too much data that is not flushed. */
+  async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
+    const { engine, node } = this.runtime;
+    this.needLeader();
+    while (engine.busy) {
+      await node.scheduler.delay(pollMs);
+      this.needLeader();
+    }
+    const { writeRefusal } = this.runtime;
+    if (writeRefusal !== null && keys.some(({ payload }) => payload.length > 0)) throw writeRefusal;
+    const refusal = await this.submit(movedKeysArgs(row, keys));
+    if (refusal === null) return true;
+    if (refusal === rowsChanged) return false;
+    throw new StrongroomError("SLOTS_MOVE_FAILED", refusal);
+  }
+
+  /** Resolves when the write is applied, with its error reply or null. */
+  private async submit(args: Args): Promise<string | null> {
+    const { engine } = this.runtime;
+    const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not answer");
+    try {
+      const spec = movedKeys as CommandSpec;
+      return await submitOwn((client) => engine.write(client, spec, 0, args), late);
+    } catch (error) {
+      if (error instanceof CommandError) return error.message;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,180 @@
+// Goal: while slots move between two groups, every acknowledged write is in exactly one group,
+// once, and no refused write appears, whenever and however often the leaders of both groups change.
+// Method: clients append unique tokens to lists. Meanwhile slots move back and forth, the test ends
+// leaderships and kills nodes, and requests between the groups are lost, answered in vain or
+// executed a second time much later. All of this follows a seeded sequence.
+import { expect, test } from "vitest";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { allSlots, parseSlots, slotCount, union } from "../../base/slots.ts";
+import { type TestNode, until } from "../../node/testing/harness.ts";
+import { chooser } from "../../platform/testing/chooser.ts";
+import type { GroupRuntime } from "../../replica/replica.ts";
+import { slotOf } from "../../state/commands/slot.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import type { SlotTable } from "../../state/keyspace/slots/state.ts";
+import { type Fate, push } from "../testing/clients.ts";
+import { closeAll, leaderOf, TestCluster } from "../testing/nodes.ts";
+import { SlotMoves } from "./slot-moves.ts";
+
+const lists = Array.from({ length: 12 }, (_, n) => `list${n}`);
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+interface Member extends TestNode {
+  readonly moves: SlotMoves;
+  /** True while the clients of this node have to wait. */
+  held: boolean;
+}
+
+class Group {
+  readonly cluster = new TestCluster();
+  readonly names = ["a", "b"];
+  members: Member[] = [];
+  private readonly number: number;
+  private readonly call: (group: number, request: Buffer) => Promise<Buffer>;
+
+  constructor(number: number, call: (group: number, request: Buffer) => Promise<Buffer>) {
+    this.number = number;
+    this.call = call;
+  }
+
+  async open(name: string): Promise<Member> {
+    const opened = await this.cluster.open(name);
+    const { keyring: runtime } = opened.node as unknown as { keyring: GroupRuntime };
+    const moves = new SlotMoves(runtime, {
+      own: this.number,
+      call: this.call,
+      isKnown: async () => {},
+    });
+    const member: Member = { ...opened, moves, held: false };
+    runtime.engine.holdClients = () => {
+      member.held = true;
+      return () => {
+        member.held = false;
+      };
+    };
+    return member;
+  }
+
+  async start(): Promise<void> {
+    this.members = await Promise.all(this.names.map((name) => this.open(name)));
+  }
+
+  get leader(): Member | undefined {
+    return this.members.find(({ node }) => node.cluster?.leads === true);
+  }
+
+  /** The node that accepts writes for this slot now. */
+  serves(slot: number): Member | undefined {
+    const { leader } = this;
+    return leader?.held === false && leader.node.engine.slots.table?.[slot] === 1
+      ? leader
+      : undefined;
+  }
+
+  tick(): void {
+    this.leader?.moves.tick();
+  }
+
+  async disturb(random: () => number): Promise<void> {
+    if (random() < 0.6) this.cluster.depose();
+    else {
+      const at = Math.floor(random() * this.names.length);
+      await this.cluster.kill(this.members[at] as Member);
+      this.members[at] = await this.open(this.names[at] as string);
+    }
+  }
+}
+
+/** Moves slots. @returns true if the leader has seen the end of the move. */
+async function carryOut(leader: Member | undefined, to: number, slots: SlotTable) {
+  try {
+    await leader?.moves.begin(to, slots);
+  } catch (error) {
+    if (!isStrongroomError(error) && !(error instanceof CommandError)) throw error;
+  }
+  await leader?.moves.running;
+  return (
+    leader?.node.engine.slots.table?.some((owned, slot) => owned + (slots[slot] ?? 0) > 1) === false
+  );
+}
+
+for (const seed of [1, 2])
+  test(`slots: moves lose and double no write, seed ${seed}`, { timeout: 120_000 }, async () => {
+    const random = chooser(seed);
+    const call = async (number: number, request: Buffer): Promise<Buffer> => {
+      const { leader } = groups[number] as Group;
+      const luck = random();
+      if (leader === undefined || luck < 0.01) throw new StrongroomError("PEER_UNREACHABLE");
+      const sent = Buffer.from(request);
+      const reply = await leader.moves.answer(request);
+      const again = (): void =>
+        void (groups[number] as Group).leader?.moves.answer(sent).catch(() => {});
+      if (luck > 0.9) setTimeout(again, random() * 300);
+      if (luck > 0.98) throw new StrongroomError("PEER_UNREACHABLE", "the reply was lost");
+      return reply;
+    };
+    const groups = [new Group(0, call), new Group(1, call)] as const;
+    await Promise.all(groups.map((group) => group.start()));
+    for (const [n, to] of [allSlots, "none"].entries()) {
+      const { node } = await leaderOf((groups[n] as Group).members);
+      await node.engine.slots.change([{ name: "owned", from: "", to }]);
+    }
+    const ticks = setInterval(() => {
+      for (const group of groups) group.tick();
+    }, 20);
+    const fates = new Map<string, Fate>();
+    let ends = false;
+    const client = async (id: number): Promise<void> => {
+      for (let n = 0; !ends; n++) {
+        const list = lists[Math.floor(random() * lists.length)] as string;
+        const slot = slotOf(Buffer.from(list));
+        const member = groups[0].serves(slot) ?? groups[1].serves(slot);
+        const token = `${id}-${n}`;
+        if (member !== undefined) fates.set(token, await push(member, list, token));
+        await pause(1);
+      }
+    };
+    const clients = Array.from({ length: 6 }, (_, id) => client(id));
+    let moved = 0;
+    for (let round = 0; round < 24; round++) {
+      const from = round % 2;
+      const slots = parseSlots(round % 3 === 0 ? allSlots : "0-9000");
+      const owned = groups[from]?.leader?.node.engine.slots.table;
+      const wanted = slots.map((flag, slot) => flag & (owned?.[slot] ?? 0));
+      const done = carryOut(groups[from]?.leader, 1 - from, wanted);
+      if (round % 4 > 0) {
+        await pause(random() * 120);
+        await (groups[Math.floor(random() * 2)] as Group).disturb(random);
+      }
+      if ((await Promise.race([done, pause(2000)])) === true) moved++;
+    }
+    ends = true;
+    await Promise.all(clients);
+    const rows = (group: Group) => group.leader?.node.engine.slots.rows;
+    const isSettled = (group: Group): boolean =>
+      rows(group)?.has("leftover") === false && /^\d+ ended|^$/.test(rows(group)?.get("out") ?? "");
+    await until(() => groups.every(isSettled));
+    clearInterval(ticks);
+
+    const leaders = groups.map(({ leader }) => leader as Member);
+    const tables = leaders.map(({ node }) => node.engine.slots.table as Uint8Array);
+    const [one, other] = tables as [Uint8Array, Uint8Array];
+    expect(union(one, other).reduce((sum, flag) => sum + flag, 0)).toBe(slotCount);
+    expect(one.some((flag, slot) => flag === 1 && other[slot] === 1)).toBe(false);
+    const found = new Map<string, number>();
+    for (const list of lists)
+      for (const [n, leader] of leaders.entries()) {
+        const tokens = (await leader.run("lrange", list, "0", "-1")).match(/\d+-\d+/g) ?? [];
+        if (tables[n]?.[slotOf(Buffer.from(list))] === 0)
+          expect([list, tokens]).toEqual([list, []]);
+        for (const token of tokens) found.set(token, (found.get(token) ?? 0) + 1);
+      }
+    const wrong = [...fates].filter(([token, fate]) => {
+      const count = found.get(token) ?? 0;
+      return fate === "open" ? count > 1 : count !== (fate === "applied" ? 1 : 0);
+    });
+    expect(wrong).toEqual([]);
+    expect(fates.size).toBeGreaterThan(100);
+    expect(moved).toBeGreaterThan(3);
+    await closeAll(groups.flatMap(({ members }) => members));
+  });

@@ -1,0 +1,145 @@
+/**
+ * The moves of slots from and to this node's group. While the node leads, it ends moves that an
+ * earlier leader has begun, and deletes the keys of slots that the group has given away.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { GroupRuntime } from "../../replica/replica.ts";
+import { databaseCount } from "../../state/keyspace/databases.ts";
+import {
+  leftoverRow,
+  type Outgoing,
+  SlotState,
+  type SlotTable,
+} from "../../state/keyspace/slots/state.ts";
+import { type CopiesDeps, SlotCopies } from "./copies.ts";
+import { OwnSide } from "./group-side.ts";
+import { beginMove, finishMove, type MoveDeps, runMove } from "./move.ts";
+import { answer, RemoteSide } from "./wire.ts";
+
+/** Pause between two parts of a deletion, in which clients are served. */
+const pauseMs = 1;
+
+/** The other groups. */
+export interface OtherGroups {
+  /** Number of this group. */
+  readonly own: number;
+  /** Sends a request to the leader of a group, whose `SlotMoves` answers it. */
+  call(group: number, request: Buffer): Promise<Buffer>;
+  /** Resolves when this node knows that the target of the move owns the slots. */
+  isKnown(move: Outgoing): Promise<void>;
+}
+
+export class SlotMoves {
+  /** Resolves at the end of the present move. */
+  running: Promise<void> = Promise.resolve();
+  private readonly runtime: GroupRuntime;
+  private readonly own: OwnSide;
+  private readonly deps: MoveDeps;
+  private readonly source: CopiesDeps;
+  private isMoving = false;
+  private isDeleting = false;
+
+  constructor(runtime: GroupRuntime, groups: OtherGroups) {
+    const { engine, node, databases } = runtime;
+    const { scheduler, clock } = node;
+    const { changeObservers } = databases.resident;
+    const monotonicMs = (): number => clock.monotonicMs();
+    this.runtime = runtime;
+    this.own = new OwnSide(runtime);
+    this.source = { engine, databases, monotonicMs, needLeader: () => this.own.needLeader() };
+    this.deps = {
+      source: groups.own,
+      own: this.own,
+      group: (number) => new RemoteSide((request) => groups.call(number, request)),
+      watch: (slots) => {
+        const copies = new SlotCopies(this.source, slots);
+        changeObservers.add(copies);
+        return copies;
+      },
+      unwatch: (copies) => {
+        changeObservers.delete(copies);
+        copies.values.end();
+      },
+      hold: () => engine.holdClients(),
+      isKnown: (move) => groups.isKnown(move),
+      scheduler,
+      monotonicMs,
+    };
+  }
+
+  /** True while slots move from or to this group. */
+  get isBusy(): boolean {
+    const state = new SlotState(this.runtime.engine.slots.rows);
+    const receives = (source: number): boolean => state.incoming(source)?.state === "receiving";
+    return this.isMoving || state.sources.some(receives);
+  }
+
+  /** Answers the leader of another group, or a node that wants to move slots of this one. */
+  answer(request: Buffer): Promise<Buffer> {
+    return answer(this.own, (target, slots) => this.begin(target, slots), request);
+  }
+
+  /**
+   * Begins to move slots.
+   * @returns the number of the move. The replicated state has its result.
+   * @throws as `beginMove`; SLOTS_MOVE_FAILED if another database than 0 has keys.
+   */
+  async begin(target: number, slots: SlotTable): Promise<number> {
+    if (this.isMoving) throw new StrongroomError("SLOTS_MOVE_RUNNING");
+    const { directory } = this.runtime.databases;
+    for (let number = 1; number < databaseCount; number++)
+      if (directory.count(number) > 0)
+        throw new StrongroomError("SLOTS_MOVE_FAILED", `database ${number} has keys`);
+    this.isMoving = true;
+    try {
+      const move = await beginMove(this.deps, target, slots);
+      this.run(() => runMove(this.deps, move));
+      return move.number;
+    } catch (error) {
+      this.isMoving = false;
+      throw error;
+    }
+  }
+
+  private run(work: () => Promise<void>): void {
+    this.isMoving = true;
+    this.running = work()
+      .catch(later)
+      .finally(() => {
+        this.isMoving = false;
+      });
+  }
+
+  /** Call it a few times per second while this node leads. */
+  tick(): void {
+    const { rows } = this.runtime.engine.slots;
+    const state = rows.get("out")?.split(" ")[1] ?? "ended";
+    if (state !== "ended" && !this.isMoving) this.run(() => finishMove(this.deps));
+    if (!rows.has(leftoverRow) || this.isDeleting) return;
+    this.isDeleting = true;
+    this.deleteLeftover()
+      .catch(later)
+      .finally(() => {
+        this.isDeleting = false;
+      });
+  }
+
+  private async deleteLeftover(): Promise<void> {
+    const { own, deps } = this;
+    const state = await own.state();
+    const text = state.rows.get(leftoverRow) ?? "";
+    const row = { name: leftoverRow, from: text, to: text };
+    const keys = new SlotCopies(this.source, state.leftover, true);
+    for (let part = keys.next(); part !== null; part = keys.next()) {
+      if (part.length > 0 && !(await own.write(row, part))) return;
+      await deps.scheduler.delay(pauseMs);
+    }
+    await own.change([{ ...row, to: "" }]);
+  }
+}
+
+/** The next tick, or the next leader, tries again. */
+function later(error: unknown): void {
+  if (!isStrongroomError(error)) throw error;
+}

@@ -1,0 +1,145 @@
+// Goal: large values of every type arrive unchanged in small parts, whatever clients do meanwhile.
+// Method: two nodes with different keys. Random commands and evictions run between the parts, and
+// every part arrives twice.
+import { expect, test } from "vitest";
+import { allSlots, parseSlots } from "../../base/slots.ts";
+import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import { chooser } from "../../platform/testing/chooser.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import type { GroupRuntime } from "../../replica/replica.ts";
+import { closeAll } from "../testing/nodes.ts";
+import { SlotMoves } from "./slot-moves.ts";
+
+const size = 5000;
+const sizes = { cacheBytes: 256 << 20, flushBytes: 16 << 20, valueBytesMax: 32 << 20 };
+
+const run = (node: TestNode, line: string): Promise<string> =>
+  node.run(...(line.split(" ") as [string]));
+
+function openNode(clockOffsetMs = 0): Promise<TestNode> {
+  const clock = { ...systemClock, nowMs: () => Date.now() + clockOffsetMs };
+  return openTestNode(new MemoryDisk(), { ...sizes, flushIntervalMs: 1000 }, clock);
+}
+
+/**
+ * Moves all slots.
+ * @param meanwhile - Runs after each request to the target, unless clients have to wait.
+ * @returns the row of the move, and the size of the largest request.
+ */
+async function move(source: TestNode, target: TestNode, meanwhile: () => Promise<unknown>) {
+  let held = false;
+  let bytesMax = 0;
+  const call = async (_: number, request: Buffer): Promise<Buffer> => {
+    bytesMax = Math.max(bytesMax, request.length);
+    const reply = await to.answer(request);
+    await to.answer(request);
+    if (!held) await meanwhile();
+    return reply;
+  };
+  const [from, to] = [source, target].map(({ node }, own) => {
+    const { keyring } = node as unknown as { keyring: GroupRuntime };
+    return new SlotMoves(keyring, { own, call, isKnown: async () => {} });
+  }) as [SlotMoves, SlotMoves];
+  source.node.engine.holdClients = () => {
+    held = true;
+    return () => {};
+  };
+  await from.begin(1, parseSlots(allSlots));
+  await from.running;
+  return { row: source.node.engine.slots.rows.get("out"), bytesMax };
+}
+
+/** In a command, N becomes a random number, and V a value that is sometimes long. */
+const kinds = {
+  hash: { fill: "hset k N V", read: "hgetall k", changes: "hdel k N;hset k V N" },
+  set: { fill: "sadd k N", read: "smembers k", changes: "srem k N;spop k 3;sadd k V" },
+  zset: {
+    fill: "zadd k N mN",
+    read: "zrange k 0 -1 withscores",
+    changes: "zrem k mN;zincrby k 0.1 V;zpopmin k 2;zremrangebyrank k 500 505",
+  },
+  list: {
+    fill: "rpush k V",
+    read: "lrange k 0 -1",
+    changes:
+      "lpush k V V;lpop k;rpop k 2;lset k N V;linsert k before vN V;lrem k 0 vN;ltrim k 3 -3",
+  },
+  stream: {
+    fill: "xadd k 1-* f V",
+    read: "xinfo stream k full count 0",
+    changes:
+      "xdel k 1-N;xtrim k maxlen 4900;xgroup create k g 0;xack k g 1-N;" +
+      "xreadgroup group g cN count 3 streams k >",
+  },
+};
+const keyChanges = [
+  "rename k other;FILL;rename other k",
+  "copy k other replace;rename other k",
+  "pexpire k 9000N000",
+  "persist k",
+];
+
+for (const [type, { fill, read, changes }] of Object.entries(kinds))
+  test.for([1, 2])(`large values: a changing ${type} arrives unchanged, seed %i`, async (seed) => {
+    const random = chooser(seed);
+    const below = (bound: number): number => Math.floor(random() * bound);
+    const [source, target] = [await openNode(), await openNode()];
+    const write = (line: string): Promise<string> => {
+      const valued = line.replace(/V/g, () => `vN${"x".repeat(below(20) === 0 ? 600 : 0)}`);
+      return run(
+        source,
+        valued.replace(/N/g, () => String(below(2 * size))),
+      );
+    };
+    await Promise.all(Array.from({ length: size }, () => write(fill)));
+    const lines = [fill, ...changes.split(";")];
+    let round = 0;
+    const { row, bytesMax } = await move(source, target, async () => {
+      await Promise.all(Array.from({ length: 60 }, () => write(lines[below(lines.length)] ?? "")));
+      const steps = round++ < 5 ? keyChanges[(round + 2 * seed) % keyChanges.length] : undefined;
+      for (const step of steps?.split(";") ?? [])
+        await write(step === "FILL" ? fill.replace(" k ", " other ") : step);
+      if (round % 2 === 0) for (const { node } of [source, target]) await node.engine.evictAll();
+    });
+    expect(row).toBe(`1 ended 1 ${allSlots}`);
+    expect(bytesMax).toBeLessThan(512 << 10);
+    const content = async (node: TestNode): Promise<string> => {
+      // Each node has its own order of members.
+      const element = type === "hash" ? /(\$.*\r\n.*\r\n){2}/g : /\$.*\r\n.*\r\n/g;
+      const reply = await run(node, read);
+      const text = type === "hash" || type === "set" ? reply.match(element)?.sort().join() : reply;
+      return `${text} ${await run(node, "pexpiretime k")} ${await run(node, "dbsize")}`;
+    };
+    const expected = await content(source);
+    expect(expected.length).toBeGreaterThan(5 * size);
+    expect((await content(target)) === expected).toBe(true);
+    await closeAll([source, target]);
+  });
+
+test("large values: a long string arrives in pieces, with its expiry", async () => {
+  const [source, target] = [await openNode(), await openNode()];
+  for (const at of [0, (1 << 20) - 2, 9 << 20]) await run(source, `setrange k ${at} abcdefghijkl`);
+  await run(source, "pexpireat k 9000000000000");
+  expect((await move(source, target, async () => {})).bytesMax).toBeLessThan(9 << 20);
+  expect((await run(target, "get k")) === (await run(source, "get k"))).toBe(true);
+  expect(await run(target, "pexpiretime k")).toBe(":9000000000000\r\n");
+  await closeAll([source, target]);
+});
+
+test.for([
+  [-500, /^1 ended 1 0-16383$/],
+  [-60_000, /the clock of group 1 is \d+ ms behind/],
+] as const)("expiry: a key never returns at a target that is off by %i ms", async ([ms, end]) => {
+  const [source, target] = [await openNode(), await openNode(ms)];
+  source.node.engine.setActiveExpiry(false);
+  await run(source, "set k v px 1000");
+  const exists = async (node: TestNode) => (await run(node, "exists k")) === ":1\r\n";
+  const { row } = await move(source, target, async () => {
+    while ((await exists(target)) && (await exists(source)))
+      await new Promise((resolve) => setTimeout(resolve, 10));
+  });
+  expect(row).toMatch(end);
+  expect(await exists(source.node.engine.slots.text === "none" ? target : source)).toBe(false);
+  await closeAll([source, target]);
+});

@@ -1,0 +1,141 @@
+/**
+ * Reads values into the queue of a move. A small value becomes a DUMP payload. A large one becomes
+ * edits, so that it blocks neither group and needs little memory.
+ *
+ * Hazard: if a large collection expired at the target, later edits would create an incomplete one.
+ * So it gets its expiry only after its last edit.
+ * @module
+ */
+import { payloadOf } from "../../state/commands/rdb/dumping.ts";
+import type { Database, ValueType } from "../../state/keyspace/api.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import {
+  CollectionCopy,
+  openPaged,
+  type PagedCollection,
+} from "../../state/keyspace/slots/collection-copy.ts";
+import { encodeEdits } from "../../state/keyspace/slots/edits.ts";
+import type { CopyQueue } from "./copy-queue.ts";
+
+/** Limits of a collection that is copied as a whole. */
+const wholeElementsMax = 1000;
+const wholeBytesMax = 256 << 10;
+const stringPieceBytes = 8 << 20;
+/** If more waits in the queue, the copy of a changing collection stops. It begins again later. */
+const queuedBytesMax = 128 << 20;
+
+const nothing = Buffer.alloc(0);
+
+interface LargeKey {
+  readonly key: Buffer;
+  readonly copy: CollectionCopy;
+  expireAt: number;
+}
+
+const isLarge = ({ collection }: PagedCollection): boolean =>
+  collection.tree.count > wholeElementsMax || collection.contentBytes > wholeBytesMax;
+
+export class ValueCopies {
+  /** The earliest expiry of all keys that were read, in ms since 1970. */
+  firstExpiryMs = Number.POSITIVE_INFINITY;
+  private readonly databases: Databases;
+  private readonly queue: CopyQueue;
+  /** By name, one character per byte. */
+  private readonly large = new Map<string, LargeKey>();
+  private readonly unfinished = new Set<LargeKey>();
+
+  constructor(databases: Databases, queue: CopyQueue) {
+    this.databases = databases;
+    this.queue = queue;
+  }
+
+  /** Number of elements that `copyMore` has yet to read. */
+  get remaining(): number {
+    let count = 0;
+    for (const { copy } of this.unfinished) count += copy.remaining;
+    return count;
+  }
+
+  /** Deletes the key at the target. */
+  delete(key: Buffer): void {
+    this.queue.push({ key, expireAt: 0, payload: nothing });
+  }
+
+  /** Reads a key for the first time, or after a change. @throws STORE_RECORD_DAMAGED. */
+  read(db: Database, key: Buffer): void {
+    const type = db.typeOf(key);
+    const expireAt = Math.max(0, db.expireAt(key));
+    if (expireAt > 0) this.firstExpiryMs = Math.min(this.firstExpiryMs, expireAt);
+    const paged = this.open(db, key);
+    const known = this.large.get(key.toString("latin1"));
+    if (paged !== null && known?.copy.follows(paged)) {
+      known.expireAt = expireAt;
+      return;
+    }
+    if (known !== undefined) this.forget(known);
+    if (type === "string" && db.stringLength(key) > stringPieceBytes)
+      this.readString(key, db.getString(key) ?? nothing, expireAt);
+    else if (type !== null && paged !== null && isLarge(paged))
+      this.begin(key, type, paged, expireAt);
+    else this.queue.push({ key, expireAt, payload: payloadOf(db, key, type) ?? nothing });
+  }
+
+  private open({ number, nowMs }: Database, key: Buffer): PagedCollection | null {
+    const { resident, ids } = this.databases;
+    return openPaged(resident, ids[number] as number, key, nowMs);
+  }
+
+  /** The last piece comes first, so that the target allocates the string once. */
+  private readString(key: Buffer, bytes: Buffer, expireAt: number): void {
+    this.delete(key);
+    for (let end = bytes.length; end > 0; end -= stringPieceBytes) {
+      const place = Math.max(0, end - stringPieceBytes);
+      const value = Buffer.from(bytes.subarray(place, end));
+      const edit = { change: "replace", place, name: nothing, value } as const;
+      this.queue.push({ key, type: "string", edit });
+    }
+    this.setExpiry(key, "string", expireAt);
+  }
+
+  private begin(key: Buffer, type: ValueType, paged: PagedCollection, expireAt: number): void {
+    const { queue, databases } = this;
+    this.delete(key);
+    const copy = new CollectionCopy(databases.resident, paged, type, (edit) => {
+      if (queue.bytes > queuedBytesMax) copy.stop();
+      else queue.push({ key, type, edit });
+    });
+    const large = { key, copy, expireAt };
+    this.large.set(key.toString("latin1"), large);
+    this.unfinished.add(large);
+  }
+
+  /** Continues with a large collection. @returns false if all are complete. */
+  copyMore(db: Database): boolean {
+    const [large] = this.unfinished;
+    if (large === undefined) return false;
+    const { key, copy } = large;
+    const paged = this.open(db, key);
+    if (paged !== null && copy.follows(paged)) copy.copyMore(paged, () => this.queue.hasRoom);
+    else this.read(db, key);
+    if (copy.remaining === 0) this.unfinished.delete(large);
+    return true;
+  }
+
+  /** Ends the copies of large collections, and adds their expiries to the queue. */
+  end(): void {
+    for (const large of this.large.values()) {
+      this.setExpiry(large.key, large.copy.type, large.expireAt);
+      this.forget(large);
+    }
+  }
+
+  private setExpiry(key: Buffer, type: ValueType, expireAt: number): void {
+    if (expireAt > 0) this.queue.push({ key, expireAt, payload: encodeEdits({ type, edits: [] }) });
+  }
+
+  private forget(large: LargeKey): void {
+    large.copy.stop();
+    this.large.delete(large.key.toString("latin1"));
+    this.unfinished.delete(large);
+  }
+}

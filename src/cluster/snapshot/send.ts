@@ -1,0 +1,98 @@
+/**
+ * Sends the state of this node to another one: the files of the store, as they are after a flush.
+ * They contain exactly the state after one log entry, encrypted under keys that every member holds.
+ * Hard links keep the files while the node continues to write and to compact.
+ * @module
+ */
+import { ByteWriter } from "../../base/bytes.ts";
+import type { Disk, DiskFile } from "../../base/ports.ts";
+import { folders } from "../../replica/api/data-directory.ts";
+import type { HeldFiles } from "../../replica/api/peer-api.ts";
+import type { GroupRuntime } from "../../replica/replica.ts";
+import {
+  chunkTextBytes,
+  encodeHeader,
+  extendDigest,
+  SnapshotChunks,
+  snapshotSaltBytes,
+} from "./chunks.ts";
+
+let streams = 0;
+
+/** Yields the header, then the encrypted chunks. */
+export async function* sendSnapshot(
+  runtime: GroupRuntime,
+  secret: Uint8Array,
+  held: HeldFiles,
+): AsyncGenerator<Buffer> {
+  const { disk, options, primitives, random, keeper } = runtime.node;
+  const { store, place } = runtime.deps;
+  const parent = `${options.dataDir}/${folders.snapshot}`;
+  const directory = `${parent}/${++streams}`;
+  await runtime.flusher.flush();
+  try {
+    for (const path of [parent, directory])
+      if (disk.status(path) === null) disk.makeDirectory(path);
+    const { appliedIndex, logDigest } = await store.linkFiles(directory);
+    const header = encodeHeader({
+      cluster: keeper.document.cluster,
+      group: place.group,
+      index: appliedIndex,
+      logDigest: Buffer.from(logDigest),
+      salt: random.bytes(snapshotSaltBytes),
+    });
+    yield header;
+    const chunks = new SnapshotChunks(primitives, secret, header);
+    try {
+      for await (const text of texts(runtime, directory, held)) yield chunks.seal(text, false);
+      yield chunks.seal(Buffer.alloc(0), true);
+    } finally {
+      chunks.dispose();
+    }
+  } finally {
+    removeFolder(disk, directory);
+    if (disk.list(parent).length === 0) removeFolder(disk, parent);
+  }
+}
+
+/** The files one after the other: `name length u8 | name | size u64 | is held u8 | bytes`. */
+async function* texts(
+  { node }: GroupRuntime,
+  directory: string,
+  held: HeldFiles,
+): AsyncGenerator<Buffer> {
+  const { disk, primitives, scheduler } = node;
+  const buffer = Buffer.alloc(chunkTextBytes);
+  for (const name of disk.list(directory)) {
+    const file = disk.open(`${directory}/${name}`, { mode: "read" });
+    try {
+      let digest = "";
+      for (const piece of held.has(name) ? pieces(file, buffer) : []) {
+        digest = extendDigest(primitives, digest, piece);
+        await scheduler.yieldNow();
+      }
+      const isHeld = held.get(name) === digest;
+      const label = new ByteWriter(80).u8(name.length).bytes(Buffer.from(name, "latin1"));
+      yield label.safe64(file.size()).u8(Number(isHeld)).finish();
+      if (!isHeld) yield* pieces(file, buffer);
+    } finally {
+      file.close();
+    }
+  }
+}
+
+function* pieces(file: DiskFile, buffer: Buffer): Generator<Buffer> {
+  const size = file.size();
+  for (let at = 0; at < size; ) {
+    const piece = buffer.subarray(0, Math.min(buffer.length, size - at));
+    at += file.read(piece, at);
+    yield piece;
+  }
+}
+
+/** Deletes a directory with its files. */
+export function removeFolder(disk: Disk, directory: string): void {
+  if (disk.status(directory) === null) return;
+  for (const name of disk.list(directory)) disk.unlink(`${directory}/${name}`);
+  disk.removeDirectory(directory);
+}

@@ -1,0 +1,120 @@
+/**
+ * Registers a node that does not lead as a writer of its own store. The registration is a log
+ * entry, so the leader proposes it. Until it is applied, the node keeps all changes in memory.
+ * Hazard: a copy of a data directory that is started a second time. The registry knows a later
+ * epoch than an old copy, and another salt than a clone. Both are refused, and no other node stops.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { planIncarnation } from "../control/planning.ts";
+import { encodeRegistration } from "../formats/codec/control.ts";
+import type { Registration } from "../formats/codec/registration.ts";
+import type { PeerNetwork } from "../replica/api/peer-api.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+import type { ClusterLog } from "../storage/log/cluster-log.ts";
+
+const hasNoEpochs = ({ keeper }: GroupRuntime["node"]): boolean =>
+  [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
+
+/**
+ * Refuses a data directory that was copied before the node's last incarnation. A new directory has
+ * no epochs at all, and may replace a lost one of the same node.
+ * @throws WRITER_ROLLED_BACK.
+ */
+export function refuseOldCopy({ node, deps }: GroupRuntime, keyId: number): void {
+  const { keeper, identity } = node;
+  const lastSeen = deps.state.writer(keyId, identity.node16)?.lastSeen ?? 0;
+  const known = keeper.epochOf(keyId);
+  if (hasNoEpochs(node) || lastSeen <= known) return;
+  throw new StrongroomError("WRITER_ROLLED_BACK", `epoch ${known}, registered: ${lastSeen}`);
+}
+
+/** After these refusals this node must stop. All other errors are problems of the leader. */
+const final = ["NODE_ID_COLLISION", "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
+/** Refusals that may end with the next attempt: this node has not applied a key change yet. */
+const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_FENCED"] as const;
+/** A new directory may also not have applied the registrations of the lost one yet. */
+const passingIfNew = [...passing, "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
+
+export class StorageRegistration {
+  private readonly runtime: GroupRuntime;
+  private readonly log: ClusterLog;
+  private readonly peers: PeerNetwork;
+  /** Planned, but perhaps not registered yet. An unanswered request is repeated unchanged. */
+  private planned: Registration | null = null;
+  /** A key that the leader has replaced. Each further request would add a refusal to the log. */
+  private replaced: number | null = null;
+  /** True until the first registration of a new data directory. */
+  private isNew: boolean;
+  private reported = "";
+
+  constructor(runtime: GroupRuntime, log: ClusterLog, peers: PeerNetwork) {
+    this.runtime = runtime;
+    this.log = log;
+    this.peers = peers;
+    const { keys } = runtime.node.keeper.document;
+    this.isNew = keys.size > 0 && hasNoEpochs(runtime.node);
+  }
+
+  private get passing(): typeof passing | typeof passingIfNew {
+    return this.isNew ? passingIfNew : passing;
+  }
+
+  /** False while this node needs a registration that only the leader can propose. */
+  get done(): boolean {
+    const { state, port } = this.runtime.deps;
+    const { needed } = port;
+    return state.keyringIndex > 0 && (needed === 0 || port.isRegistered(needed));
+  }
+
+  /**
+   * Makes one attempt. Does nothing without another leader.
+   * @param again - Register a new incarnation, even if none is needed.
+   * @throws NODE_ID_COLLISION, WRITER_CLONED, WRITER_ROLLED_BACK: this node must stop.
+   * @returns false if it should be tried again.
+   */
+  async attempt(again = false): Promise<boolean> {
+    if (this.done && !again) return true;
+    const { port, state } = this.runtime.deps;
+    const { leader, self } = this.log;
+    // The leader can be an earlier process of this node that the others have not given up yet.
+    if (state.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId) return false;
+    if (port.needed === this.replaced) return false;
+    if (again || this.planned?.dek !== port.needed) this.planned = await this.plan();
+    const { dek, epoch } = this.planned;
+    try {
+      await this.peers.to(leader).propose(encodeRegistration(this.planned));
+    } catch (error) {
+      const isOld = isStrongroomError(error, ...this.passing);
+      if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...final))) throw error;
+      this.runtime.knowsOldKey = isOld;
+      if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
+      const { retryable, message } = error as StrongroomError;
+      if (isOld) this.planned = null;
+      else if (!retryable) this.report(message);
+      return false;
+    }
+    this.isNew = false;
+    port.registered(dek, epoch);
+    await this.runtime.deps.store.rotate();
+    return true;
+  }
+
+  private report(problem: string): void {
+    if (problem !== this.reported) this.runtime.node.alarm("registration-waits", problem);
+    this.reported = problem;
+  }
+
+  private async plan(): Promise<Registration> {
+    const { keeper, random } = this.runtime.node;
+    const { state } = this.runtime.deps;
+    const { storage } = await keeper.take((document) => {
+      const { storage } = planIncarnation(state, document, random);
+      if (storage === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
+      if (!this.isNew) refuseOldCopy(this.runtime, storage.dek);
+      return { storage, epochs: new Map([[storage.dek, storage.epoch]]) };
+    });
+    this.runtime.executor.planned(storage.salt, this.passing);
+    return storage;
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Several nodes of one cluster in this process: a shared log, in-memory disks, direct calls.
+ * @module
+ */
+
+import type { NodeDeps } from "../../node/open.ts";
+import { openTestNode, type TestNode, until } from "../../node/testing/harness.ts";
+import { LocalPeers } from "../../node/testing/local-peers.ts";
+import { nodePrimitives } from "../../platform/crypto/node.ts";
+import { systemScheduler } from "../../platform/process/scheduler.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import type { NodeOptions } from "../../replica/api/api.ts";
+import type { GroupRuntime } from "../../replica/replica.ts";
+import { stateHash } from "../../state/machine/testing/state-hash.ts";
+import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
+import { type SharedGroup, SharedStorage } from "../../storage/log/testing/shared-log.ts";
+
+export class TestCluster {
+  readonly storage = new SharedStorage(systemScheduler);
+  readonly peers = new LocalPeers();
+  readonly disks = new Map<string, MemoryDisk>();
+  /** The other groups that the next nodes see. */
+  groups: ClusterGroups | null = null;
+
+  constructor() {
+    this.group.keepsNewest = true;
+  }
+
+  get group(): SharedGroup {
+    return this.storage.group;
+  }
+
+  /** Starts the node of this name, on the disk that it had before. */
+  open(name: string, options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<TestNode> {
+    const disk = this.disks.get(name) ?? new MemoryDisk();
+    this.disks.set(name, disk);
+    const cluster = {
+      root: this.storage.connect(Date.now),
+      peers: this.peers.at(name),
+      peerAddress: name,
+      clientAddress: `${name}:6379`,
+      ...(this.groups === null ? {} : { groups: this.groups }),
+    };
+    return openTestNode(disk, { nodeId: name, ...options }, { cluster, ...deps });
+  }
+
+  /** Kills the process of a node. Its disk keeps everything that was written. */
+  async kill({ node }: TestNode): Promise<void> {
+    const { nodeId } = node.status();
+    const killed = this.disks.get(nodeId)?.fork({ kind: "kept" });
+    if (killed !== undefined) this.disks.set(nodeId, killed);
+    for (const log of [...this.group.members]) if (log.self.nodeId === nodeId) log.leave();
+    await node.close();
+  }
+
+  /** Ends the leadership of the present leader. Another node, or the same one, takes over. */
+  depose(): void {
+    this.group.leader?.depose();
+  }
+}
+
+/** The node that accepts writes. Waits until there is one. */
+export async function leaderOf(nodes: readonly TestNode[]): Promise<TestNode> {
+  const leads = ({ node }: TestNode): boolean => node.cluster?.leads === true;
+  await until(() => nodes.some(leads));
+  return nodes.find(leads) as TestNode;
+}
+
+export async function closeAll(nodes: readonly TestNode[]): Promise<void> {
+  await Promise.all(nodes.map(({ node }) => node.close()));
+}
+
+/** Digest of all keys of a node. */
+export function hashOf({ node }: TestNode): string {
+  const { databases } = (node as unknown as { keyring: GroupRuntime }).keyring;
+  databases.nowMs = 0;
+  return stateHash(databases, (data) => nodePrimitives.sha256(data)).toString("hex");
+}
+
+/** Resolves once all nodes have applied the same entries. */
+export async function inStep(nodes: readonly TestNode[]): Promise<void> {
+  await until(() => new Set(nodes.map(({ node }) => node.status().appliedIndex)).size === 1);
+}

@@ -1,0 +1,40 @@
+// Goal: while the shared log cannot be reached, nobody waits for ever: neither the client of a
+// write, nor an operator who stops the node.
+// Method: a leader whose log gives no answers, and a clock that the test sets forward.
+import { expect, test } from "vitest";
+import { testClient, until } from "../node/testing/harness.ts";
+import { RespWriter } from "../resp/writer.ts";
+import { Args } from "../state/commands/args.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
+import { set } from "../state/commands/strings/set.ts";
+import type { SharedLog } from "../storage/log/testing/shared-log.ts";
+import { leaderOf, TestCluster } from "./testing/nodes.ts";
+
+test("unreachable: a write without an outcome ends its client; the node can stop", async () => {
+  const cluster = new TestCluster();
+  let aheadMs = 0;
+  const clock = {
+    nowMs: () => Date.now(),
+    monotonicMs: () => performance.now() + aheadMs,
+    sinceBootMs: () => performance.now(),
+  };
+  const { node } = await leaderOf([await cluster.open("a", {}, { clock })]);
+  const silent = { append: () => {}, resign: () => new Promise(() => {}) };
+  Object.assign(cluster.group.leader as SharedLog, silent);
+  const reply = new RespWriter();
+  const client = testClient(reply, () => {});
+  Object.assign(client, {
+    abandon: () => {
+      client.closed = true;
+    },
+  });
+  node.engine.write(client, set as CommandSpec, 0, Args.of("k", "v"));
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  expect(client.closed).toBe(false);
+  aheadMs = 5000;
+  await until(() => client.closed);
+  // It could still serve reads. But it would close the client of each new write in the same way.
+  expect([cluster.group.leader?.mayRead, node.cluster?.leads]).toEqual([true, false]);
+  await node.close();
+  expect(reply.take().length).toBe(0);
+}, 15_000);

@@ -1,0 +1,105 @@
+/**
+ * The cluster as the connections of clients and the admin service see it. The view lasts as long as
+ * the node. The log and the state behind it are replaced when the node was left behind.
+ * @module
+ */
+import { assert } from "../base/assert.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { NodeStatus } from "../replica/api/api.ts";
+import type { ClusterMembership, ClusterParts, GroupSlots } from "../replica/api/peer-api.ts";
+import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
+import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
+import type { Membership } from "./membership.ts";
+
+export class MemberView implements ClusterMembership {
+  readonly groups: ClusterGroups | null;
+  onAdmin: ClusterMembership["onAdmin"] = () => Promise.reject(new StrongroomError("PEER_BEHIND"));
+  private readonly parts: Pick<ClusterParts, "root" | "peers">;
+  private present: ClusterLog | null = null;
+  private membership: Membership | null = null;
+  private readonly listeners: (() => void)[] = [];
+
+  constructor(parts: Pick<ClusterParts, "root" | "peers" | "groups">) {
+    this.parts = parts;
+    this.groups = parts.groups ?? null;
+  }
+
+  /** Shows the cluster through this log from now on. The node has no usable state yet. */
+  entered(log: ClusterLog): void {
+    this.present = log;
+    this.membership = null;
+    log.onChange(this.changed);
+    this.changed();
+  }
+
+  /** The node follows the log now, or leads. */
+  joined(membership: Membership): void {
+    this.membership = membership;
+    this.changed();
+  }
+
+  readonly changed = (): void => {
+    for (const run of this.listeners) run();
+  };
+
+  private get log(): ClusterLog {
+    assert(this.present !== null);
+    return this.present;
+  }
+
+  get self(): Member {
+    return this.log.self;
+  }
+  get members(): readonly Member[] {
+    return this.log.members;
+  }
+  get leader(): Member | null {
+    return this.log.leader;
+  }
+  get leads(): boolean {
+    return this.membership?.leads === true;
+  }
+  get mayReadLocally(): boolean {
+    return this.membership?.follows === true;
+  }
+  onChange(run: () => void): void {
+    this.listeners.push(run);
+  }
+
+  statusOf(member: Member, group?: number): Promise<NodeStatus> {
+    return this.parts.peers.to(member, group).status();
+  }
+
+  async administer(group: number, request: Buffer): Promise<Buffer> {
+    const found = this.groups?.all.find((one) => one.group === group);
+    if (found === undefined) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
+    const member = found.leader ?? found.members.find(({ alive }) => alive);
+    if (member === undefined) throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
+    return this.parts.peers.to(member, group).admin(request);
+  }
+
+  async stopped(): Promise<readonly KnownNode[]> {
+    const running = new Set(this.members.map(({ nodeId }) => nodeId));
+    return (await this.parts.root.nodes()).filter(({ nodeId }) => !running.has(nodeId));
+  }
+
+  async remove(nodeId: string): Promise<void> {
+    const member = this.members.find((one) => one.alive && one.nodeId === nodeId);
+    if (nodeId !== this.self.nodeId && member !== undefined)
+      await this.parts.peers.to(member).leave();
+    const { root } = this.parts;
+    if (!(await root.nodes()).some((one) => one.nodeId === nodeId))
+      throw new StrongroomError("CLUSTER_NODE_UNKNOWN", nodeId);
+    await root.forget(nodeId);
+  }
+
+  slotsOf(group: number): GroupSlots {
+    if (this.groups === null) throw new StrongroomError("CLUSTER_NONE", "there is only one group");
+    if (this.membership === null) throw new StrongroomError("PEER_BEHIND");
+    return this.membership.slotsOf(group);
+  }
+
+  async resign(successor?: string): Promise<void> {
+    await this.membership?.leadership.resign(successor);
+  }
+}

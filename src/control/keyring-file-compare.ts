@@ -1,0 +1,42 @@
+/**
+ * Compares a sidecar with a state: same history, an older part of it, or another history.
+ * docs/formats/sidecar.md.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import type { SidecarDocument } from "./document.ts";
+import { documentOf, sidecarText } from "./keyring-file.ts";
+import type { ControlState } from "./state.ts";
+
+/** True if both documents have the same bytes. */
+export function sameDocument(one: SidecarDocument, other: SidecarDocument): boolean {
+  return sidecarText(one, null) === sidecarText(other, null);
+}
+
+/** True if the state would write the same document, apart from this node's epochs. */
+export function matchesState(document: SidecarDocument, state: ControlState): boolean {
+  const epochs = (id: number): number =>
+    (id === 0 ? document.clear?.localEpoch : document.keys.get(id)?.localEpoch) ?? 0;
+  const raw = document.clear?.raw ?? null;
+  if (state.clearIndexKeyId !== 0 && raw === null) return false;
+  const expected = documentOf(state, document.nodeId, epochs, raw);
+  return expected !== null && sameDocument(document, expected);
+}
+
+/**
+ * Checks that the document is older and of the same history. The state must know all its keys, with
+ * the same purposes, and have the same cutovers. A document with a pending bootstrap is always
+ * accepted.
+ * @throws SIDECAR_CONFLICT.
+ */
+export function needOlder(document: SidecarDocument, state: ControlState): void {
+  if (document.appliedIndex === 0) return;
+  for (const [id, key] of document.keys)
+    if (state.keys.get(id)?.purpose !== key.purpose)
+      throw new StrongroomError("SIDECAR_CONFLICT", `key ${id}`);
+  const { storageCutover, logCutover } = document;
+  if (storageCutover !== 0 && storageCutover !== state.storageCutover)
+    throw new StrongroomError("SIDECAR_CONFLICT", "storage cutover");
+  if (logCutover !== 0 && logCutover !== state.logCutover)
+    throw new StrongroomError("SIDECAR_CONFLICT", "log cutover");
+}

@@ -1,0 +1,124 @@
+/**
+ * Creates the Azure clients of one key when they are first needed. Retries and redirects are off,
+ * and responses that are not from Key Vault are rejected. All operations run in the service: with
+ * the public key, the SDK would do some of them locally, and would refuse an expired key that the
+ * service still permits to unwrap. Azure Key Vault REST API, Keys.
+ * @module
+ */
+import type { DefaultAzureCredential } from "@azure/identity";
+import type { CryptographyClient, KeyClient, KeyClientOptions } from "@azure/keyvault-keys";
+import { StrongroomError } from "../../../base/errors.ts";
+import type { KekDeps } from "../deps.ts";
+import { loadSdk } from "../remote.ts";
+import { readSecretText, readVariable, takeVariable } from "../secrets.ts";
+import type { AzureSpec } from "./spec.ts";
+
+const peers = {
+  keys: { name: "@azure/keyvault-keys", version: "4.10.2" },
+  identity: { name: "@azure/identity", version: "4.14.1" },
+} as const;
+
+/**
+ * Maximum number of cached clients, one for each key version. A damaged wrap may contain any
+ * version.
+ */
+const clientsMax = 16;
+
+type Policy = NonNullable<KeyClientOptions["additionalPolicies"]>[number]["policy"];
+type Identity = typeof import("@azure/identity");
+type Credential = Pick<DefaultAzureCredential, "getToken">;
+
+export interface AzureClients {
+  /** Reads the properties of the key. */
+  readonly keys: KeyClient;
+  /** Encrypts and decrypts with one version of the key. */
+  version(version: string): CryptographyClient;
+}
+
+/** @throws KEK_DRIVER_MISSING; KEK_CREDENTIALS if `ca` cannot be read. */
+export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureClients> {
+  const { keys, identity } = peers;
+  const sdk = await loadSdk(keys.name, keys.version, () => import("@azure/keyvault-keys"));
+  const ids = await loadSdk(identity.name, identity.version, () => import("@azure/identity"));
+  const ca = spec.caFile === null ? null : readSecretText(spec.caFile, { shared: true });
+  const transport = {
+    retryOptions: { maxRetries: 0 },
+    redirectOptions: { maxRetries: 0 },
+    ...(ca === null ? {} : { tlsOptions: { ca } }),
+  };
+  const credential = credentialOf(ids, transport, deps);
+  const options: KeyClientOptions = {
+    ...transport,
+    additionalPolicies: [{ policy: lastPolicy(spec), position: "perRetry" }],
+  };
+  const made = new Map<string, CryptographyClient>();
+  return {
+    keys: new sdk.KeyClient(spec.vaultUrl, credential, options),
+    version(version) {
+      const known = made.get(version);
+      if (known !== undefined) return known;
+      if (made.size >= clientsMax) made.clear();
+      const name = { name: spec.key, vaultUrl: spec.vaultUrl, version };
+      // Without the key material, the SDK cannot run operations locally.
+      const id = `${spec.vaultUrl}/keys/${spec.key}/${version}`;
+      const key = { id, name: spec.key, properties: name };
+      const client = new sdk.CryptographyClient(key, credential, options);
+      made.set(version, client);
+      return client;
+    },
+  };
+}
+
+/**
+ * Takes the secret of a service principal from the environment and removes it there. Without one,
+ * the SDK uses its default credentials.
+ */
+function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credential {
+  const { environment } = deps;
+  const [tenant, client, authorityHost] = [
+    readVariable(environment, ["AZURE_TENANT_ID"]),
+    readVariable(environment, ["AZURE_CLIENT_ID"]),
+    readVariable(environment, ["AZURE_AUTHORITY_HOST"]),
+  ];
+  const secret = takeVariable(environment, ["AZURE_CLIENT_SECRET"]);
+  // Do not ask Microsoft about a login service that the operator has configured.
+  const authority = authorityHost === null ? {} : { authorityHost, disableInstanceDiscovery: true };
+  const options = { ...transport, ...authority };
+  if (tenant !== null && client !== null && secret !== null)
+    return new ids.ClientSecretCredential(tenant, client, secret, options);
+  return new ids.DefaultAzureCredential(options);
+}
+
+/** Runs last before a request is sent, after the token was bound to the vault's own name. */
+function lastPolicy({ vaultUrl, endpoint }: AzureSpec): Policy {
+  return {
+    name: "strongroomLastPolicy",
+    async sendRequest(request, next) {
+      const { url } = request;
+      if (endpoint !== null) request.url = endpoint + url.slice(vaultUrl.length);
+      try {
+        const response = await next(request);
+        if (response.status === 200) checkAnswer(new URL(url).pathname, response.bodyAsText ?? "");
+        return response;
+      } finally {
+        request.url = url;
+      }
+    },
+  };
+}
+
+/**
+ * The SDK accepts any text as a response, and treats one without `value` as an invalid signature.
+ */
+function checkAnswer(path: string, text: string): void {
+  let body: unknown;
+  try {
+    body = JSON.parse(text);
+  } catch {
+    body = null;
+  }
+  const { value } = Object(body) as { value?: unknown };
+  const verified = !path.endsWith("/verify") || typeof value === "boolean";
+  if (typeof body !== "object" || body === null || !verified)
+    throw new StrongroomError("KEK_REFUSED", "the response is not from Key Vault");
+}

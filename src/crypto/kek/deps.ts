@@ -1,0 +1,42 @@
+/**
+ * External dependencies of the KEK providers, which tests can replace.
+ * @module
+ */
+import type { Clock, Random, Scheduler } from "../../base/ports.ts";
+import { loadPkcs11, type Pkcs11Driver } from "../../platform/crypto/pkcs11.ts";
+import { loadPrimitives, type Primitives } from "../../platform/crypto/primitives.ts";
+import { systemRandom } from "../../platform/crypto/random.ts";
+import { type HttpClient, systemHttp } from "../../platform/net/http.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import { patientScheduler, systemScheduler } from "../../platform/process/scheduler.ts";
+import type { Environment } from "./env.ts";
+import { type RetryLimits, retryLimits } from "./retry.ts";
+
+export interface KekDeps {
+  readonly primitives: Primitives;
+  readonly random: Random;
+  /** Variables with keys or tokens are removed after they are read. */
+  readonly environment: Environment;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** See `RetryDeps`. */
+  readonly patience: Scheduler;
+  readonly limits: RetryLimits;
+  readonly http: HttpClient;
+  /** Null without the native addon. */
+  readonly pkcs11: () => Pkcs11Driver | null;
+}
+
+export function systemDeps(): KekDeps {
+  return {
+    primitives: loadPrimitives(),
+    random: systemRandom,
+    environment: process.env,
+    clock: systemClock,
+    scheduler: systemScheduler,
+    patience: patientScheduler,
+    limits: retryLimits,
+    http: systemHttp,
+    pkcs11: loadPkcs11,
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * Maps errors of the Google client to our codes. The client gives all failures a gRPC status,
+ * including its own: an invalid response or an error of the token service looks like a status of
+ * KMS. A rejected token must not be reported as a wrong KEK. google.rpc.Code; AIP-193.
+ * @module
+ */
+import { type ErrorCode, StrongroomError } from "../../../base/errors.ts";
+import { connectionFailure, safeErrorText, statusFailure, withoutCause } from "../failures.ts";
+import type { KmsOperation } from "../remote.ts";
+import type { Failure } from "../retry.ts";
+
+interface GoogleError {
+  /** gRPC status. */
+  readonly code?: unknown;
+  readonly message?: unknown;
+  /** Only set if a response arrived. */
+  readonly httpStatusCode?: unknown;
+  /** The error of the connection, the login, or the decoding. */
+  readonly cause?: unknown;
+}
+
+const codes: Readonly<Record<number, ErrorCode>> = {
+  1: "KEK_UNAVAILABLE", // CANCELLED
+  2: "KEK_UNAVAILABLE", // UNKNOWN
+  3: "KEK_REFUSED", // INVALID_ARGUMENT
+  4: "KEK_UNAVAILABLE", // DEADLINE_EXCEEDED
+  5: "KEK_NOT_FOUND", // NOT_FOUND
+  7: "KEK_DENIED", // PERMISSION_DENIED
+  8: "KEK_UNAVAILABLE", // RESOURCE_EXHAUSTED
+  9: "KEK_DISABLED", // FAILED_PRECONDITION: the state of the key or of a version
+  10: "KEK_UNAVAILABLE", // ABORTED
+  13: "KEK_UNAVAILABLE", // INTERNAL
+  14: "KEK_UNAVAILABLE", // UNAVAILABLE
+  16: "KEK_DENIED", // UNAUTHENTICATED
+};
+
+const invalidArgument = 3;
+
+/** @returns A failure without a cause: the client's errors hold requests with their tokens. */
+export function gcpFailure(error: unknown, operation: KmsOperation): Failure {
+  const { code, message, httpStatusCode: status, cause } = Object(error) as GoogleError;
+  const words = safeErrorText(typeof message === "string" ? message : "");
+  if (typeof status !== "number") {
+    const connection = connectionFailure(error);
+    if (connection !== null) return withoutCause(connection);
+    // The client itself only creates the codes 1 and 4, after an abort or a timeout. Any other code
+    // without a response did not come from KMS.
+    if (code !== 1 && code !== 4) return fail("KEK_REFUSED", "the response is not from Cloud KMS");
+  } else if (ofTokenService(cause) && (status === 400 || status === 404)) {
+    return fail("KEK_DENIED", `the token service returned status ${status}`);
+  }
+  if (code === invalidArgument && /crc32c|checksum/i.test(words))
+    return fail("KEK_UNAVAILABLE", "the request was damaged in transit");
+  if (code === invalidArgument && operation === "unwrap") return fail("KEK_WRONG", words);
+  const known = typeof code === "number" ? codes[code] : undefined;
+  if (known !== undefined) return fail(known, words);
+  return typeof status === "number" ? statusFailure(status, words) : fail("KEK_REFUSED", words);
+}
+
+/** Errors of KMS are decoded. Only errors of the login still have their response. */
+function ofTokenService(cause: unknown): boolean {
+  const { response } = Object(cause) as { response?: unknown };
+  return response !== undefined;
+}
+
+function fail(code: ErrorCode, detail: string): Failure {
+  return { error: new StrongroomError(code, detail) };
+}

@@ -1,0 +1,141 @@
+/**
+ * The common part of all remote KEKs. A `RemoteKms` implements the requests of one service; this
+ * module adds time limits, retries, the classification of errors, and a check of the key before its
+ * first use. Opening a KEK does not contact the service, so a node can start without it if another
+ * KEK opens the data. Some keys or services silently ignore the binding, and a moved wrap could
+ * then be opened: `examine` checks the type of the key, and `probeKek` tests it.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { dekBytes, type KekProvider, wrapBytesMax } from "./provider.ts";
+import { type Attempt, Caller, type Failure, type RetryDeps } from "./retry.ts";
+
+export type KmsOperation = "wrap" | "unwrap" | "examine";
+
+/** The requests of one service. Each function makes one attempt, without delay or retry. */
+export interface RemoteKms {
+  readonly id: string;
+  readonly provider: string;
+  /**
+   * @returns at most 4096 bytes. All of them must be significant: a changed bit makes the wrap
+   *   invalid.
+   */
+  wrap(dek: Uint8Array, binding: Uint8Array, attempt: Attempt): Promise<Uint8Array>;
+  /** @returns the DEK in a new buffer, which this module zeroes. */
+  unwrap(wrapped: Uint8Array, binding: Uint8Array, attempt: Attempt): Promise<Uint8Array>;
+  /** Checks that the key exists, is enabled, and supports the binding. */
+  examine(attempt: Attempt): Promise<void>;
+  /** Classifies an error. Not called for a StrongroomError, which is already classified. */
+  judge(error: unknown, operation: KmsOperation): Failure;
+  close(): void;
+}
+
+export class RemoteKek implements KekProvider {
+  readonly id: string;
+  readonly provider: string;
+  readonly #kms: RemoteKms;
+  readonly #caller: Caller;
+  #examined = false;
+  #open = true;
+
+  constructor(kms: RemoteKms, deps: RetryDeps) {
+    assert(/^[a-z0-9-]+:[\x21-\x7e]{1,240}$/.test(kms.id), "an id that cannot stand beside wraps");
+    this.id = kms.id;
+    this.provider = kms.provider;
+    this.#kms = kms;
+    this.#caller = new Caller(kms.id, deps);
+  }
+
+  async wrap(dek: Uint8Array, binding: Uint8Array): Promise<Buffer> {
+    assert(this.#open, "use of a closed KEK");
+    assert(dek.length === dekBytes, "a DEK has 32 bytes");
+    if (!this.#examined) await this.#call("examine", (attempt) => this.#kms.examine(attempt));
+    this.#examined = true;
+    try {
+      const wrapped = await this.#call("wrap", (at) => this.#kms.wrap(dek, binding, at));
+      if (wrapped.length === 0 || wrapped.length > wrapBytesMax)
+        throw new StrongroomError("KEK_REFUSED", `a wrap of ${wrapped.length} bytes`);
+      return Buffer.from(wrapped);
+    } catch (error) {
+      // The key may have been replaced, so check it again before the next wrap.
+      this.#examined = false;
+      throw error;
+    }
+  }
+
+  async unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer> {
+    assert(this.#open, "use of a closed KEK");
+    if (wrapped.length === 0 || wrapped.length > wrapBytesMax)
+      throw new StrongroomError("KEK_WRONG", `a wrap of ${wrapped.length} bytes`);
+    const opened = await this.#call("unwrap", (at) => this.#kms.unwrap(wrapped, binding, at));
+    try {
+      if (opened.length !== dekBytes)
+        throw new StrongroomError(
+          "KEK_WRONG",
+          `${this.id}: the unwrapped key is not 32 bytes long`,
+        );
+      const dek = Buffer.allocUnsafeSlow(dekBytes);
+      dek.set(opened);
+      return dek;
+    } finally {
+      opened.fill(0);
+    }
+  }
+
+  close(): void {
+    if (this.#open) this.#kms.close();
+    this.#open = false;
+  }
+
+  #call<T>(operation: KmsOperation, work: (attempt: Attempt) => Promise<T>): Promise<T> {
+    return this.#caller.call(work, (error) => this.#kms.judge(error, operation));
+  }
+}
+
+/**
+ * Loads the client library of a service, which is an optional peer dependency.
+ * @param load - `() => import("name")`, so that the import keeps its types.
+ * @throws KEK_DRIVER_MISSING with the command that installs it.
+ */
+export async function loadSdk<T>(
+  name: string,
+  version: string,
+  load: () => Promise<T>,
+): Promise<T> {
+  try {
+    return await load();
+  } catch (error) {
+    const { code } = Object(error) as { code?: unknown };
+    if (code !== "ERR_MODULE_NOT_FOUND" && code !== "MODULE_NOT_FOUND") throw error;
+    const detail = `npm install --save-exact ${name}@${version}`;
+    throw new StrongroomError("KEK_DRIVER_MISSING", detail, { cause: error });
+  }
+}
+
+/**
+ * Creates a value when it is first needed, and only once. After a failure, the next call tries
+ * again.
+ */
+export class Lazy<T> {
+  readonly #make: () => Promise<T>;
+  #made: Promise<T> | null = null;
+
+  constructor(make: () => Promise<T>) {
+    this.#make = make;
+  }
+
+  get(): Promise<T> {
+    this.#made ??= this.#make().catch((error: unknown) => {
+      this.#made = null;
+      throw error;
+    });
+    return this.#made;
+  }
+
+  /** Releases the value. Calls `end` if the value was created. */
+  end(end: (made: T) => void): void {
+    this.#made?.then(end).catch(() => {});
+    this.#made = null;
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Reads credentials for a KMS. Environment variables are removed after they are read. Files are
+ * read again at each login, because agents replace them. Credentials are never part of a KEK's
+ * name, because all users can see command lines.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import {
+  isPrivate,
+  readSecretFile,
+  type SecretFileStatus,
+} from "../../platform/disk/secret-file.ts";
+import type { Environment } from "./env.ts";
+
+const secretBytesMax = 64 * 1024;
+
+/** Values that were removed from an environment; a second KEK may need the same variable. */
+const taken = new WeakMap<Environment, Map<string, string>>();
+
+/**
+ * Returns the first of `names` that is set, and removes it from the environment; null if none is
+ * set.
+ */
+export function takeVariable(environment: Environment, names: readonly string[]): string | null {
+  const held = taken.get(environment) ?? new Map<string, string>();
+  taken.set(environment, held);
+  for (const name of names) {
+    const text = environment[name];
+    delete environment[name];
+    if (text !== undefined && text !== "") held.set(name, text);
+  }
+  for (const name of names) {
+    const text = held.get(name);
+    if (text !== undefined) return text;
+  }
+  return null;
+}
+
+/**
+ * Returns the first of `names` that is set. Only for variables that are not secret; they stay in
+ * the environment.
+ */
+export function readVariable(environment: Environment, names: readonly string[]): string | null {
+  for (const name of names) {
+    const text = environment[name];
+    if (text !== undefined && text !== "") return text;
+  }
+  return null;
+}
+
+/** Requirements for a credential file. */
+export interface SecretRules {
+  /**
+   * Permits read access for group and others: for tokens that a platform provides, such as
+   * Kubernetes.
+   */
+  readonly shared: boolean;
+}
+
+/**
+ * Returns the text of a credential file without surrounding whitespace.
+ * @throws KEK_CREDENTIALS if the file is missing or empty, or if other users can read or replace
+ *   it.
+ */
+export function readSecretText(path: string, rules: SecretRules = { shared: false }): string {
+  let bytes: Buffer;
+  try {
+    bytes = readSecretFile(path, secretBytesMax, (status) => checkSecretFile(path, status, rules));
+  } catch (error) {
+    if (error instanceof StrongroomError) throw error;
+    const code = String((error as NodeJS.ErrnoException | null)?.code ?? "unreadable");
+    throw new StrongroomError("KEK_CREDENTIALS", `${path}: ${code}`, { cause: error });
+  }
+  const text = bytes.toString("utf8").trim();
+  bytes.fill(0);
+  if (text === "") throw new StrongroomError("KEK_CREDENTIALS", `${path} is empty`);
+  return text;
+}
+
+function checkSecretFile(path: string, status: SecretFileStatus, rules: SecretRules): void {
+  const refuse = (why: string): never => {
+    throw new StrongroomError("KEK_CREDENTIALS", `${path} ${why}`);
+  };
+  if (!status.regular) refuse("is not a regular file");
+  if (status.bytes > secretBytesMax) refuse(`is larger than ${secretBytesMax} bytes`);
+  if (!rules.shared && !status.ownerTrusted) refuse("belongs to another user");
+  const guarded = rules.shared ? (status.mode & 0o022) === 0 : isPrivate(status);
+  if (!guarded) refuse(`has mode 0${status.mode.toString(8)}: other users can access it`);
+}

@@ -1,0 +1,150 @@
+/**
+ * Sends requests to Vault or OpenBao, with token and namespace, follows redirects of a standby
+ * node, and parses responses. The token is only sent over TLS or within this machine, and a
+ * redirect cannot change that. HTTP API of Vault 1.13 and later, and of OpenBao 2.
+ * @module
+ */
+import { StrongroomError } from "../../../base/errors.ts";
+import type { HttpClient, HttpResponse } from "../../../platform/net/http.ts";
+import { statusFailure } from "../failures.ts";
+import type { Attempt } from "../retry.ts";
+import { readSecretText } from "../secrets.ts";
+import type { VaultSpec } from "./spec.ts";
+
+const answerBytesMax = 64 * 1024;
+const redirectsMax = 2;
+
+/** An error response. */
+export class VaultRefusal extends Error {
+  readonly status: number;
+  /** The error texts of the service, joined. */
+  readonly words: string;
+  readonly retryAfter: string | undefined;
+
+  constructor(response: HttpResponse) {
+    super(`status ${response.status}`);
+    this.status = response.status;
+    this.words = wordsOf(response.body);
+    this.retryAfter = response.headers["retry-after"];
+  }
+}
+
+/** `{"errors": ["…"]}`. An HTML page of a proxy contains no text of the service. */
+function wordsOf(body: Buffer): string {
+  try {
+    const { errors } = JSON.parse(body.toString("utf8")) as { errors?: unknown };
+    return Array.isArray(errors) ? errors.filter((one) => typeof one === "string").join("; ") : "";
+  } catch {
+    return "";
+  }
+}
+
+export type VaultObject = Readonly<Record<string, unknown>>;
+
+export class VaultClient {
+  readonly #spec: VaultSpec;
+  readonly #http: HttpClient;
+  readonly #namespace: string | null;
+  readonly #caFile: string | null;
+
+  constructor(
+    spec: VaultSpec,
+    http: HttpClient,
+    defaults: { readonly namespace: string | null; readonly caFile: string | null },
+  ) {
+    this.#spec = spec;
+    this.#http = http;
+    this.#namespace = spec.namespace ?? defaults.namespace;
+    this.#caFile = spec.caFile ?? defaults.caFile;
+  }
+
+  /**
+   * Sends one request.
+   * @param token - Null for a login.
+   * @returns the response object.
+   * @throws VaultRefusal; KEK_REFUSED for an invalid response; Node's errors.
+   */
+  async ask(
+    method: "GET" | "POST",
+    path: string,
+    token: string | null,
+    body: VaultObject | null,
+    attempt: Attempt,
+  ): Promise<VaultObject> {
+    let url = new URL(`/v1/${path}`, this.#spec.origin);
+    for (let redirects = 0; ; redirects++) {
+      const response = await this.#send(method, url, token, body, attempt);
+      const { status } = response;
+      if ((status === 307 || status === 308) && redirects < redirectsMax)
+        url = this.#redirected(url, response.headers.location);
+      else return this.#answer(response);
+    }
+  }
+
+  #send(
+    method: "GET" | "POST",
+    url: URL,
+    token: string | null,
+    body: VaultObject | null,
+    { signal }: Attempt,
+  ): Promise<HttpResponse> {
+    const headers: Record<string, string> = { "x-vault-request": "true" };
+    if (token !== null) headers["x-vault-token"] = token;
+    if (this.#namespace !== null) headers["x-vault-namespace"] = this.#namespace;
+    if (body !== null) headers["content-type"] = "application/json";
+    return this.#http({
+      ...{ method, url, headers, signal, bytesMax: answerBytesMax },
+      ...(body === null ? {} : { body: JSON.stringify(body) }),
+      ...(this.#caFile === null ? {} : { ca: readSecretText(this.#caFile, { shared: true }) }),
+    });
+  }
+
+  #redirected(from: URL, location: string | undefined): URL {
+    const base = from.href;
+    const to =
+      location !== undefined && URL.canParse(location, base) ? new URL(location, base) : null;
+    // Follow redirects to any TLS server with a trusted certificate, but unencrypted ones only to
+    // the same address.
+    if (to !== null && (to.protocol === "https:" || to.origin === from.origin)) return to;
+    throw new StrongroomError("KEK_UNTRUSTED", "a redirect from https to http");
+  }
+
+  #answer(response: HttpResponse): VaultObject {
+    const { status, body } = response;
+    if (status < 200 || status > 299) throw new VaultRefusal(response);
+    try {
+      const value: unknown = JSON.parse(body.toString("utf8"));
+      if (typeof value === "object" && value !== null) return value as VaultObject;
+    } catch {
+      // Reported below, without the response, which might contain a key.
+    } finally {
+      body.fill(0);
+    }
+    throw new StrongroomError("KEK_REFUSED", "the response is not from Vault or OpenBao");
+  }
+}
+
+/** Classifies errors that mean the same for every request; `statusFailure` handles the rest. */
+export function refusalFailure(refusal: VaultRefusal) {
+  return statusFailure(refusal.status, refusal.words, refusal.retryAfter);
+}
+
+/**
+ * An object in a response.
+ * @throws KEK_REFUSED if it is missing.
+ */
+export function objectIn(answer: VaultObject, name: string): VaultObject {
+  const value = answer[name];
+  if (typeof value === "object" && value !== null) return value as VaultObject;
+  throw new StrongroomError("KEK_REFUSED", `the response has no ${name}`);
+}
+
+/**
+ * A string in a response.
+ * @throws KEK_REFUSED if it is missing.
+ */
+export function textIn(answer: VaultObject, name: string): string {
+  const value = answer[name];
+  if (typeof value === "string" && value !== "") return value;
+  throw new StrongroomError("KEK_REFUSED", `the response has no ${name}`);
+}

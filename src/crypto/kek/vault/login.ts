@@ -1,0 +1,124 @@
+/**
+ * Gets the token: from VAULT_TOKEN, from a file that an agent updates, or from a login (AppRole,
+ * Kubernetes, JWT). A token may expire while the node runs for months. The KEK is rarely used, so
+ * the token of a login is not renewed. It is discarded shortly before its end, or when it is
+ * rejected, and the next call logs in again.
+ * @module
+ */
+import { StrongroomError } from "../../../base/errors.ts";
+import type { KekDeps } from "../deps.ts";
+import type { Attempt } from "../retry.ts";
+import { readSecretText, readVariable, takeVariable } from "../secrets.ts";
+import { objectIn, textIn, type VaultClient, VaultRefusal } from "./client.ts";
+import type { VaultSpec } from "./spec.ts";
+
+const kubernetesTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+/** Share of its lease after which a token counts as expired. */
+const leaseShare = 0.8;
+
+/**
+ * Names of a variable. OpenBao's own name comes first, because both products also use VAULT_ names.
+ */
+export function variableNames(provider: string, name: string): string[] {
+  return provider === "openbao" ? [`BAO_${name}`, `VAULT_${name}`] : [`VAULT_${name}`];
+}
+
+export class VaultLogin {
+  readonly #spec: VaultSpec;
+  readonly #deps: KekDeps;
+  readonly #client: VaultClient;
+  #token: string | null = null;
+  #endsMs = Number.POSITIVE_INFINITY;
+
+  constructor(spec: VaultSpec, deps: KekDeps, client: VaultClient) {
+    this.#spec = spec;
+    this.#deps = deps;
+    this.#client = client;
+    // Remove the secrets from the environment immediately, not only at the first request.
+    for (const name of ["TOKEN", "SECRET_ID"]) this.#secret(name);
+  }
+
+  /** @throws KEK_CREDENTIALS, KEK_DENIED; errors of the client. */
+  async token(attempt: Attempt): Promise<string> {
+    if (this.#token !== null && this.#deps.clock.monotonicMs() < this.#endsMs) return this.#token;
+    this.#endsMs = Number.POSITIVE_INFINITY;
+    this.#token = this.#spec.auth === "token" ? this.#given() : await this.#login(attempt);
+    return this.#token;
+  }
+
+  /** Called after a token was rejected. Returns true if there may be another one. */
+  replace(refused: string): boolean {
+    if (this.#token === refused) this.#token = null;
+    if (this.#spec.auth !== "token") return true;
+    return this.#tokenFile() !== null && this.#given() !== refused;
+  }
+
+  close(): void {
+    this.#token = null;
+  }
+
+  #secret(name: string): string | null {
+    return takeVariable(this.#deps.environment, variableNames(this.#spec.provider, name));
+  }
+
+  #variable(name: string): string | null {
+    return readVariable(this.#deps.environment, variableNames(this.#spec.provider, name));
+  }
+
+  #tokenFile(): string | null {
+    return this.#spec.tokenFile ?? this.#variable("TOKEN_FILE");
+  }
+
+  #given(): string {
+    const { provider, tokenFile } = this.#spec;
+    const named = tokenFile === null ? this.#secret("TOKEN") : null;
+    if (named !== null) return headerSafe(named);
+    const file = this.#tokenFile();
+    if (file !== null) return headerSafe(readSecretText(file));
+    const [token] = variableNames(provider, "TOKEN");
+    throw new StrongroomError("KEK_CREDENTIALS", `neither ${token} nor ${token}_FILE is set`);
+  }
+
+  async #login(attempt: Attempt): Promise<string> {
+    const { auth, authMount } = this.#spec;
+    const body = auth === "approle" ? this.#appRole() : this.#jwt();
+    try {
+      const answer = await this.#client.ask("POST", `auth/${authMount}/login`, null, body, attempt);
+      const granted = objectIn(answer, "auth");
+      const seconds = Number(granted.lease_duration);
+      if (seconds > 0) this.#endsMs = this.#deps.clock.monotonicMs() + seconds * 1000 * leaseShare;
+      return headerSafe(textIn(granted, "client_token"));
+    } catch (error) {
+      // A wrong secret id or role returns 400. A retry cannot succeed.
+      if (error instanceof VaultRefusal && [400, 401, 403, 404].includes(error.status))
+        throw new StrongroomError("KEK_DENIED", `the ${auth} login was rejected`, { cause: error });
+      throw error;
+    }
+  }
+
+  #appRole(): Record<string, string> {
+    const { role, secretIdFile } = this.#spec;
+    const roleId = role ?? this.#variable("ROLE_ID");
+    if (roleId === null)
+      throw new StrongroomError("KEK_CREDENTIALS", "approle needs role= or VAULT_ROLE_ID");
+    const file = secretIdFile ?? this.#variable("SECRET_ID_FILE");
+    const secretId = file === null ? this.#secret("SECRET_ID") : readSecretText(file);
+    if (secretId === null)
+      throw new StrongroomError("KEK_CREDENTIALS", "approle needs VAULT_SECRET_ID or its file");
+    return { role_id: roleId, secret_id: secretId };
+  }
+
+  #jwt(): Record<string, string> {
+    const { auth, role, jwtFile } = this.#spec;
+    if (role === null) throw new StrongroomError("KEK_CREDENTIALS", `${auth} needs role=`);
+    const file = jwtFile ?? (auth === "kubernetes" ? kubernetesTokenFile : null);
+    if (file === null) throw new StrongroomError("KEK_CREDENTIALS", "jwt needs jwt-file=");
+    return { role, jwt: readSecretText(file, { shared: true }) };
+  }
+}
+
+/** A header cannot contain spaces or newlines: such a token was copied incorrectly. */
+function headerSafe(token: string): string {
+  if (/^[\x21-\x7e]+$/.test(token)) return token;
+  throw new StrongroomError("KEK_CREDENTIALS", "the token contains spaces or is not ASCII");
+}

@@ -1,0 +1,205 @@
+/**
+ * Unencrypted control entries: 0x03 registration, 0x04 bootstrap, 0x05 keyring change
+ * (keychange.ts). They must be readable before the keys are available, and contain no secrets.
+ *
+ * The hazard: an attacker with write access to the log could forge a "retire", or a bootstrap with
+ * copied wraps. The bootstrap and all later control entries therefore end with `mac key_id u32 |
+ * HMAC-SHA-256 32` over their place in the log and their body. Without the log key nobody can
+ * create, move, repeat or change such an entry. Format: docs/formats/log-entry.md.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import type { KeyId } from "../../base/brand.ts";
+import { ByteReader, ByteWriter } from "../../base/bytes.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { entryHeaderBytes, entryHeaderIn, opcode } from "./log-entry.ts";
+import {
+  type Registration,
+  readRegistration,
+  readRegistrations,
+  writeRegistration,
+  writeRegistrations,
+} from "./registration.ts";
+import { noStamp, readStamp, type Stamp, writeStamp } from "./stamp.ts";
+import { readKeyId, readWraps, type Wrap, writeWraps } from "./wraps.ts";
+
+export const controlOpcodes = {
+  registration: opcode.registration,
+  bootstrap: opcode.bootstrap,
+  keyChange: opcode.keyring,
+} as const;
+export type ControlOpcode = (typeof controlOpcodes)[keyof typeof controlOpcodes];
+
+const controlVersion = 1;
+export const clusterBytes = 16;
+/** `mac key_id u32 | HMAC 32`. */
+export const trailerBytes = 36;
+const domain = Buffer.from("strongroom/1/control\0", "latin1");
+
+/** A DEK in the bootstrap entry. */
+export interface BootstrapKey {
+  readonly keyId: KeyId;
+  readonly wraps: readonly Wrap[];
+}
+
+export interface Bootstrap {
+  readonly cluster: Uint8Array;
+  readonly storage: BootstrapKey;
+  readonly log: BootstrapKey;
+  readonly index: BootstrapKey;
+  /**
+   * True: store and log are encrypted from this entry on. False: the database began unencrypted,
+   * and later entries enable encryption.
+   */
+  readonly sealed: boolean;
+  readonly registrations: readonly Registration[];
+}
+
+/** The place of an entry in the log. The MAC of a control entry covers it. */
+export interface ControlPlace {
+  readonly cluster: Uint8Array;
+  readonly group: number;
+  readonly session: bigint;
+  readonly seq: number;
+  /** Digest of the log up to the previous entry; see `EntryHeader`. */
+  readonly previous: Uint8Array;
+}
+
+/** Returns true if the first byte of an unencrypted payload is the opcode of a control entry. */
+export function isControlOpcode(first: number): first is ControlOpcode {
+  return first >= controlOpcodes.registration && first <= controlOpcodes.keyChange;
+}
+
+/** @throws FORMAT_VERSION unless the next byte is 1. */
+function readVersion(reader: ByteReader): void {
+  if (reader.u8() !== controlVersion)
+    throw new StrongroomError("FORMAT_VERSION", "unknown version of a control entry");
+}
+
+/** Writes `version | stamp`, the start of every body. */
+export function writeHead(writer: ByteWriter, stamp: Stamp): void {
+  writeStamp(writer.u8(controlVersion), stamp);
+}
+
+/** @throws FORMAT_VERSION, FORMAT_RANGE, FORMAT_TRUNCATED. */
+export function readHead(reader: ByteReader): Stamp {
+  readVersion(reader);
+  return readStamp(reader);
+}
+
+/** Returns the request id and time of a body that was already decoded successfully. */
+export function stampOf(body: Buffer): Stamp {
+  return readHead(new ByteReader(body));
+}
+
+/** Encodes `version | stamp | registration`, without opcode and trailer. */
+export function encodeRegistration(registration: Registration, stamp: Stamp = noStamp): Buffer {
+  const writer = new ByteWriter(96);
+  writeHead(writer, stamp);
+  writeRegistration(writer, registration);
+  return writer.finish();
+}
+
+export function decodeRegistration(body: Buffer): Registration {
+  const reader = new ByteReader(body);
+  readHead(reader);
+  const registration = readRegistration(reader);
+  reader.finish();
+  return registration;
+}
+
+/**
+ * Encodes `version | stamp | cluster 16 | storage, log, index: (key_id, wraps) | sealed u8 | count
+ * u32 | registrations`.
+ */
+export function encodeBootstrap(bootstrap: Bootstrap, stamp: Stamp = noStamp): Buffer {
+  assert(bootstrap.cluster.length === clusterBytes);
+  const writer = new ByteWriter(1024);
+  writeHead(writer, stamp);
+  writer.bytes(bootstrap.cluster);
+  for (const key of [bootstrap.storage, bootstrap.log, bootstrap.index]) {
+    writer.u32(key.keyId);
+    writeWraps(writer, key.wraps);
+  }
+  writer.u8(bootstrap.sealed ? 1 : 0);
+  writeRegistrations(writer, bootstrap.registrations);
+  return writer.finish();
+}
+
+export function decodeBootstrap(body: Buffer): Bootstrap {
+  const reader = new ByteReader(body);
+  readHead(reader);
+  const cluster = Buffer.from(reader.bytes(clusterBytes));
+  const key = (): BootstrapKey => ({ keyId: readKeyId(reader), wraps: readWraps(reader) });
+  const storage = key();
+  const log = key();
+  const index = key();
+  const sealed = reader.u8();
+  if (sealed > 1) throw new StrongroomError("FORMAT_RANGE", "invalid flag in a bootstrap entry");
+  const registrations = readRegistrations(reader);
+  reader.finish();
+  return { cluster, storage, log, index, sealed: sealed === 1, registrations };
+}
+
+/** Returns the bootstrap in a log entry, without verifying its MAC; null for any other entry. */
+export function bootstrapIn(entry: Buffer): Bootstrap | null {
+  const header = entryHeaderIn(entry);
+  if (header?.keyId !== 0 || entry[entryHeaderBytes] !== opcode.bootstrap) return null;
+  const trailer = splitTrailer(entry.subarray(entryHeaderBytes + 1));
+  if (trailer === null) return null;
+  try {
+    return decodeBootstrap(trailer.body);
+  } catch (error) {
+    if (!isStrongroomError(error)) throw error;
+    return null;
+  }
+}
+
+/**
+ * Returns the input of the trailer's HMAC: domain | cluster 16 | group u16 | session u64 | seq u64
+ * | previous 32 | opcode u8 | mac key_id u32 | body. Everything before the body has a fixed length.
+ */
+export function controlMacInput(
+  place: ControlPlace,
+  kind: ControlOpcode,
+  keyId: KeyId,
+  body: Uint8Array,
+): Buffer {
+  assert(place.cluster.length === clusterBytes);
+  const writer = new ByteWriter(domain.length + 71 + body.length).bytes(domain);
+  writer.bytes(place.cluster).u16(place.group).u64(place.session).safe64(place.seq);
+  writer.bytes(place.previous);
+  return writer.u8(kind).u32(keyId).bytes(body).finish();
+}
+
+export interface Trailer {
+  readonly body: Buffer;
+  readonly keyId: KeyId;
+  readonly tag: Buffer;
+}
+
+/**
+ * Splits the data after the opcode. Returns null if it is too short or has key id 0: such an entry
+ * cannot be authentic.
+ */
+export function splitTrailer(bodyAndTrailer: Buffer): Trailer | null {
+  const at = bodyAndTrailer.length - trailerBytes;
+  if (at < 0) return null;
+  const keyId = bodyAndTrailer.readUInt32BE(at) as KeyId;
+  if (keyId === 0) return null;
+  return { body: bodyAndTrailer.subarray(0, at), keyId, tag: bodyAndTrailer.subarray(at + 4) };
+}
+
+/** Encodes the payload of an entry: `opcode | body`, and the trailer unless `mac` is null. */
+export function encodeControlPayload(
+  kind: ControlOpcode,
+  body: Uint8Array,
+  mac: { readonly keyId: KeyId; readonly tag: Uint8Array } | null,
+): Buffer {
+  const writer = new ByteWriter(1 + body.length + trailerBytes).u8(kind).bytes(body);
+  if (mac !== null) {
+    assert(mac.tag.length === 32);
+    writer.u32(mac.keyId).bytes(mac.tag);
+  }
+  return writer.finish();
+}

@@ -1,0 +1,38 @@
+/**
+ * Makes data durable that the previous process wrote and this one found in the page cache. Another
+ * sync is not enough: after a failed sync the kernel marks the pages as clean. The page cache still
+ * shows the data, but a power failure loses it, although every later sync succeeds (fsync(2),
+ * ERRORS). Only a new write reaches the disk. The same bytes go to the same places, so a crash in
+ * between changes nothing, and nothing is encrypted again.
+ * @module
+ */
+import { detachBuffer } from "../../base/bytes.ts";
+import type { DiskFile } from "../../base/ports.ts";
+import { FrameScanner } from "./scanner.ts";
+
+/** Bytes per read and write, because a run of the store may be large. */
+const pieceBytes = 1024 * 1024;
+
+/**
+ * Writes the frames of [from, end) again, durably. Both offsets must be block boundaries with
+ * nothing but frames and padding in between.
+ * @param file - Open for writing through the page cache, in which the frames were found.
+ * @param seed - `fileSeed` of the file's number.
+ * @throws Node's errors, or an error if a frame has disappeared, because the cache may drop pages
+ *   that are not on disk.
+ */
+export function rewriteTail(file: DiskFile, seed: number, from: number, end: number): void {
+  const piece = Buffer.allocUnsafeSlow(Math.min(pieceBytes, end - from));
+  for (let at = from; at < end; at += piece.length) {
+    const bytes = file.read(piece.subarray(0, end - at), at);
+    // The padding after the last frame may be missing.
+    if (bytes > 0) file.write(piece.subarray(0, bytes), at);
+  }
+  file.sync();
+  detachBuffer(piece);
+  const scanner = new FrameScanner(file, { seed, from, end });
+  while (scanner.next());
+  detachBuffer(scanner.buffer);
+  if (scanner.end !== end)
+    throw new Error(`${file.path}: found up to offset ${end}, now up to ${scanner.end}`);
+}

@@ -1,0 +1,151 @@
+/**
+ * Checks the KEKs of a running node. The node holds its data keys in memory, so it would not notice
+ * a deleted key file or a disabled key in a service until the next start, which is too late. While
+ * the node runs, `keys rewrap --add` saves the data. docs/operations/keks.md.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import { type Kek, wrapBinding } from "../control/deks.ts";
+import type { KeyRow } from "../control/state.ts";
+import type { KekHealth } from "../crypto/kek/health.ts";
+import { isLocal } from "../crypto/kek/kek-set.ts";
+import type { KekProvider } from "../crypto/kek/provider.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+
+/** Interval between checks of key files. */
+const localMs = 10_000;
+/** Interval between checks that include services and repeat the alarms of lasting failures. */
+const roundMs = 600_000;
+
+const isUsable = (row: KeyRow): boolean => row.state !== "retired";
+const isWrappedBy = (row: KeyRow, id: string): boolean =>
+  row.wraps.some(({ kekId }) => kekId === id);
+
+/**
+ * Returns why a KEK does not open a key that it wraps, or would not open it after a restart. Null
+ * if it does.
+ * @throws only errors that are bugs, never a StrongroomError.
+ */
+export async function whyNotOpen(
+  { deps: { state }, node: { keystore } }: GroupRuntime,
+  { id, purpose, wraps }: KeyRow,
+  kek: KekProvider,
+): Promise<StrongroomError | null> {
+  const wrap = wraps.find(({ kekId }) => kekId === kek.id);
+  if (wrap === undefined || state.cluster === null)
+    return new StrongroomError("KEK_WRONG", `${kek.id} does not wrap key ${id}`);
+  try {
+    kek.confirm?.();
+    const raw = await kek.unwrap(wrap.bytes, wrapBinding(state.cluster, purpose, id));
+    const same = keystore.matches(id, raw);
+    raw.fill(0);
+    return same ? null : new StrongroomError("KEY_WRAP_DAMAGED", `key ${id}, kek ${kek.id}`);
+  } catch (error) {
+    if (error instanceof StrongroomError) return error;
+    throw error;
+  }
+}
+
+/** Checks that each KEK can wrap, and that it opens every key that it wraps. */
+export function probeKeks(
+  runtime: GroupRuntime,
+  which?: (kek: KekProvider) => boolean,
+): Promise<KekHealth[]> {
+  const { kekSet, clock, random } = runtime.node;
+  const { state } = runtime.deps;
+  const examine = async (kek: KekProvider): Promise<StrongroomError | null> => {
+    for (const row of [...state.keys.values()].filter(isUsable)) {
+      if (!isWrappedBy(row, kek.id)) continue;
+      const error = await whyNotOpen(runtime, row, kek);
+      if (error !== null) return error;
+    }
+    return null;
+  };
+  return kekSet.probe({ clock, random, examine }, which);
+}
+
+/** Raises an alarm where the configured KEKs and the wraps of the keys do not match. */
+export function tellMismatch(
+  rows: Iterable<KeyRow>,
+  keks: readonly Kek[],
+  alarm: (event: string, detail: string) => void,
+): void {
+  const usable = [...rows].filter(isUsable);
+  const named = new Set(usable.flatMap((row) => row.wraps.map((wrap) => wrap.kekId)));
+  for (const kekId of named)
+    if (!keks.some((kek) => kek.id === kekId))
+      alarm("kek-not-configured", `${kekId} wraps data keys, but the node cannot use it`);
+  for (const kek of keks) {
+    const lacking = usable.filter((row) => !isWrappedBy(row, kek.id)).map((row) => row.id);
+    if (lacking.length > 0)
+      alarm(
+        "kek-wraps-missing",
+        `${kek.id} does not wrap key ${lacking.join(", ")}: run keys rewrap --add`,
+      );
+  }
+}
+
+/**
+ * Applies the KEKs of a reloaded configuration. Later operations can use only these.
+ * @throws KEK_NOT_CONFIGURED if keys are wrapped and the configuration names no KEK;
+ *   KEK_SPEC_INVALID, KEK_PERMISSIONS. Nothing has then changed.
+ */
+export function configureKeks(runtime: GroupRuntime, specs: readonly string[]): Promise<void> {
+  return runtime.node.keyTurns.run(async () => {
+    const { kekSet, alarm } = runtime.node;
+    const { state } = runtime.deps;
+    if (specs.length === 0 && state.bootstrapped) throw new StrongroomError("KEK_NOT_CONFIGURED");
+    await kekSet.configure(specs);
+    for (const { error } of kekSet.broken) alarm("kek-broken", error.message);
+    tellMismatch(state.keys.values(), kekSet.keks, alarm);
+  });
+}
+
+/** One line for each KEK that fails. */
+function failing(found: readonly KekHealth[]): string[] {
+  return found
+    .filter(({ healthy }) => !healthy)
+    .map(({ id, provider, reason }) => (id === `${provider}:` ? reason : `${id}: ${reason}`));
+}
+
+/** Checks the KEKs periodically, and raises an alarm when a KEK starts to fail. */
+export class KekWatch {
+  private readonly runtime: GroupRuntime;
+  private lookAt = 0;
+  private roundAt = 0;
+  private busy = false;
+  /** Failures that were reported and still last. The start has reported the first ones. */
+  private reported: ReadonlySet<string>;
+
+  constructor(runtime: GroupRuntime) {
+    this.runtime = runtime;
+    this.reported = new Set(failing(runtime.node.kekSet.known()));
+  }
+
+  /** Called often; checks only when the interval has passed. */
+  tick(): void {
+    const now = this.runtime.node.clock.monotonicMs();
+    if (this.busy || now < this.lookAt) return;
+    this.lookAt = now + localMs;
+    const round = now >= this.roundAt;
+    if (round) {
+      if (this.roundAt > 0) this.reported = new Set();
+      this.roundAt = now + roundMs;
+    }
+    this.busy = true;
+    this.look(round)
+      // A KEK that the stopping node closes meanwhile cannot answer.
+      .catch(() => {})
+      .finally(() => {
+        this.busy = false;
+      });
+  }
+
+  private async look(round: boolean): Promise<void> {
+    const { kekSet, alarm } = this.runtime.node;
+    if (kekSet.broken.length > 0) await this.runtime.node.keyTurns.run(() => kekSet.retry());
+    const found = failing(await probeKeks(this.runtime, (kek) => round || isLocal(kek)));
+    for (const line of found) if (!this.reported.has(line)) alarm("kek-unhealthy", line);
+    this.reported = new Set(found);
+  }
+}

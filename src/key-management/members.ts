@@ -1,0 +1,151 @@
+/**
+ * Conditions that every live node of a cluster must meet before a key change. Otherwise a node
+ * could not open new entries or its own store, for example because its KEK service is not
+ * reachable. An embedded node is the only member.
+ * @module
+ */
+import type { KeyId } from "../base/brand.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { Proof } from "../replica/api/key-api.ts";
+import type { PeerCalls } from "../replica/api/peer-api.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
+
+const attemptsMax = 50;
+const pauseMs = 100;
+
+interface Problem {
+  readonly nodeId: string;
+  readonly text: string;
+}
+
+function others({ deps: { cluster } }: GroupRuntime): Member[] {
+  return cluster === null ? [] : liveOthers(cluster);
+}
+
+/** The first other node for which `problem` returns a text; null if there is none. */
+async function firstProblem(
+  runtime: GroupRuntime,
+  problem: (member: PeerCalls) => Promise<string | null>,
+): Promise<Problem | null> {
+  const { cluster } = runtime.node;
+  const ask = async (member: Member): Promise<Problem | null> => {
+    const { nodeId } = member;
+    try {
+      const text = cluster === null ? null : await problem(cluster.peers.to(member));
+      return text === null ? null : { nodeId, text };
+    } catch (error) {
+      return { nodeId, text: (error as Error).message };
+    }
+  };
+  const found = await Promise.all(others(runtime).map(ask));
+  return found.find((one) => one !== null) ?? null;
+}
+
+/**
+ * Resolves once every live node has unwrapped the key.
+ * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE with the
+ *   node that does not hold it after a few seconds.
+ */
+export async function needHeld(runtime: GroupRuntime, keyId: KeyId): Promise<void> {
+  const { keystore, scheduler } = runtime.node;
+  if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
+  const lacks = async (member: PeerCalls): Promise<string | null> => {
+    const { cluster } = await member.status();
+    return cluster?.heldKeys.includes(keyId) === true ? null : `it lacks key ${keyId}`;
+  };
+  for (let attempt = 1; ; attempt++) {
+    const problem = await firstProblem(runtime, lacks);
+    if (problem === null) return;
+    if (attempt === attemptsMax) throw incapable(problem);
+    await scheduler.delay(pauseMs);
+  }
+}
+
+function incapable({ nodeId, text }: Problem): StrongroomError {
+  return new StrongroomError("CONTROL_MEMBER_INCAPABLE", `${nodeId}: ${text}`);
+}
+
+/** @throws CONTROL_MEMBER_INCAPABLE if another live node cannot encrypt. */
+export async function needCapableMembers(runtime: GroupRuntime): Promise<void> {
+  const incapacity = async (member: PeerCalls): Promise<string | null> =>
+    (await member.status()).cluster?.incapable ?? null;
+  const problem = await firstProblem(runtime, incapacity);
+  if (problem !== null) throw incapable(problem);
+}
+
+/**
+ * Every live node must be able to open its keys again at its next start.
+ * @param kekIds - The KEKs that wrap a key after the change.
+ * @throws CONTROL_MEMBER_INCAPABLE.
+ */
+export async function needKekAtMembers(
+  runtime: GroupRuntime,
+  kekIds: readonly string[],
+): Promise<void> {
+  const lacks = async (member: PeerCalls): Promise<string | null> => {
+    const opened = (await member.status()).cluster?.kekIds ?? [];
+    const none = `it has none of the KEKs ${kekIds.join(", ")} in its configuration`;
+    return kekIds.some((id) => opened.includes(id)) ? null : none;
+  };
+  const problem = await firstProblem(runtime, lacks);
+  if (problem !== null) throw incapable(problem);
+}
+
+/** @throws KEY_NODE_DOWN if a node of the cluster does not run. */
+async function needAllRunning(runtime: GroupRuntime): Promise<void> {
+  const { identity, cluster } = runtime.node;
+  const alive = new Set([identity.id, ...others(runtime).map(({ nodeId }) => nodeId)]);
+  for (const { nodeId, clientAddress } of (await cluster?.root.nodes()) ?? [])
+    if (!alive.has(nodeId))
+      throw new StrongroomError("KEY_NODE_DOWN", `node ${nodeId}, last at ${clientAddress}`);
+}
+
+/**
+ * Needs a proof from every node that its files have no data under the key. A node that does not run
+ * cannot give one, and its disk may still have such data.
+ * @throws KEY_IN_USE, KEY_NODE_DOWN.
+ */
+export async function needUnusedByMembers(runtime: GroupRuntime, keyId: number): Promise<void> {
+  const { cluster, scheduler } = runtime.node;
+  if (cluster === null) return;
+  const left = async (member: PeerCalls): Promise<string | null> => {
+    const { clean, counted } = (await member.keys("proof", [keyId])) as Proof;
+    const found = counted.find(({ count }) => count > 0);
+    return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
+  };
+  await needAllRunning(runtime);
+  for (let attempt = 1; ; attempt++) {
+    const problem = await firstProblem(runtime, left);
+    if (problem === null) return;
+    const { nodeId, text } = problem;
+    if (attempt === attemptsMax)
+      throw new StrongroomError("KEY_IN_USE", `key ${keyId}, on node ${nodeId}: ${text}`);
+    // A follower learns a little later that the leader has deleted log entries.
+    await scheduler.delay(pauseMs);
+  }
+}
+
+/**
+ * The indexes of the last entries that other nodes have applied.
+ * @param all - Every node of the cluster must run and answer; otherwise only the present answers
+ *   count.
+ * @throws KEY_NODE_DOWN, PEER_UNREACHABLE.
+ */
+export async function appliedByMembers(runtime: GroupRuntime, all: boolean): Promise<number[]> {
+  const { cluster } = runtime.node;
+  if (cluster === null) return [];
+  if (all) await needAllRunning(runtime);
+  return Promise.all(
+    others(runtime).map(async (member) => {
+      const status = cluster.peers.to(member).status();
+      return (await (all ? status : status.catch(() => null)))?.appliedIndex ?? 0;
+    }),
+  );
+}
+
+/** Makes everything applied durable in the stores of all live nodes. */
+export async function flushMembers(runtime: GroupRuntime): Promise<void> {
+  const { peers } = runtime.node.cluster ?? {};
+  await Promise.all(others(runtime).map((member) => peers?.to(member).durable()));
+}

@@ -1,0 +1,212 @@
+/**
+ * Runs key operations one at a time and with a time limit. Each log entry carries the id of its
+ * request. If the history already contains the request, the operation returns the recorded result.
+ * Hazard: after a failure an entry may or may not be in the log, so only an applied entry counts.
+ * docs/decisions/0038.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import type { ControlEvent, EventKind } from "../control/history.ts";
+import type { Proposal } from "../control/start.ts";
+import { noStamp, requestBytes, type Stamp } from "../formats/codec/stamp.ts";
+import type { Applied, RequestId } from "../replica/api/key-api.ts";
+import type { RequestKind } from "../replica/keystate/local-records.ts";
+import type { PendingRequest } from "../replica/keystate/request-log.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+
+/** Longest time that a caller waits. The work continues, or the next start completes it. */
+export const operationMsMax = 30_000;
+const attemptsMax = 3;
+
+/** @throws KEY_REQUEST_INVALID. */
+export function requestBytesOf(request: RequestId): Buffer {
+  const bytes = Buffer.from(request, "hex");
+  if (!/^[0-9a-fA-F]{32}$/.test(request) || bytes.every((byte) => byte === 0))
+    throw new StrongroomError("KEY_REQUEST_INVALID");
+  return bytes;
+}
+
+export interface EntryPlan {
+  readonly stamp: Stamp;
+  readonly make: (stamp: Stamp) => Proposal;
+  /** The session that the entry opens. Default: the entry belongs to the current session. */
+  readonly opens?: bigint;
+  /** Called once the entry was accepted, before the next proposal. Not called on a repeat. */
+  readonly accepted?: () => void;
+}
+
+/** A skip entry in the log that takes effect at the next start. */
+export interface AwaitedSkip {
+  readonly request: Buffer;
+  readonly index: number;
+  readonly appliedIndex: number;
+}
+
+export class KeyOperation {
+  readonly runtime: GroupRuntime;
+  awaited: AwaitedSkip | null = null;
+  constructor(runtime: GroupRuntime) {
+    this.runtime = runtime;
+  }
+
+  /**
+   * Runs `work` after all earlier operations.
+   * @throws KEY_OPERATION_TIMEOUT while the work continues.
+   */
+  exclusive<T>(work: () => Promise<T>, msMax = operationMsMax): Promise<T> {
+    return this.bounded(this.runtime.node.keyTurns.run(work), msMax);
+  }
+
+  private bounded<T>(work: Promise<T>, msMax: number): Promise<T> {
+    const late = this.runtime.node.scheduler.delay(msMax).then((): never => {
+      throw new StrongroomError("KEY_OPERATION_TIMEOUT", `after ${msMax} ms`);
+    });
+    late.catch(() => {});
+    return Promise.race([work, late]);
+  }
+
+  /**
+   * Runs an operator's request.
+   * @param known - Makes the result of a request that was done before.
+   * @throws KEY_REQUEST_INVALID, NODE_HALTED, NODE_STOPPING, KEY_OPERATION_TIMEOUT, and the errors
+   *   of `work`.
+   */
+  async mutate<T extends Applied>(
+    request: RequestId,
+    known: (event: ControlEvent) => T,
+    work: (request: Buffer) => Promise<T>,
+    msMax = operationMsMax,
+  ): Promise<T> {
+    const id = requestBytesOf(request);
+    return this.exclusive(() => this.judged(id, known, work), msMax);
+  }
+
+  /** Like `mutate`, for work that queues itself behind earlier operations. */
+  async guarded<T extends Applied>(
+    request: RequestId,
+    known: (event: ControlEvent) => T,
+    work: () => Promise<T>,
+    msMax = operationMsMax,
+  ): Promise<T> {
+    return this.bounded(this.judged(requestBytesOf(request), known, work), msMax);
+  }
+
+  private async judged<T extends Applied>(
+    id: Buffer,
+    known: (event: ControlEvent) => T,
+    work: (id: Buffer) => Promise<T>,
+  ): Promise<T> {
+    const { runtime } = this;
+    const { state } = runtime.deps;
+    const { executor } = runtime;
+    if (runtime.requests.has(id)) throw reused(id);
+    const event = state.history.find(id);
+    // An entry counts as applied only once its effects are durable.
+    if (event !== null && !executor.effectsPending) return known(event);
+    this.gate();
+    if (runtime.following !== null) throw runtime.following;
+    return work(id);
+  }
+
+  /**
+   * Runs an operator's request that changes only this node's files. It makes no log entry, so the
+   * node stores the request itself. `work` stores the given request record together with the
+   * change.
+   * @param known - Makes the result of a request that was done before.
+   * @throws KEY_REQUEST_INVALID, ADMIN_REQUEST_ID_REUSED, and the errors of `work`.
+   */
+  async local<T extends object>(
+    ask: { readonly request: RequestId; readonly kind: RequestKind; readonly keyId: number },
+    known: () => T,
+    work: (note: PendingRequest) => Promise<T>,
+  ): Promise<Applied & T> {
+    const { requests, machine, deps } = this.runtime;
+    const asked = { ...ask, request: requestBytesOf(ask.request) };
+    if (deps.state.history.find(asked.request) !== null) throw reused(asked.request);
+    const before = requests.find(asked);
+    if (before !== null) return { ...known(), ...before };
+    const { appliedIndex } = machine;
+    const done = await work(requests.note(asked, appliedIndex));
+    return { ...done, appliedIndex, changed: true };
+  }
+
+  /** @throws NODE_HALTED, NODE_STOPPING if the node does not serve. */
+  gate(): void {
+    const { state, applier } = this.runtime;
+    const { haltedBy } = applier;
+    if (haltedBy !== null)
+      throw new StrongroomError("NODE_HALTED", haltedBy.message, { cause: haltedBy });
+    if (state !== "serving") throw new StrongroomError("NODE_STOPPING");
+  }
+
+  /** The request id (null: a request of the node itself, never repeated) and the present time. */
+  stamp(request: Buffer | null): Stamp {
+    const timeMs = this.runtime.node.clock.nowMs();
+    return { request: request ?? noStamp.request, timeMs };
+  }
+
+  /** The id of an earlier step of a request, derived from the request id and the step. */
+  stepOf(request: Buffer, step: string): Buffer {
+    const { sha256 } = this.runtime.deps.state.deps;
+    const text = Buffer.from(`strongroom/1/step\0${step}\0`, "utf8");
+    return sha256(Buffer.concat([text, request])).subarray(0, requestBytes);
+  }
+
+  /** The id of a request that the cluster makes by itself. Every node derives the same id. */
+  derived(...parts: readonly (string | number)[]): Buffer {
+    const { keeper } = this.runtime.node;
+    const { state } = this.runtime.deps;
+    const text = Buffer.from(`strongroom/1/request\0${parts.join("\0")}`, "utf8");
+    return state.deps
+      .sha256(Buffer.concat([text, keeper.document.cluster]))
+      .subarray(0, requestBytes);
+  }
+
+  /**
+   * Proposes one entry, and waits until it is applied and durable with its effects.
+   * @throws the applier's reason for a refusal; LOG_WRITE_FAILED if the log failed. Only the next
+   *   start then shows whether the entry is in the log, and the same request repeated returns its
+   *   result.
+   */
+  async entry(plan: EntryPlan): Promise<Applied> {
+    const { runtime } = this;
+    const { executor } = runtime;
+    for (let attempt = 1; ; attempt++) {
+      let before = 0;
+      let changed = false;
+      if (runtime.following !== null) throw runtime.following;
+      try {
+        const proposal = plan.make(plan.stamp);
+        const index = await runtime.propose(proposal, plan.opens ?? null, () => {
+          before = executor.before;
+          changed = executor.accepted;
+          if (changed) plan.accepted?.();
+        });
+        return { appliedIndex: before === 0 ? index : before, changed };
+      } catch (error) {
+        // The entry was a no-op, because an earlier failed entry took its place in the session.
+        // Retry.
+        const again = isStrongroomError(error, "NODE_ENTRY_REFUSED") && attempt < attemptsMax;
+        if (!again) throw error;
+      }
+    }
+  }
+}
+
+/**
+ * Makes the result of a request that was done before.
+ * @param keyId - The key of the request; left out: any key.
+ * @throws ADMIN_REQUEST_ID_REUSED if the id belongs to another operation.
+ */
+export function doneBefore(kind: EventKind, keyId?: number): (event: ControlEvent) => Applied {
+  return (event) => {
+    if (event.kind !== kind || (keyId !== undefined && event.keyId !== keyId))
+      throw reused(event.request);
+    return { appliedIndex: event.index, changed: false };
+  };
+}
+
+/** The error for a request id that belongs to another operation. */
+export function reused(request: Buffer): StrongroomError {
+  return new StrongroomError("ADMIN_REQUEST_ID_REUSED", request.toString("hex"));
+}

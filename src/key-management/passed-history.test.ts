@@ -1,0 +1,62 @@
+// Goal: an operator's word lets one entry pass, and nothing else. Whoever writes the disk cannot
+// use it to remove entries behind the passed one.
+// Method: a log of three lives with a damaged entry in the first; it is passed; then entries behind
+// it are taken out of the stopped node's log.
+import { expect, test } from "vitest";
+import { fresh, openTestNode } from "../node/testing/harness.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { appendOne } from "../storage/log/suite.ts";
+import { entriesOf } from "../storage/log/testing/segments.ts";
+import { logOf } from "./testing/halting.ts";
+
+/** Everything stays in the log. */
+const late = { flushIntervalMs: 1e9, flushBytes: 1 << 20 };
+
+/** A life that adds 3 to `n` and is killed. */
+async function live(disk: MemoryDisk): Promise<MemoryDisk> {
+  const node = await openTestNode(disk, late);
+  for (let n = 0; n < 3; n++) await node.run("incr", "n");
+  const killed = disk.fork({ kind: "kept" });
+  await node.node.close();
+  return killed;
+}
+
+async function withLog(disk: MemoryDisk, entries: readonly Buffer[]): Promise<MemoryDisk> {
+  const changed = disk.fork({ kind: "kept" });
+  for (const name of changed.list("/data/log")) changed.unlink(`/data/log/${name}`);
+  const log = logOf(changed);
+  for (const entry of entries) expect((await appendOne(log, entry)).error).toBeNull();
+  await log.close();
+  return changed;
+}
+
+/** What `n` is after a start; the code if the start is refused. */
+async function valueIn(disk: MemoryDisk): Promise<string> {
+  try {
+    const node = await openTestNode(disk, late);
+    const value = await node.run("get", "n");
+    await node.node.close();
+    return value.slice(4, -2);
+  } catch (error) {
+    return (error as { code?: string }).code ?? String(error);
+  }
+}
+
+test("integrity: no entry behind a passed one can be removed", async () => {
+  let disk = new MemoryDisk();
+  for (let life = 0; life < 3; life++) disk = await live(disk);
+  const entries = entriesOf(logOf(disk));
+  const bad = 2;
+  const damaged = entries[bad - 1] as Buffer;
+  damaged.writeUInt8(damaged.readUInt8(damaged.length - 1) ^ 1, damaged.length - 1);
+  disk = await withLog(disk, entries);
+  const halted = await openTestNode(disk, late);
+  await halted.node.keys.skip(fresh(), bad, "the disk had rotted");
+  await halted.node.close();
+  const passed = entriesOf(logOf(disk));
+  expect(await valueIn(await withLog(disk, passed))).toBe("8");
+  for (let end = bad + 1; end < passed.length; end++) {
+    const left = [...passed.slice(0, bad), ...passed.slice(end)];
+    expect([end, await valueIn(await withLog(disk, left))]).toEqual([end, "LOG_HISTORY_BROKEN"]);
+  }
+});

@@ -1,0 +1,73 @@
+/**
+ * Checks a proof without the node that made it. It needs a data directory of the same cluster, in
+ * use or not, and a KEK that opens it. It locks and writes nothing.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import type { Disk } from "../base/ports.ts";
+import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import { readSidecar } from "../control/keeper.ts";
+import { verifySidecar } from "../control/keyring-file.ts";
+import { macSource } from "../control/macs.ts";
+import { Keystore } from "../crypto/keystore.ts";
+import type { Primitives } from "../platform/crypto/primitives.ts";
+import type { Proof } from "../replica/api/key-api.ts";
+import { verifyProof } from "./proof.ts";
+
+export interface ProofCheckDeps {
+  readonly disk: Disk;
+  readonly primitives: Primitives;
+  readonly keks: readonly Kek[];
+}
+
+/** Checks the fields that the verification needs. */
+function isProof(value: unknown): value is Proof {
+  if (typeof value !== "object" || value === null) return false;
+  const proof = value as Partial<Record<keyof Proof, unknown>>;
+  const counted = proof.counted;
+  return (
+    typeof proof.mac === "string" &&
+    Number.isSafeInteger(proof.macKeyId) &&
+    Array.isArray(counted) &&
+    counted.every((one) => typeof one === "object" && one !== null && Array.isArray(one.files))
+  );
+}
+
+/**
+ * @param text - The proof as JSON.
+ * @throws KEY_PROOF_INVALID; CRYPTO_KEY_UNKNOWN if the log key that signed it is retired;
+ *   SIDECAR_*, KEK_*.
+ */
+export async function checkProof(
+  deps: ProofCheckDeps,
+  dataDir: string,
+  text: string,
+): Promise<Proof> {
+  const proof = parse(text);
+  const read = readSidecar(deps.disk, dataDir);
+  if (read === null) throw new StrongroomError("SIDECAR_MISSING");
+  const { keys, cluster } = read.document;
+  if (proof.clusterId !== cluster.toString("hex"))
+    throw new StrongroomError("KEY_PROOF_INVALID", "it belongs to another cluster");
+  const keystore = new Keystore(deps.primitives);
+  try {
+    moveToKeystore(await unwrapAll(wrappedKeys(keys), cluster, deps.keks), keystore);
+    const macs = macSource(keystore, deps.primitives);
+    verifySidecar(read, macs);
+    verifyProof(proof, macs);
+    return proof;
+  } finally {
+    keystore.close();
+  }
+}
+
+function parse(text: string): Proof {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    throw new StrongroomError("KEY_PROOF_INVALID", "the file is not JSON");
+  }
+  if (!isProof(value)) throw new StrongroomError("KEY_PROOF_INVALID", "the file is not a proof");
+  return value;
+}

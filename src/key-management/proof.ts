@@ -1,0 +1,139 @@
+/**
+ * Creates a proof that no data on this node is sealed under a key. It counts in the files
+ * themselves: store, hints, manifest, log, sidecar, control records. A key derived from the active
+ * log DEK signs the proof, so that it can be checked later without the node. The proof does not
+ * cover earlier copies of the directory or disk blocks that the file system has not overwritten.
+ * docs/operations.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import { type MacSource, sameTag } from "../control/macs.ts";
+import { controlTables, keyringKey } from "../control/records.ts";
+import { wrapsOfRow } from "../control/restore.ts";
+import { rowValue } from "../control/row-text.ts";
+import { bootstrapIn, controlOpcodes, splitTrailer } from "../formats/codec/control.ts";
+import { decodeKeyChange } from "../formats/codec/key-change.ts";
+import { entryHeaderBytes, entryHeaderIn } from "../formats/codec/log-entry.ts";
+import type { Proof, ProofCount } from "../replica/api/key-api.ts";
+import { evidenceOf } from "../replica/keystate/key-usage.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+
+const domain = "strongroom/1/proof\0";
+/** Kind of the MAC key. */
+const macKind = "proof";
+
+/**
+ * Counts the data that is left under a key, and signs the counts.
+ * @throws CONTROL_KEY_UNKNOWN, CONTROL_NOT_BOOTSTRAPPED.
+ */
+export async function proofOf(runtime: GroupRuntime, keyId: number): Promise<Proof> {
+  const { macs, keeper, clock } = runtime.node;
+  const { state } = runtime.deps;
+  if (!state.keys.has(keyId) && keyId !== 0)
+    throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${keyId}`);
+  const { surfaces, filesExamined } = await evidenceOf(runtime.deps, keyId);
+  const row = state.keys.get(keyId);
+  const signer = state.active("log");
+  if (signer === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
+  const wraps = await wrapSurfaces(runtime, keyId);
+  const retired = row?.state === "retired";
+  const counted = [...surfaces, ...wraps];
+  const body = {
+    keyId,
+    purpose: row?.purpose ?? "storage",
+    state: row?.state ?? "clear",
+    clean: (retired ? counted : surfaces).every(({ count }) => count === 0) && !isActive(row),
+    clusterId: keeper.document.cluster.toString("hex"),
+    nodeId: keeper.document.nodeId,
+    appliedIndex: runtime.machine.appliedIndex,
+    timeMs: clock.nowMs(),
+    counted,
+    filesExamined: filesExamined + 1,
+    macKeyId: signer.id,
+  } as const;
+  const tag = macs.hmac(signer.id, macKind, proofText(body));
+  if (tag === null) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `log key ${signer.id}`);
+  return { ...body, mac: tag.toString("hex") };
+}
+
+const isActive = (row: { state: string } | undefined): boolean => row?.state === "active";
+
+/** The signed text of a proof. It does not depend on the order of the fields in the input. */
+function proofText(proof: Omit<Proof, "mac">): Buffer {
+  const { keyId, purpose, state, clean, clusterId, nodeId, appliedIndex, timeMs } = proof;
+  const counted = proof.counted.map(({ surface, count, bytes, files }) => {
+    return { surface, count, bytes, files: [...files] };
+  });
+  const facts = { keyId, purpose, state, clean, clusterId, nodeId, appliedIndex, timeMs };
+  const { filesExamined, macKeyId } = proof;
+  const text = JSON.stringify({ ...facts, counted, filesExamined, macKeyId });
+  return Buffer.from(domain + text, "utf8");
+}
+
+/**
+ * Verifies the signature. This needs the log key that signed the proof, so a proof expires when
+ * that key is retired.
+ * @throws KEY_PROOF_INVALID; CRYPTO_KEY_UNKNOWN.
+ */
+export function verifyProof(proof: Proof, macs: MacSource): void {
+  const tag = macs.hmac(proof.macKeyId as never, macKind, proofText(proof));
+  if (tag === null) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `log key ${proof.macKeyId}`);
+  if (!/^[0-9a-f]{64}$/.test(proof.mac) || !sameTag(tag, Buffer.from(proof.mac, "hex")))
+    throw new StrongroomError("KEY_PROOF_INVALID", `key ${proof.keyId}`);
+}
+
+/** Counts the wraps of the key in every place that may hold one. */
+async function wrapSurfaces(runtime: GroupRuntime, keyId: number): Promise<ProofCount[]> {
+  const { keeper, keystore } = runtime.node;
+  const { store } = runtime.deps;
+  const name = keyringKey(keyId);
+  const inSidecar = keeper.reread()?.keys.get(keyId)?.wraps ?? [];
+  const rows = [...store.controls()].filter(
+    ({ table, key }) => table === controlTables.keyring && key.equals(name),
+  );
+  const inRows = rows.flatMap(({ value }) => wrapsOfRow(rowValue(value)));
+  const older = store.compactor.olderControls([{ table: controlTables.keyring, key: name }]);
+  const held = keystore.has(keyId) ? 1 : 0;
+  return [
+    count("wrap in sidecar", inSidecar),
+    count("wrap in control records", inRows),
+    { surface: "segment with older control records", count: older.length, bytes: 0, files: [] },
+    count("wrap in log entries", await wrapsInLog(runtime, keyId)),
+    { surface: "key in memory", count: held, bytes: 0, files: [] },
+  ];
+}
+
+function count(surface: string, wraps: readonly { readonly bytes: Uint8Array }[]): ProofCount {
+  const bytes = wraps.reduce((sum, wrap) => sum + wrap.bytes.length, 0);
+  return { surface, count: wraps.length, bytes, files: [] };
+}
+
+async function wrapsInLog(
+  { deps: { log } }: GroupRuntime,
+  keyId: number,
+): Promise<{ bytes: Uint8Array }[]> {
+  const found: { bytes: Uint8Array }[] = [];
+  for await (const { entry } of log.follow(log.first, log.last)) {
+    if (entryHeaderIn(entry)?.keyId !== 0) continue;
+    const bootstrap = bootstrapIn(entry);
+    if (bootstrap !== null) {
+      for (const key of [bootstrap.storage, bootstrap.log, bootstrap.index])
+        if (key.keyId === keyId) found.push(...key.wraps);
+    } else if (entry[entryHeaderBytes] === controlOpcodes.keyChange) {
+      const body = splitTrailer(entry.subarray(entryHeaderBytes + 1))?.body;
+      const change = body === undefined ? null : readChange(body);
+      if (change !== null && "wraps" in change && change.keyId === keyId)
+        found.push(...change.wraps);
+    }
+  }
+  return found.map(({ bytes }) => ({ bytes: Uint8Array.from(bytes) }));
+}
+
+/** Null if the body is not a valid key change. The applier refused it, too. */
+function readChange(body: Buffer): ReturnType<typeof decodeKeyChange> | null {
+  try {
+    return decodeKeyChange(body);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * Writes the entries that the log needs before the node serves. Each start registers its
+ * incarnation, under new epochs that are durable in the sidecar first. The very first start also
+ * creates the keys and turns the envelopes on. A key with few epochs left is rotated.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import type { Encryption } from "../control/guards.ts";
+import { planIncarnation } from "../control/planning.ts";
+import { nextStep, proposalOf } from "../control/start.ts";
+import { noStamp } from "../formats/codec/stamp.ts";
+import type { Purpose } from "../formats/codec/wraps.ts";
+import { endOldWaits } from "../replica/old-waits.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+import { KeyOperation } from "./operation.ts";
+import { Rotation } from "./rotation.ts";
+
+/** @throws the reason if the registration is refused. This node must not write then. */
+export async function register(runtime: GroupRuntime, encryption: Encryption): Promise<void> {
+  const purposes = await registerWriter(runtime, encryption, () => true);
+  await endOldWaits(runtime);
+  await rotateSoon(runtime, purposes);
+}
+
+/**
+ * Registers a new incarnation of this node, under new salts.
+ * @param leads - False once this node has ceased to lead. Then nothing more is proposed.
+ * @returns the purposes of the keys that have few epochs left.
+ * @throws the reason if the registration is refused; NODE_NOT_LEADER.
+ */
+export async function registerWriter(
+  runtime: GroupRuntime,
+  encryption: Encryption,
+  leads: () => boolean,
+): Promise<readonly Purpose[]> {
+  const { keeper, random, clock } = runtime.node;
+  const { state, session, port } = runtime.deps;
+  const load = await keeper.take((document) => planIncarnation(state, document, random));
+  runtime.executor.planned(load.log.salt);
+  if (load.storage !== null) runtime.executor.planned(load.storage.salt);
+  for (;;) {
+    const step = nextStep(state, load, encryption);
+    if (step === "serve") break;
+    if (!leads()) throw new StrongroomError("NODE_NOT_LEADER");
+    const stamp = { ...noStamp, timeMs: clock.nowMs() };
+    const proposal = proposalOf(step, keeper.document, load, stamp);
+    await runtime.propose(proposal, proposal.opens ? load.session : null);
+    if (proposal.opens && leads()) {
+      session.enter(load.session);
+      runtime.proposer.restart();
+    }
+  }
+  if (load.storage !== null) port.registered(load.storage.dek, load.storage.epoch);
+  return load.rotateSoon;
+}
+
+/**
+ * Rotates before the start does anything else that may fail, because each start takes an epoch. A
+ * failed rotation does not stop the node, because many epochs are left. It raises an alarm, and
+ * `RotationClock` tries again.
+ * @throws the reason of a halt, or NODE_STOPPING.
+ */
+export async function rotateSoon(
+  runtime: GroupRuntime,
+  purposes: readonly Purpose[],
+): Promise<void> {
+  const { applier, node } = runtime;
+  const rotation = new Rotation(new KeyOperation(runtime));
+  for (const purpose of purposes) {
+    if (purpose === "index") continue;
+    try {
+      await rotation.because("epochs", purpose);
+    } catch (error) {
+      if (applier.haltedBy !== null || isStrongroomError(error, "NODE_STOPPING")) throw error;
+      node.alarm("rotation-failed", (error as Error).message);
+      // The next rotation would wait for the same KEK.
+      return;
+    }
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * Compares the sidecar on disk with the keyring of the serving node, lists the differences, and
+ * repairs them on request. The keyring in memory wins, because each of its entries was
+ * authenticated. A sidecar that is newer than the log is kept, and the repair is refused.
+ * docs/formats/sidecar.md.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import type { SidecarDocument } from "../control/document.ts";
+import { documentOf } from "../control/keyring-file.ts";
+import { sameDocument } from "../control/keyring-file-compare.ts";
+import type { ResyncReport } from "../replica/api/key-api.ts";
+import type { PendingRequest } from "../replica/keystate/request-log.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+
+interface Step {
+  readonly text: string;
+  readonly mend: () => void | Promise<void>;
+}
+
+const file = "encryption/keys.json";
+
+/**
+ * @param note - The record of the request to repair; null: only list the steps.
+ * @throws SIDECAR_NEWER: nothing was changed; KEK_* for a key that does not open;
+ *   KEY_OPERATION_UNAVAILABLE while an entry's effects are being made durable.
+ */
+export function resync(runtime: GroupRuntime, note: PendingRequest | null): Promise<ResyncReport> {
+  return runtime.node.keyTurns.run(async () => {
+    if (runtime.executor.effectsPending)
+      throw new StrongroomError("KEY_OPERATION_UNAVAILABLE", "another key change is running");
+    const steps = stepsOf(runtime);
+    if (note !== null) for (const { mend } of steps) await mend();
+    if (note !== null && steps.length > 0) await remember(runtime, note);
+    return { steps: steps.map(({ text }) => text), done: note !== null };
+  });
+}
+
+/** Stores the request. After a failure the repeated request finds nothing to repair. */
+async function remember({ flusher, applier }: GroupRuntime, note: PendingRequest): Promise<void> {
+  if (applier.haltedBy !== null) return;
+  note.add();
+  await flusher.flush().catch(() => note.drop());
+}
+
+function stepsOf(runtime: GroupRuntime): Step[] {
+  const { keystore, keeper } = runtime.node;
+  const { state } = runtime.deps;
+  const { executor } = runtime;
+  const steps: Step[] = [];
+  for (const { id, state: of } of state.keys.values()) {
+    if (of !== "retired" && !keystore.has(id))
+      steps.push({ text: `open key ${id} with a KEK`, mend: () => executor.unwrapMissing() });
+    if (of === "retired" && keystore.has(id))
+      steps.push({
+        text: `remove retired key ${id} from memory`,
+        mend: () => void keystore.drop(id),
+      });
+  }
+  const wanted = wantedDocument(runtime);
+  const why = whyReplace(runtime, wanted);
+  if (why !== null)
+    steps.push({ text: `rebuild ${file}: ${why}`, mend: () => keeper.write(wanted) });
+  return steps;
+}
+
+/** The correct content of the file: the applied keyring with this node's epochs. */
+function wantedDocument({ deps: { state }, node }: GroupRuntime): SidecarDocument {
+  const { keeper, identity } = node;
+  const raw = keeper.document.clear?.raw ?? null;
+  const document = documentOf(state, identity.id, (id) => keeper.epochOf(id), raw);
+  return document ?? keeper.document;
+}
+
+/**
+ * @returns the reason to write the file again; null if it is correct.
+ * @throws SIDECAR_NEWER.
+ */
+function whyReplace({ node: { keeper } }: GroupRuntime, wanted: SidecarDocument): string | null {
+  let found: SidecarDocument | null;
+  try {
+    found = keeper.reread();
+  } catch (error) {
+    if (!(error instanceof StrongroomError)) throw error;
+    return `it is not valid (${error.code})`;
+  }
+  if (found === null) return "it is missing";
+  if (!found.cluster.equals(wanted.cluster)) return "it belongs to another cluster";
+  if (found.nodeId !== wanted.nodeId) return `it belongs to node ${found.nodeId}`;
+  if (sameDocument(found, wanted)) return null;
+  const { appliedIndex } = wanted;
+  if (found.appliedIndex > appliedIndex)
+    throw new StrongroomError(
+      "SIDECAR_NEWER",
+      `it is at log entry ${found.appliedIndex}, the node at ${appliedIndex}`,
+    );
+  return found.appliedIndex < appliedIndex
+    ? `it is at log entry ${found.appliedIndex}, the keyring at ${appliedIndex}`
+    : "its incarnation numbers are wrong";
+}

@@ -1,0 +1,202 @@
+/**
+ * Adds, removes and replaces KEKs while the node serves. Data is not touched. Each key gets one log
+ * entry, which names the wraps that it replaces, so that a repeated request completes an
+ * interrupted one. Hazard: a key whose last working wrap is removed is lost. So every new wrap is
+ * opened and compared before it is proposed, and a wrap is removed only after another KEK of this
+ * node has opened the key. docs/operations.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import { wrapDek } from "../control/deks.ts";
+import { newestKek } from "../control/events.ts";
+import { proposeChange } from "../control/start.ts";
+import type { KeyRow } from "../control/state.ts";
+import type { KekProvider } from "../crypto/kek/provider.ts";
+import { wrapsDigest } from "../formats/codec/key-change.ts";
+import { type Wrap, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
+import type { Applied, RequestId } from "../replica/api/key-api.ts";
+import { whyNotOpen } from "./kek-watch.ts";
+import { needKekAtMembers } from "./members.ts";
+import { doneBefore, type KeyOperation } from "./operation.ts";
+import { purgeRemovedWraps } from "./removed-wraps.ts";
+
+/** Long, because rewrapping calls KEK services for every key, and the purge copies old segments. */
+const rewrapMsMax = 600_000;
+
+type WithKek = Applied & { readonly kekId: string };
+
+/** Returns the new wraps of a key; null: no change. */
+type Rewrap = (row: KeyRow) => Promise<readonly Wrap[] | null>;
+
+export class Rewrapping {
+  private readonly work: KeyOperation;
+
+  constructor(work: KeyOperation) {
+    this.work = work;
+  }
+
+  /** KeyOperations.addKek. */
+  add(request: RequestId, name: string): Promise<WithKek> {
+    return this.withNew(request, name, (kek) => async (row) => {
+      const wrap = await this.wrapBy(row, kek);
+      return wrap === null ? null : [...without(row, kek.id), wrap];
+    });
+  }
+
+  /**
+   * KeyOperations.replaceKek. One entry per key replaces the wrap, so that no key ever lacks both.
+   * If both are the same KEK, its wraps are renewed under the newest version of its key in the
+   * service.
+   */
+  replace(request: RequestId, kekId: string, name: string): Promise<WithKek> {
+    const wanted = (kek: KekProvider): Rewrap => {
+      this.needKnown(kekId);
+      if (kek.id === kekId)
+        return async (row) => [...without(row, kekId), await this.freshWrap(row, kek)];
+      return async (row) => {
+        const wrap = await this.wrapBy(row, kek);
+        const others = without(row, kekId, kek.id);
+        if (wrap !== null) return [...others, wrap];
+        return others.length + 1 === row.wraps.length ? null : [...others, wrapOf(row, kek.id)];
+      };
+    };
+    return this.withNew(request, name, wanted, kekId);
+  }
+
+  /**
+   * KeyOperations.removeKek.
+   * @throws KEY_LAST_WRAP, KEK_NOT_IN_USE.
+   */
+  async remove(request: RequestId, kekId: string): Promise<Applied> {
+    const { work } = this;
+    const applied = await work.mutate(
+      request,
+      doneBefore("rewrap"),
+      async (id) => {
+        this.needKnown(kekId);
+        for (const row of this.rows()) if (names(row, kekId)) await this.needAnother(row, kekId);
+        const rewrapped = await this.rewrap(id, async (row) =>
+          names(row, kekId) ? without(row, kekId) : null,
+        );
+        work.runtime.node.kekSet.remove(kekId);
+        await purgeRemovedWraps(work.runtime);
+        return rewrapped;
+      },
+      rewrapMsMax,
+    );
+    return this.cleared(applied);
+  }
+
+  /** A repeated request completes an interrupted purge. */
+  private async cleared<T extends Applied>(applied: T): Promise<T> {
+    const { work } = this;
+    if (!applied.changed) await work.exclusive(() => purgeRemovedWraps(work.runtime), rewrapMsMax);
+    return applied;
+  }
+
+  /** @param goes - Id of the KEK that the new one replaces; null: none. */
+  private async withNew(
+    request: RequestId,
+    name: string,
+    wanted: (kek: KekProvider) => Rewrap,
+    goes: string | null = null,
+  ): Promise<WithKek> {
+    const { kekSet } = this.work.runtime.node;
+    const applied = await this.work.mutate(
+      request,
+      (event) => ({ ...doneBefore("rewrap")(event), kekId: newestKek(event.detail) }),
+      async (id) => {
+        const opened = await kekSet.openNamed(name);
+        // A newly opened KEK may use a newer version of its key.
+        const kek = opened.id === goes ? opened : (kekSet.of(opened.id) ?? opened);
+        if (kek !== opened) opened.close();
+        try {
+          const done = await this.rewrap(id, wanted(kek));
+          if (goes !== null && goes !== kek.id) kekSet.remove(goes);
+          kekSet.put(kek);
+          await purgeRemovedWraps(this.work.runtime);
+          return { ...done, kekId: kek.id };
+        } catch (error) {
+          if (kekSet.of(kek.id) !== kek) kek.close();
+          throw error;
+        }
+      },
+      rewrapMsMax,
+    );
+    return this.cleared(applied);
+  }
+
+  private rows(): KeyRow[] {
+    const { keys } = this.work.runtime.deps.state;
+    return [...keys.values()].filter((row) => row.state !== "retired");
+  }
+
+  private needKnown(kekId: string): void {
+    const { kekSet } = this.work.runtime.node;
+    if (kekSet.of(kekId) === null && !this.rows().some((row) => names(row, kekId)))
+      throw new StrongroomError("KEK_NOT_IN_USE", kekId);
+  }
+
+  /** Makes all new wraps before the first entry, so that a failing KEK changes nothing. */
+  private async rewrap(request: Buffer, wanted: Rewrap): Promise<Applied> {
+    const { work } = this;
+    const { state } = work.runtime.deps;
+    const changes: { row: KeyRow; wraps: readonly Wrap[]; replaces: Buffer }[] = [];
+    for (const row of this.rows()) {
+      const wraps = await wanted(row);
+      if (wraps === null) continue;
+      if (wraps.length > wrapsPerKeyMax)
+        throw new StrongroomError(
+          "KEY_OPERATION_UNAVAILABLE",
+          `at most ${wrapsPerKeyMax} KEKs are possible`,
+        );
+      const kekIds = wraps.map(({ kekId }) => kekId);
+      await needKekAtMembers(work.runtime, kekIds);
+      changes.push({ row, wraps, replaces: wrapsDigest(row.wraps, state.deps.sha256) });
+    }
+    let applied: Applied = { appliedIndex: state.keyringIndex, changed: false };
+    for (const [at, { row, wraps, replaces }] of changes.entries()) {
+      const last = at === changes.length - 1;
+      applied = await work.entry({
+        stamp: work.stamp(last ? request : work.stepOf(request, `rewrap ${row.id}`)),
+        make: (stamp) => proposeChange({ kind: "rewrap", keyId: row.id, replaces, wraps }, stamp),
+      });
+    }
+    return applied;
+  }
+
+  /** A verified wrap of the key by this KEK; null if the key already has one that opens. */
+  private async wrapBy(row: KeyRow, kek: KekProvider): Promise<Wrap | null> {
+    if (names(row, kek.id) && (await whyNotOpen(this.work.runtime, row, kek)) === null) return null;
+    return this.freshWrap(row, kek);
+  }
+
+  /** @returns a verified wrap. */
+  private async freshWrap(row: KeyRow, kek: KekProvider): Promise<Wrap> {
+    const { keystore } = this.work.runtime.node;
+    const { state } = this.work.runtime.deps;
+    const { cluster } = state;
+    if (cluster === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
+    const wraps = await keystore.lend(row.id, (raw) =>
+      wrapDek({ keyId: row.id, purpose: row.purpose, raw }, cluster, [kek]),
+    );
+    return wraps[0] as Wrap;
+  }
+
+  /** @throws KEY_LAST_WRAP unless another KEK has just opened the key. */
+  private async needAnother(row: KeyRow, kekId: string): Promise<void> {
+    const { runtime } = this.work;
+    for (const kek of runtime.node.kekSet.keks)
+      if (kek.id !== kekId && (await whyNotOpen(runtime, row, kek)) === null) return;
+    throw new StrongroomError("KEY_LAST_WRAP", `key ${row.id}, kek ${kekId}`);
+  }
+}
+
+const names = (row: KeyRow, kekId: string): boolean =>
+  row.wraps.some((wrap) => wrap.kekId === kekId);
+
+const without = (row: KeyRow, ...kekIds: string[]): Wrap[] =>
+  row.wraps.filter((wrap) => !kekIds.includes(wrap.kekId));
+
+const wrapOf = (row: KeyRow, kekId: string): Wrap =>
+  row.wraps.find((wrap) => wrap.kekId === kekId) as Wrap;

@@ -1,0 +1,172 @@
+/**
+ * Replaces the active DEK of a purpose by a new one. The first log entry adds the key; once every
+ * live member holds it, the second entry activates it. The DEK is generated and wrapped before
+ * anything is proposed, so no client waits for a KEK. If the node stops between the two entries,
+ * the next rotation of the purpose uses the added key, unless it was fenced. Hazard: a spare KEK
+ * that does not open the new key would be noticed only when it is the last one.
+ * docs/operations/keks.md.
+ * @module
+ */
+import { assert } from "../base/assert.ts";
+import type { KeyId } from "../base/brand.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { ControlEvent } from "../control/history.ts";
+import { pendingRotation, planActivation, planRotation } from "../control/planning.ts";
+import { proposeChange } from "../control/start.ts";
+import type { KeyRow } from "../control/state.ts";
+import type { KekSet } from "../crypto/kek/kek-set.ts";
+import type { Applied, RequestId } from "../replica/api/key-api.ts";
+import { needHeld } from "./members.ts";
+import { doneBefore, type KeyOperation, reused } from "./operation.ts";
+
+export type RotatedPurpose = "storage" | "log";
+export type Rotated = Applied & { readonly keyId: number };
+
+export class Rotation {
+  private readonly work: KeyOperation;
+
+  constructor(work: KeyOperation) {
+    this.work = work;
+  }
+
+  /** KeyOperations.rotate. */
+  rotate(
+    request: RequestId,
+    purpose: RotatedPurpose,
+    ifActive: number,
+    without: readonly string[],
+  ): Promise<Rotated> {
+    return this.work.mutate(
+      request,
+      (event) => this.known(event, purpose),
+      (id) => this.once(id, purpose, ifActive, without),
+    );
+  }
+
+  /**
+   * Rotates without an operator's request, at a start or because of a policy. Every node derives
+   * the same request id from the same reason and key, so that the rotation is done once.
+   */
+  because(reason: string, purpose: RotatedPurpose): Promise<Rotated> {
+    return this.work.exclusive(async () => {
+      const active = this.activeId(purpose);
+      const request = this.work.derived("rotate", reason, purpose, active);
+      const event = this.work.runtime.deps.state.history.find(request);
+      if (event !== null) return this.known(event, purpose);
+      const rotated = await this.once(request, purpose, active);
+      const detail = { keyId: rotated.keyId, purpose, reason };
+      this.work.runtime.node.audit.note({ event: "keys", what: "rotate", detail });
+      return rotated;
+    });
+  }
+
+  private activeId(purpose: RotatedPurpose): number {
+    const active = this.work.runtime.deps.state.active(purpose);
+    if (active === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
+    return active.id;
+  }
+
+  private known(event: ControlEvent, purpose: RotatedPurpose): Rotated {
+    if (event.purpose !== purpose) throw reused(event.request);
+    return { keyId: event.keyId, ...doneBefore("activate")(event) };
+  }
+
+  private async once(
+    request: Buffer,
+    purpose: RotatedPurpose,
+    ifActive: number,
+    without: readonly string[] = [],
+  ): Promise<Rotated> {
+    const { state } = this.work.runtime.deps;
+    const active = state.keys.get(this.activeId(purpose));
+    assert(active !== undefined);
+    if (ifActive !== 0 && active.id !== ifActive)
+      return { keyId: active.id, appliedIndex: active.activated, changed: false };
+    const kekIds = successorKeks(active, without);
+    const keyId =
+      pendingRotation(state, purpose, kekIds) ?? (await this.add(request, purpose, kekIds));
+    await needHeld(this.work.runtime, keyId);
+    return { keyId, ...(await this.activate(request, keyId)) };
+  }
+
+  private async add(
+    request: Buffer,
+    purpose: RotatedPurpose,
+    kekIds: readonly string[],
+  ): Promise<KeyId> {
+    const { work } = this;
+    const { kekSet, random } = work.runtime.node;
+    const { state } = work.runtime.deps;
+    const { executor } = work.runtime;
+    // A missing key file may have come back since the start.
+    if (kekIds.some((id) => kekSet.of(id) === null)) await kekSet.retry();
+    const keks = kekIds.map((id) => kekSet.of(id) ?? refuseMissing(id, kekSet));
+    const plan = await planRotation(state, purpose, keks, random).catch(tellNeeded);
+    executor.prepare(plan.keyId, plan.add.wraps, plan.dek.raw);
+    try {
+      // The step's id includes the key id. An earlier attempt of this request may have added a key
+      // that was since fenced or activated by another rotation.
+      await work.entry({
+        stamp: work.stamp(work.stepOf(request, `add ${plan.keyId}`)),
+        make: (stamp) => proposeChange(plan.add, stamp),
+      });
+    } finally {
+      executor.dropPrepared();
+    }
+    return plan.keyId;
+  }
+
+  private async activate(request: Buffer, keyId: KeyId): Promise<Applied> {
+    const { work } = this;
+    const { runtime } = work;
+    const { keeper, random } = runtime.node;
+    const { state, session, port, store } = runtime.deps;
+    const plan = planActivation(state, keeper.document, keyId, random);
+    await keeper.raiseEpochs(plan.epochs);
+    runtime.executor.planned(plan.registration.salt);
+    // Register before the entry: once it is applied, the store uses this key.
+    if (plan.session === null) port.registered(keyId, plan.registration.epoch);
+    const applied = await work.entry({
+      stamp: work.stamp(request),
+      make: (stamp) => proposeChange(plan.activate, stamp),
+      accepted: () => {
+        if (plan.session === null) return;
+        session.enter(plan.session);
+        runtime.proposer.restart();
+      },
+    });
+    if (plan.session === null) await store.rotate();
+    return applied;
+  }
+}
+
+/**
+ * Returns the KEKs for the new key: those of the active key, so that every KEK that opens the data
+ * today still opens it after the rotation. A KEK that is configured but was never added wraps
+ * nothing; `keys rewrap` adds it to all keys.
+ * @param without - Ids of KEKs that the operator leaves out.
+ * @throws KEK_NOT_IN_USE, KEY_LAST_WRAP.
+ */
+function successorKeks(active: KeyRow, without: readonly string[]): string[] {
+  const ids = active.wraps.map(({ kekId }) => kekId);
+  for (const id of without) if (!ids.includes(id)) throw new StrongroomError("KEK_NOT_IN_USE", id);
+  const left = ids.filter((id) => !without.includes(id));
+  if (left.length === 0) throw new StrongroomError("KEY_LAST_WRAP", `key ${active.id}`);
+  return left;
+}
+
+/** @throws KEK_NEEDED. */
+function refuseMissing(kekId: string, { broken }: KekSet): never {
+  const reasons = broken.map(({ error }) => error.message).join("; ");
+  throw new StrongroomError("KEK_NEEDED", `${kekId}: ${reasons || "it is not configured"}`);
+}
+
+/**
+ * Turns a permanent KEK error into KEK_NEEDED, which names the solution. Rethrows temporary errors.
+ * @throws KEK_NEEDED, or `error`.
+ */
+function tellNeeded(error: unknown): never {
+  const lasting = error instanceof StrongroomError && /^KEK_/.test(error.code) && !error.retryable;
+  if (!lasting) throw error;
+  throw new StrongroomError("KEK_NEEDED", error.message, { cause: error });
+}

@@ -1,0 +1,36 @@
+// Goal: nodes of a cluster that halted at an entry continue without losing an acknowledged write.
+// Method: an entry at the end of the shared log that no node can apply.
+import { expect, test } from "vitest";
+import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
+import { fresh, until } from "../node/testing/harness.ts";
+
+test("skip: no node of a cluster could apply the entry", async () => {
+  const cluster = new TestCluster();
+  const before = await Promise.all(["a", "b"].map((name) => cluster.open(name)));
+  const leader = await leaderOf(before);
+  for (let n = 0; n < 5; n++) await leader.run("incr", "n");
+  await inStep(before);
+  await closeAll(before);
+  cluster.group.entries.push(Buffer.alloc(100, 7));
+  const index = cluster.group.last;
+  const first = await cluster.open("a");
+  expect(first.node.status()).toMatchObject({ state: "halted", appliedIndex: index - 1 });
+  expect(first.node.cluster?.mayReadLocally).toBe(false);
+  const skip = ({ node }: typeof first, at = index) => node.keys.skip(fresh(), at, "a bug");
+  await expect(skip(first, index + 1)).rejects.toMatchObject({ code: "KEY_SKIP_REFUSED" });
+  // The other node may have applied the entry, and answered clients.
+  await expect(skip(first)).rejects.toMatchObject({ code: "KEY_NODE_DOWN" });
+  const second = await cluster.open("b");
+  expect(second.node.status().state).toBe("halted");
+  await skip(first);
+  await leaderOf([first]);
+  expect(await first.run("incr", "n")).toBe(":6\r\n");
+  // The other node takes the data of this one.
+  await skip(second);
+  expect(second.alarms.join("\n")).toMatch("snapshot-received");
+  await inStep([first, second]);
+  expect(hashOf(first)).toBe(hashOf(second));
+  await until(() => second.node.cluster?.mayReadLocally === true);
+  await expect(skip(second)).rejects.toThrow(/has not halted/);
+  await closeAll([first, second]);
+});

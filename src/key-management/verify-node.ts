@@ -1,0 +1,220 @@
+/**
+ * Verifies a serving node: it opens every sealed record of the store and every log entry, and
+ * checks every authenticated control entry. It works in slices of about a millisecond and at a
+ * limited speed, so that clients do not wait. It does not cover data written after it started.
+ *
+ * It changes one thing: it closes the current segment first, so that the segment can be read
+ * completely.
+ * @module
+ */
+import { equalBytes } from "../base/bytes.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { verdictOn, verifierOf } from "../control/macs.ts";
+import { type ControlOpcode, isControlOpcode, splitTrailer } from "../formats/codec/control.ts";
+import {
+  type EntryHeader,
+  entryHeaderBytes,
+  logDigestOf,
+  noLogDigest,
+  readEntryHeader,
+} from "../formats/codec/log-entry.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+
+export interface VerifyFinding {
+  /** A code of the error table. */
+  readonly code: string;
+  /** File and offset, or index of an entry. No user data. */
+  readonly place: string;
+}
+
+export interface VerifyProgress {
+  /** `done` in the last report. */
+  readonly phase: "store" | "log" | "done";
+  /** Store records that opened. */
+  readonly records: number;
+  /** Log entries that opened or have a correct MAC. */
+  readonly entries: number;
+  readonly bytes: number;
+  /** Total bytes to read, as known at the start. */
+  readonly bytesTotal: number;
+  readonly failures: number;
+  /** At most 100. */
+  readonly findings: readonly VerifyFinding[];
+  /** True in phase `done` if everything opened. */
+  readonly clean: boolean;
+}
+
+const bytesPerSecondDefault = 64 * 2 ** 20;
+const findingsMax = 100;
+/** Interval between two reports. */
+const reportMs = 250;
+const sliceBytes = 256 * 1024;
+
+type VerifyRuntime = Pick<GroupRuntime, "node" | "deps" | "machine">;
+
+type Steps = Generator<number> | AsyncGenerator<number>;
+
+class Verification {
+  private readonly runtime: VerifyRuntime;
+  private readonly bytesPerSecond: number;
+  private readonly startedMs: number;
+  private reportedMs: number;
+  private phase: VerifyProgress["phase"] = "store";
+  private records = 0;
+  private entries = 0;
+  private bytes = 0;
+  private bytesTotal = 0;
+  private failures = 0;
+  private readonly findings: VerifyFinding[] = [];
+  /** Digest of the log before the next entry; null if not known yet. */
+  private logDigest: Uint8Array | null = null;
+  /** Digest of the log up to an entry that this node has applied: nobody can exchange the log. */
+  private applied = { index: 0, digest: noLogDigest };
+
+  constructor(runtime: VerifyRuntime, bytesPerSecond: number) {
+    this.runtime = runtime;
+    this.bytesPerSecond = bytesPerSecond === 0 ? bytesPerSecondDefault : bytesPerSecond;
+    this.startedMs = runtime.node.clock.monotonicMs();
+    this.reportedMs = this.startedMs;
+  }
+
+  async *run(): AsyncGenerator<VerifyProgress> {
+    const { store, log } = this.runtime.deps;
+    await store.rotate();
+    this.bytesTotal = store.stats().bytes + log.bytes;
+    yield this.progress();
+    yield* this.paced(this.store());
+    this.phase = "log";
+    yield* this.paced(this.log());
+    this.phase = "done";
+    yield this.progress();
+  }
+
+  private progress(): VerifyProgress {
+    const { phase, records, entries, bytes, failures } = this;
+    const findings = [...this.findings];
+    const clean = phase === "done" && failures === 0;
+    const bytesTotal = Math.max(bytes, this.bytesTotal);
+    return { phase, records, entries, bytes, bytesTotal, failures, findings, clean };
+  }
+
+  /** Runs `steps` at the permitted speed. Each step yields the number of bytes that it read. */
+  private async *paced(steps: Steps): AsyncGenerator<VerifyProgress> {
+    const { clock, scheduler } = this.runtime.node;
+    try {
+      for await (const bytes of steps) {
+        this.bytes += bytes;
+        const now = clock.monotonicMs();
+        const dueMs = this.startedMs + (this.bytes / this.bytesPerSecond) * 1000;
+        if (dueMs > now + 1) await scheduler.delay(Math.min(dueMs - now, reportMs));
+        else await scheduler.yieldNow();
+        if (clock.monotonicMs() - this.reportedMs < reportMs) continue;
+        this.reportedMs = clock.monotonicMs();
+        yield this.progress();
+      }
+    } finally {
+      await steps.return?.(undefined);
+    }
+  }
+
+  private found(place: string, error: unknown): void {
+    this.failures++;
+    const system = (error as NodeJS.ErrnoException).code;
+    if (!(error instanceof StrongroomError) && system === undefined) throw error;
+    const code = error instanceof StrongroomError ? error.code : `STORE_READ_FAILED`;
+    if (this.findings.length < findingsMax) this.findings.push({ code, place });
+  }
+
+  private *store(): Generator<number> {
+    const { store } = this.runtime.deps;
+    const seen = new Set<number>();
+    // The second round covers segments that the compactor wrote during the first one.
+    for (let round = 0; round < 2; round++)
+      for (const segment of store.closedSegments()) {
+        const { number } = segment.header;
+        if (seen.has(number) || segment.leaving) continue;
+        seen.add(number);
+        const name = `segment ${number}`;
+        try {
+          yield* store.verify(segment, {
+            record: () => {
+              this.records++;
+            },
+            failed: (offset, error) => this.found(`${name} at offset ${offset}`, error),
+          });
+        } catch (error) {
+          if (!segment.leaving) this.found(name, error);
+        }
+      }
+  }
+
+  private async *log(): AsyncGenerator<number> {
+    const { log, state } = this.runtime.deps;
+    this.applied = { index: this.runtime.machine.appliedIndex, digest: state.logDigest };
+    let [read, next] = [0, log.first as number];
+    try {
+      for await (const { index, entry } of log.follow(log.first, log.last)) {
+        next = index + 1;
+        read += entry.length;
+        try {
+          this.entry(index, entry);
+        } catch (error) {
+          this.found(`log entry ${index}`, error);
+        }
+        if (read < sliceBytes) continue;
+        yield read;
+        read = 0;
+      }
+    } catch (error) {
+      this.found(`log at entry ${next}`, error);
+    }
+    yield read;
+  }
+
+  private entry(index: number, entry: Buffer): void {
+    const header = readEntryHeader(entry);
+    const broken = this.logDigest !== null && !equalBytes(this.logDigest, header.previous);
+    this.logDigest = logDigestOf(entry, this.runtime.deps.state.deps.sha256);
+    const { applied } = this;
+    const exchanged = index === applied.index && !equalBytes(this.logDigest, applied.digest);
+    if (broken || exchanged) throw new StrongroomError("LOG_HISTORY_BROKEN", `log entry ${index}`);
+    const code = entry[entryHeaderBytes] as number;
+    if (header.keyId === 0) {
+      if (isControlOpcode(code)) this.checkMac(index, code, header, entry);
+      this.entries++;
+      return;
+    }
+    const { session, state } = this.runtime.deps;
+    // The entry was applied, and its session with its salt was removed. It can no longer be opened,
+    // and no start needs it.
+    if (!state.sessions.has(header.session)) return;
+    const copy = Buffer.from(entry);
+    try {
+      session.open(header, copy);
+      this.entries++;
+    } finally {
+      copy.fill(0);
+    }
+  }
+
+  private checkMac(index: number, code: ControlOpcode, header: EntryHeader, entry: Buffer): void {
+    const { macs } = this.runtime.node;
+    const { state, place } = this.runtime.deps;
+    if (!state.bootstrapped || index < state.bootstrapIndex) return;
+    const trailer = splitTrailer(entry.subarray(entryHeaderBytes + 1));
+    if (trailer === null) throw new StrongroomError("FORMAT_TRUNCATED", `log entry ${index}`);
+    if (verdictOn(place, { header, opcode: code }, trailer, verifierOf(macs)) === "invalid")
+      throw new StrongroomError("LOG_ENTRY_FORGED", `log entry ${index}`);
+  }
+}
+
+/**
+ * @param bytesPerSecond - Speed of reading; 0: 64 MiB.
+ * @throws STORE_* if the node can no longer write.
+ */
+export function verifyNode(
+  runtime: VerifyRuntime,
+  bytesPerSecond: number,
+): AsyncIterable<VerifyProgress> {
+  return new Verification(runtime, bytesPerSecond).run();
+}

@@ -1,0 +1,124 @@
+/**
+ * Returns the keyring, the capabilities and the key history of a node. It changes nothing, and the
+ * results contain no secrets.
+ * @module
+ */
+import { type KeyRow, placeOf, type WriterRow } from "../control/state.ts";
+import { envelopesMax } from "../crypto/envelope.ts";
+import type {
+  Capability,
+  KeyEvent,
+  KeyInfo,
+  KeyPurpose,
+  KeyringInfo,
+  WriterInfo,
+} from "../replica/api/key-api.ts";
+import { type KeyUsageOf, usageOfAll } from "../replica/keystate/key-usage.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+
+const hex16 = (value: bigint): string => value.toString(16).padStart(16, "0");
+
+export function capabilityOf(runtime: GroupRuntime): Capability {
+  const { executor, node, deps } = runtime;
+  const { keeper, kekSet, primitives, identity } = node;
+  const { document } = keeper;
+  const localEpochs: Record<string, number> = {};
+  for (const [id, { localEpoch }] of document.keys)
+    if (localEpoch > 0) localEpochs[String(id)] = localEpoch;
+  return {
+    encryptionCapable: true,
+    encryption: deps.state.logCutover > 0 ? "on" : "off",
+    kekConfigured: kekSet.keks.length > 0,
+    sidecarPresent: keeper.exists,
+    sidecarUsable: !executor.waiting,
+    build: primitives.kind,
+    nodeId: document.nodeId,
+    fullNodeId: hex16(identity.fullNodeId),
+    localEpochs,
+  };
+}
+
+export function keyringOf(runtime: GroupRuntime): KeyringInfo {
+  const { deps, machine, applier, node } = runtime;
+  const { state, store } = deps;
+  const { document } = node.keeper;
+  const active = (purpose: KeyPurpose): number => state.active(purpose)?.id ?? 0;
+  const { haltedBy } = applier;
+  return {
+    clusterId: document.cluster.toString("hex"),
+    nodeId: document.nodeId,
+    bootstrapped: state.bootstrapped,
+    active: { storage: active("storage"), log: active("log"), index: active("index") },
+    storageCutover: state.storageCutover,
+    logCutover: state.logCutover,
+    appliedIndex: machine.appliedIndex,
+    durableIndex: store.durable.appliedIndex,
+    keys: keysOf(runtime),
+    keks: runtime.node.kekSet.known(),
+    writers: [...state.writers.values()].map((row) => writerOf(runtime, row)),
+    rewrites: runtime.rewrites.all(),
+    state: haltedBy !== null ? "halted" : runtime.state === "stopping" ? "stopping" : "serving",
+    haltReason: applier.haltReason,
+  };
+}
+
+function writerOf({ deps: { state } }: GroupRuntime, row: WriterRow): WriterInfo {
+  const load = state.loads.get(placeOf(row.dek, row.node16));
+  return {
+    keyId: row.dek,
+    node16: row.node16,
+    fullNodeId: hex16(row.fullNodeId),
+    firstSeen: row.firstSeen,
+    lastSeen: row.lastSeen,
+    session: load === undefined ? "" : hex16(load.session),
+    open: load?.open ?? false,
+  };
+}
+
+function keysOf({ deps }: GroupRuntime): KeyInfo[] {
+  const usage = usageOfAll(deps);
+  const sealed = [...deps.state.keys.values()].map((key) => ({
+    id: key.id,
+    purpose: key.purpose,
+    state: key.state,
+    ...amountOf(usage.get(key.id)),
+    kekIds: key.wraps.map((wrap) => wrap.kekId),
+    createdMs: key.createdMs,
+    createdIndex: key.created,
+    activatedIndex: key.activated,
+    writesLeft: writesLeft(deps, key),
+  }));
+  const clear = usage.get(0);
+  const never = { createdMs: 0, createdIndex: 0, activatedIndex: 0, writesLeft: 0 };
+  if (clear === undefined || clear.storeSegments === 0) return sealed;
+  const { storeBytes: bytes, storeRecords: records } = clear;
+  const row = { id: 0, purpose: "storage", state: "clear", bytes, records, kekIds: [] } as const;
+  return [{ ...row, ...never }, ...sealed];
+}
+
+/** Writes left under the current subkey. Each session and each segment has its own subkey. */
+function writesLeft({ session }: GroupRuntime["deps"], key: KeyRow): number {
+  if (key.state !== "active" || key.purpose === "index") return 0;
+  if (key.purpose === "storage") return envelopesMax;
+  return session.keyId === key.id ? envelopesMax - session.sealed : envelopesMax;
+}
+
+/** A key has either records in the store or entries in the log, never both. */
+function amountOf(usage: KeyUsageOf | undefined): { bytes: number; records: number } {
+  if (usage === undefined) return { bytes: 0, records: 0 };
+  const { storeBytes, logBytes, storeRecords, logEntries } = usage;
+  return { bytes: storeBytes + logBytes, records: storeRecords + logEntries };
+}
+
+/** Newest last. The proposer is a node name where that is known, otherwise the full node id. */
+export function historyOf({ node: { identity }, deps }: GroupRuntime): readonly KeyEvent[] {
+  return [...deps.state.history.events.values()].map((event) => ({
+    index: event.index,
+    timeMs: event.timeMs,
+    proposer: event.proposer === identity.fullNodeId ? identity.id : hex16(event.proposer),
+    kind: event.kind,
+    keyId: event.keyId,
+    purpose: event.purpose ?? "",
+    detail: event.detail,
+  }));
+}

@@ -1,0 +1,127 @@
+/**
+ * Steps of a start that depend only on their arguments: when a sidecar may be rebuilt, whether log
+ * and store belong together, restoring the store's rows, replaying the log, and closing everything.
+ * @module
+ */
+import type { LogIndex } from "../base/brand.ts";
+import { equalBytes } from "../base/bytes.ts";
+import { type ErrorCode, isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { controlTables } from "../control/records.ts";
+import { logDigestOf } from "../formats/codec/log-entry.ts";
+import { isDefect } from "../replica/apply/defect.ts";
+import { type LocalRow, readLocalRows } from "../replica/keystate/local-records.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+import { restoreRecord } from "../state/machine/records.ts";
+import type { LogEntry, ReplicatedLog } from "../storage/log/log.ts";
+
+export type Close = () => void | Promise<void>;
+
+/**
+ * Closes everything, even if some of it fails.
+ * @throws the first failure, at the end.
+ */
+export async function closeAll(closers: Close[]): Promise<void> {
+  const failures: unknown[] = [];
+  for (let close = closers.pop(); close !== undefined; close = closers.pop())
+    try {
+      await close();
+    } catch (error) {
+      failures.push(error);
+    }
+  if (failures.length > 0) throw failures[0];
+}
+
+/** Sidecar errors after which an operator may request a rebuild. */
+const givenUp: readonly ErrorCode[] = [
+  "SIDECAR_UNREADABLE",
+  "SIDECAR_TAMPERED",
+  "SIDECAR_FOREIGN",
+  "SIDECAR_OTHER_NODE",
+  "KEY_WRAP_DAMAGED",
+];
+
+/** @returns the reason to rebuild the sidecar; null if the error refuses the start. */
+export function sidecarRebuildReason(error: unknown, asked: boolean): "older" | "asked" | null {
+  if (isStrongroomError(error, "SIDECAR_OLDER")) return "older";
+  return asked && isStrongroomError(error, ...givenUp) ? "asked" : null;
+}
+
+/** Restores the rows of state machine and node. The control state has its own already. */
+export function restoreRows(
+  runtime: GroupRuntime,
+  records: readonly LocalRow[],
+  nodeId: string,
+): void {
+  const local = readLocalRows(records);
+  // A snapshot contains the id of the node that sent it.
+  if (local.nodeId !== null && local.nodeId !== nodeId && runtime.deps.cluster === null)
+    throw new StrongroomError("SIDECAR_OTHER_NODE", `the store belongs to node ${local.nodeId}`);
+  runtime.nodeKnown = local.nodeId === nodeId;
+  runtime.rewrites.restore(local.rewrites);
+  runtime.requests.restore(local.requests);
+  const control = new Set<number>(Object.values(controlTables));
+  for (const { table, value } of records)
+    if (!control.has(table)) restoreRecord(runtime.machine, table, value);
+}
+
+/** The entries of a log, as `ReplicatedLog` gives them, or read from its files. */
+export interface LogEntries extends Pick<ReplicatedLog, "first" | "last"> {
+  follow(from: LogIndex, to: LogIndex): AsyncIterable<LogEntry> | Iterable<LogEntry>;
+}
+
+/** Checks that the log belongs to the store's state and contains every entry after it. */
+export async function checkLogMatchesStore(
+  log: LogEntries,
+  durable: { appliedIndex: number; logDigest: Uint8Array },
+  sha256: (data: Uint8Array) => Buffer,
+): Promise<void> {
+  const appliedIndex = durable.appliedIndex as LogIndex;
+  if (log.last < appliedIndex)
+    throw new StrongroomError(
+      "NODE_LOG_BEHIND",
+      `it ends at entry ${log.last}, the store is at ${appliedIndex}`,
+    );
+  if (log.first > appliedIndex + 1)
+    throw new StrongroomError(
+      "NODE_LOG_GAP",
+      `it begins at entry ${log.first}, the store is at ${appliedIndex}`,
+    );
+  if (log.first > appliedIndex || appliedIndex === 0) return;
+  for await (const { entry } of log.follow(appliedIndex, appliedIndex))
+    if (!equalBytes(logDigestOf(entry, sha256), durable.logDigest))
+      throw new StrongroomError("NODE_LOG_FOREIGN", `at entry ${appliedIndex}`);
+}
+
+/**
+ * Errors of an entry itself, or of a record that it needs. The node starts halted, and an operator
+ * may skip the entry. A bug in the program is treated in the same way, because another start
+ * applies the entry from the beginning.
+ */
+const ofEntries = [
+  "STORE_RECORD_DAMAGED",
+  "STORE_READ_FAILED",
+  "CRYPTO_TAG_MISMATCH",
+  "CRYPTO_ENVELOPE_SHORT",
+  "CRYPTO_ENVELOPE_VERSION",
+  "CONTROL_ENTRY_UNDECODABLE",
+  "CONTROL_FEATURE_UNKNOWN",
+  "ENTRY_OPCODE_UNKNOWN",
+  "ENTRY_COMMAND_UNKNOWN",
+  "FORMAT_RANGE",
+  "FORMAT_TRAILING",
+  "FORMAT_TRUNCATED",
+  "FORMAT_VERSION",
+] as const;
+
+/** Replays the log. False if an entry cannot be applied; the group is then halted at this entry. */
+export async function replayLog({ applier }: GroupRuntime): Promise<boolean> {
+  try {
+    await applier.follow();
+    return true;
+  } catch (error) {
+    const ofEntry = isStrongroomError(error, ...ofEntries) || isDefect(error);
+    if (applier.haltedAt === 0 || !ofEntry) throw error;
+    applier.halt(error as Error);
+    return false;
+  }
+}

@@ -1,0 +1,285 @@
+/**
+ * The first half of a start: lock, sidecar, KEKs, keys. It changes no data, and creates only the
+ * lock and the sidecar of a new directory. Each refusal has its own error code. `verify` uses it,
+ * too.
+ * @module
+ */
+import { dirname, resolve } from "node:path";
+import { assert } from "../base/assert.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { Disk, FileLock, Random } from "../base/ports.ts";
+import { keyringBytes, withEpochs, withoutEpochs } from "../cluster/keyring.ts";
+import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import type { SidecarDocument } from "../control/document.ts";
+import { checkFlag, planStart, probeDirectorySync } from "../control/guards.ts";
+import { readSidecar, SidecarKeeper, sidecarFolder } from "../control/keeper.ts";
+import { decodeSidecar, verifySidecar } from "../control/keyring-file.ts";
+import { type MacSource, macSource } from "../control/macs.ts";
+import { type FirstKeys, planClearStart, planFirstKeys } from "../control/planning.ts";
+import { checkCluster } from "../control/reconcile.ts";
+import { type KekWaiting, waitForKek } from "../crypto/kek/kek-retry.ts";
+import { Keystore } from "../crypto/keystore.ts";
+import type { Primitives } from "../platform/crypto/primitives.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import {
+  folders,
+  foreignNames,
+  keyringGroup,
+  knownNames,
+  markUsed,
+} from "../replica/api/data-directory.ts";
+import type { ClusterRoot } from "../storage/log/cluster-log.ts";
+import { clusterOfLog } from "../storage/log/segments/salvage.ts";
+import { clusterOfStore } from "../storage/store/segments/recovery/salvage.ts";
+import type { Database, KnownData } from "./known-database.ts";
+import { rebuildDocument } from "./rebuild-keyring-file.ts";
+
+export interface KeyMaterialDeps {
+  readonly disk: Disk;
+  readonly random: Random;
+  readonly primitives: Primitives;
+  readonly keks: readonly Kek[];
+  /** Why a configured KEK could not be opened. */
+  readonly broken?: StrongroomError | null;
+  /** Waits for an unreachable KEK. Default: the start fails at once, as in `verify`. */
+  readonly waiting?: KekWaiting;
+  /** Records which database the directory must hold. Without it, any database is accepted. */
+  readonly known?: KnownData;
+  /** The shared storage of a cluster, with the keys that a new node gets. */
+  readonly root?: ClusterRoot;
+  /** Only read, perhaps on a read-only disk. The directory must already hold a database. */
+  readonly reading?: boolean;
+}
+
+export interface KeyMaterial {
+  readonly document: SidecarDocument;
+  readonly keeper: SidecarKeeper;
+  readonly keystore: Keystore;
+  readonly macs: MacSource;
+  /** True if this is the first start on the directory. */
+  readonly first: boolean;
+  /** True if the sidecar was rebuilt. It is written after the check against store and log. */
+  readonly rebuilt: boolean;
+}
+
+/** Ignores the sidecar, which is lost or cannot be trusted, and rebuilds it. */
+export interface Rebuild {
+  /** Node id from an authentic but older sidecar. */
+  readonly formerNodeId: string | null;
+}
+
+/** A held lock of a data directory. */
+export interface DirectoryLock {
+  release(): void;
+  /** Deletes the lock file and the new directories after a refused start, unless data exists. */
+  undo(): void;
+}
+
+/**
+ * Maximum number of attempts to create the lock. An attempt fails if a refused start of another
+ * process deletes the directory at the same time.
+ */
+const goneMax = 16;
+
+/** Locks a data directory, and creates it if necessary. */
+export function lockDirectory(disk: Disk, dataDir: string): DirectoryLock {
+  const made: string[] = [];
+  for (let path = resolve(dataDir); disk.status(path) === null; path = dirname(path))
+    made.push(path);
+  const lock = makeLock(disk, dataDir);
+  if (lock === null) throw new StrongroomError("DATA_DIR_IN_USE");
+  return {
+    release: () => lock.release(),
+    undo() {
+      try {
+        const others = knownNames.filter((name) => name !== folders.lock);
+        if (!lock.made || disk.list(dataDir).some((name) => others.includes(name))) return;
+        lock.remove();
+        for (const path of made) disk.removeDirectory(path);
+      } finally {
+        lock.release();
+      }
+    },
+  };
+}
+
+function makeLock(disk: Disk, dataDir: string): FileLock | null {
+  for (let gone = 0; ; gone++) {
+    if (disk.status(dataDir) === null) disk.makeDirectory(dataDir);
+    try {
+      return disk.lock(`${dataDir}/${folders.lock}`);
+    } catch (error) {
+      if ((error as { code?: unknown }).code !== "ENOENT" || gone === goneMax) throw error;
+    }
+  }
+}
+
+/**
+ * Reads or creates the keys of a data directory.
+ * @throws the reason to refuse the start.
+ */
+export async function openKeyMaterial(
+  options: NodeOptions,
+  deps: KeyMaterialDeps,
+  rebuild: Rebuild | null = null,
+): Promise<KeyMaterial> {
+  const { disk, primitives, keks } = deps;
+  const { dataDir, encryption } = options;
+  const { reading = false, known, root } = deps;
+  if (!reading) probeDirectorySync(disk, dataDir);
+  const filled = (name: string): boolean => disk.list(`${dataDir}/${name}`).length > 0;
+  const dataPresent = filled(folders.log) || filled(folders.store);
+  const sidecar = rebuild === null ? readSidecar(disk, dataDir) : null;
+  // An emptied node of a cluster gets its data from the others.
+  if (!dataPresent && sidecar === null && root === undefined) known?.refuseIfEmptied();
+  const plan = planStart({
+    locked: true,
+    foreignNames: foreignNames(disk, dataDir),
+    dataPresent,
+    sidecar,
+    encryption,
+    keks: keks.length,
+    nodeId: options.nodeId ?? null,
+  });
+  const keystore = new Keystore(primitives);
+  const macs = macSource(keystore, primitives);
+  const confirm = (database: Database): void => {
+    if (known === undefined) return;
+    known.confirm(database);
+    markUsed(disk, dataDir);
+  };
+  try {
+    if (plan.kind === "rebuild") {
+      const { waiting } = deps;
+      const nodeId = options.nodeId ?? null;
+      const formerNodeId = rebuild?.formerNodeId ?? null;
+      const ids = { nodeId, formerNodeId, servedBy: known?.nodeId ?? null };
+      const input = { disk, dataDir, primitives, keks, waiting, encryption, reading, ...ids };
+      const document = await rebuildDocument({ ...input, inCluster: root !== undefined }, keystore);
+      confirm(document);
+      const keeper = new SidecarKeeper(disk, dataDir, macs, document);
+      return { document, keeper, keystore, macs, first: false, rebuilt: true };
+    }
+    if (plan.kind === "open") {
+      const { document } = plan.sidecar;
+      const { store, log } = keyringGroup(dataDir);
+      needCluster(options, document);
+      checkCluster(document, clusterOfStore(disk, store));
+      checkCluster(document, clusterOfLog(disk, log));
+      await unwrapInto(keystore, document, deps);
+      const keeper = new SidecarKeeper(disk, dataDir, macs, verifySidecar(plan.sidecar, macs));
+      confirm(document);
+      if (root !== undefined) await takeNewerKeyring(keeper, { ...deps, root }, keystore);
+      return { document: keeper.document, keeper, keystore, macs, first: false, rebuilt: false };
+    }
+    assert(!reading, "only a first start creates keys");
+    const document =
+      root === undefined
+        ? await makeKeys(options, deps, keystore)
+        : await joinKeyring(options, { ...deps, root }, keystore);
+    const keeper = new SidecarKeeper(disk, dataDir, macs, null);
+    if (root === undefined) known?.begin(document);
+    else confirm(document);
+    if (disk.status(`${dataDir}/${sidecarFolder}`) === null)
+      disk.makeDirectory(`${dataDir}/${sidecarFolder}`);
+    await keeper.write(document);
+    confirm(document);
+    return { document, keeper, keystore, macs, first: true, rebuilt: false };
+  } catch (error) {
+    keystore.close();
+    throw error;
+  }
+}
+
+/** @param found - Null: the node would create a database. @throws CLUSTER_OTHER. */
+function needCluster({ clusterId }: NodeOptions, found: SidecarDocument | null): void {
+  const id = found === null ? "none" : Buffer.from(found.cluster).toString("hex");
+  if (clusterId !== undefined && id !== clusterId)
+    throw new StrongroomError("CLUSTER_OTHER", `expected ${clusterId}, found ${id}`);
+}
+
+async function makeKeys(
+  options: NodeOptions,
+  { random, keks, waiting, broken = null }: KeyMaterialDeps,
+  keystore: Keystore,
+): Promise<SidecarDocument> {
+  needCluster(options, null);
+  const nodeId = options.nodeId ?? newNodeId(random);
+  if (options.encryption === "off") {
+    const document = planClearStart(random, nodeId);
+    if (document.clear !== null)
+      keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
+    return document;
+  }
+  // Every configured KEK must wrap new keys. A missing one would be noticed only when it is needed.
+  if (broken !== null) throw broken;
+  const plan = (): Promise<FirstKeys> => planFirstKeys({ random, keks, nodeId });
+  const { document, deks } = await waitForKek(plan, waiting);
+  moveToKeystore(deks, keystore);
+  return document;
+}
+
+/**
+ * Takes the keys of the cluster, or creates them as its first node.
+ * @throws KEK_* if this node's KEKs do not open the keys; ENCRYPTION_*.
+ */
+async function joinKeyring(
+  options: NodeOptions,
+  deps: KeyMaterialDeps & { readonly root: ClusterRoot },
+  keystore: Keystore,
+): Promise<SidecarDocument> {
+  const { primitives, root, random } = deps;
+  const shared = (await root.keyring()) ?? (await root.createKeyring(await newKeyring()));
+  const read = decodeSidecar(shared);
+  needCluster(options, read.document);
+  checkFlag(options.encryption, read.document);
+  await unwrapInto(keystore, read.document, deps);
+  const document = verifySidecar(read, macSource(keystore, primitives));
+  return withoutEpochs(document, options.nodeId ?? newNodeId(random));
+
+  async function newKeyring(): Promise<Buffer> {
+    const keys = new Keystore(primitives);
+    try {
+      const made = await makeKeys(options, deps, keys);
+      return keyringBytes(made, macSource(keys, primitives));
+    } finally {
+      keys.close();
+    }
+  }
+}
+
+/**
+ * Takes the keys that the cluster got while this node was off. It needs them to open a snapshot.
+ * @throws SIDECAR_FOREIGN, KEK_*.
+ */
+async function takeNewerKeyring(
+  keeper: SidecarKeeper,
+  deps: KeyMaterialDeps & { readonly root: ClusterRoot },
+  keystore: Keystore,
+): Promise<void> {
+  const shared = await deps.root.keyring();
+  if (shared === null) return;
+  const { document } = keeper;
+  const read = decodeSidecar(shared);
+  checkCluster(document, read.document.cluster);
+  if (read.document.appliedIndex <= document.appliedIndex) return;
+  await unwrapInto(keystore, read.document, deps);
+  const newer = verifySidecar(read, macSource(keystore, deps.primitives));
+  await keeper.write(withEpochs(newer, document));
+}
+
+const newNodeId = (random: Random): string => `node-${random.bytes(8).toString("hex")}`;
+
+/** Puts the keys of a document into the keystore. @throws KEK_*. */
+export async function unwrapInto(
+  keystore: Keystore,
+  document: SidecarDocument,
+  { keks, waiting }: Pick<KeyMaterialDeps, "keks" | "waiting">,
+): Promise<void> {
+  if (document.clear !== null)
+    keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
+  if (document.keys.size === 0) return;
+  const keys = wrappedKeys(document.keys);
+  const open = (): Promise<RawDek[]> => unwrapAll(keys, document.cluster, keks);
+  moveToKeystore(await waitForKek(open, waiting), keystore);
+}

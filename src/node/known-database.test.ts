@@ -1,0 +1,170 @@
+// Goal: a node never serves another or an empty database in place of the one that its data
+// directory held. An operator can allow the change. A crash during a first start never prevents the
+// next one.
+// Method: whole nodes on an in-memory disk, with files copied, deleted and swapped.
+import { expect, test } from "vitest";
+import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import { KnownData } from "./known-database.ts";
+import { openTestNode } from "./testing/harness.ts";
+
+const fates: readonly CrashVariant[] = [{ kind: "kept" }, { kind: "dropped" }];
+
+async function write(disk: MemoryDisk, value: string, options: Partial<NodeOptions> = {}) {
+  const { node, run } = await openTestNode(disk, options);
+  await run("SET", "who", value);
+  await node.close();
+}
+
+/** The reply to a client's GET, or the error code of a refused start. */
+async function read(disk: MemoryDisk, options: Partial<NodeOptions> = {}): Promise<string> {
+  try {
+    const { node, run } = await openTestNode(disk, options);
+    const reply = await run("GET", "who");
+    await node.close();
+    return reply;
+  } catch (error) {
+    return (error as { code: string }).code;
+  }
+}
+
+function filesBelow(disk: MemoryDisk, directory: string): string[] {
+  return [...disk.contents().keys()].filter((path) => path.startsWith(`${directory}/`));
+}
+
+function remove(disk: MemoryDisk, directory: string): void {
+  for (const path of filesBelow(disk, directory)) disk.unlink(path);
+  for (const name of disk.list(directory)) disk.removeDirectory(`${directory}/${name}`);
+}
+
+function copy(disk: MemoryDisk, from: string, to: string): void {
+  for (const path of filesBelow(disk, from)) {
+    const target = path.replace(from, to);
+    disk.makeDirectory(target.slice(0, target.lastIndexOf("/")));
+    disk.replaceFile(target, disk.readFile(path));
+  }
+}
+
+function forget(disk: MemoryDisk): void {
+  const known = KnownData.claim(disk, "/state", "/data");
+  known.forget();
+  known.release();
+}
+
+for (const encryption of ["on", "off"] as const)
+  test(`known: refuses another database until an operator accepts it, ${encryption}`, async () => {
+    const disk = new MemoryDisk();
+    await write(disk, "victim", { encryption });
+    await write(disk, "attacker", { encryption, dataDir: "/other" });
+    remove(disk, "/data");
+    copy(disk, "/other", "/data");
+    const before = disk.contents();
+    expect(await read(disk, { encryption })).toBe("DATA_DIR_EXCHANGED");
+    expect(disk.contents()).toEqual(before);
+    forget(disk);
+    expect(await read(disk, { encryption })).toMatch("attacker");
+    expect(await read(disk, { encryption })).toMatch("attacker");
+  });
+
+test("known: another database is refused even without its sidecar", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "victim");
+  await write(disk, "attacker", { dataDir: "/other" });
+  remove(disk, "/data");
+  copy(disk, "/other", "/data");
+  disk.unlink("/data/encryption/keys.json");
+  expect(await read(disk)).toBe("DATA_DIR_EXCHANGED");
+  expect(await read(disk, { rebuildSidecar: true })).toBe("DATA_DIR_EXCHANGED");
+});
+
+test("known: an emptied directory is refused, whichever files are left in it", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "victim");
+  for (const folder of ["store", "log", "encryption"]) remove(disk, `/data/${folder}`);
+  expect(await read(disk)).toBe("DATA_DIR_EMPTIED");
+  forget(disk);
+  // The lock file alone still shows that the directory held a database.
+  expect(await read(disk)).toBe("DATA_DIR_EMPTIED");
+  remove(disk, "/data");
+  expect(await read(disk)).toBe("$-1\r\n");
+  remove(disk, "/data");
+  expect(await read(disk)).toBe("DATA_DIR_EMPTIED");
+});
+
+test("known: ignoring the sidecar does not make an emptied directory a new one", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "victim");
+  for (const folder of ["store", "log"]) remove(disk, `/data/${folder}`);
+  disk.replaceFile("/data/encryption/keys.json", Buffer.from("{}"));
+  expect(await read(disk, { rebuildSidecar: true })).toBe("DATA_DIR_EMPTIED");
+});
+
+test("known: a data directory that was deleted is created again, with an alarm", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "first");
+  await write(disk, "other", { dataDir: "/other" });
+  copy(disk, "/data", "/saved");
+  remove(disk, "/data");
+  disk.removeDirectory("/data");
+  // A refused start does not change which database is accepted.
+  expect(await read(disk, { keks: [] })).toBe("KEK_NOT_CONFIGURED");
+  copy(disk, "/other", "/data");
+  expect(await read(disk)).toBe("DATA_DIR_EXCHANGED");
+  remove(disk, "/data");
+  disk.removeDirectory("/data");
+  const { node, run, alarms } = await openTestNode(disk);
+  expect(await run("GET", "who")).toBe("$-1\r\n");
+  await node.close();
+  expect(alarms.join()).toMatch(/^data-dir-gone: \/data held cluster [0-9a-f]{32}$/);
+  remove(disk, "/data");
+  copy(disk, "/saved", "/data");
+  expect(await read(disk)).toBe("DATA_DIR_EXCHANGED");
+});
+
+test("known: an old copy, a copy elsewhere and a moved directory are served", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "old");
+  copy(disk, "/data", "/saved");
+  await write(disk, "new");
+  remove(disk, "/data");
+  copy(disk, "/saved", "/data");
+  expect(await read(disk)).toMatch("old");
+  expect(await read(disk, { dataDir: "/saved" })).toMatch("old");
+  expect(await read(disk, { stateDir: "/elsewhere" })).toMatch("old");
+});
+
+test("known: a start without a writable state directory is refused", async () => {
+  const disk = new MemoryDisk();
+  disk.fail("makeDirectory", "EROFS", 1, (path) => path.startsWith("/state"));
+  expect(await read(disk)).toBe("STATE_DIR_UNUSABLE");
+  disk.fail("rename", "ENOSPC", 1, (path) => path.startsWith("/state"));
+  expect(await read(disk)).toBe("STATE_DIR_UNUSABLE");
+  expect(disk.list("/data")).toEqual([]);
+  expect(await read(disk, { stateDir: "/data/state" })).toBe("STATE_DIR_UNUSABLE");
+  expect(disk.list("/data")).toEqual([]);
+});
+
+test("known: a disk without room for the text in the lock file still serves", async () => {
+  const disk = new MemoryDisk();
+  disk.fail("write", "ENOSPC", 1, (path) => path === "/data/lock");
+  expect(await read(disk)).toBe("$-1\r\n");
+  expect(disk.status("/data/lock")?.bytes).toBe(0);
+  expect(await read(disk)).toBe("$-1\r\n");
+  expect(disk.status("/data/lock")?.bytes).toBeGreaterThan(0);
+});
+
+test("known: after a crash at any operation of a first start, the next one serves", async () => {
+  for (let stop = 1; ; stop++) {
+    const disk = new MemoryDisk();
+    disk.stopAfter(stop);
+    const served = await write(disk, "first").then(
+      () => true,
+      () => false,
+    );
+    if (served && !disk.crashed) break;
+    disk.crash(fates[stop % 2] as CrashVariant);
+    expect(await read(disk), `operation ${stop}`).toMatch(/^\$/);
+    for (const folder of ["store", "log", "encryption"]) remove(disk, `/data/${folder}`);
+    expect(await read(disk), `operation ${stop}`).toBe("DATA_DIR_EMPTIED");
+  }
+});

@@ -1,0 +1,233 @@
+/**
+ * Records, outside the data, which cluster a data directory holds. All files of another database
+ * under the same KEK are authentic. So nothing in the directory itself can show that it was
+ * exchanged or emptied. docs/formats/files.md, "State directory".
+ *
+ * Hazard: a crash during a first start. The record therefore names the new cluster before the first
+ * file of the database is written, and is marked `new` until that file is durable. Until then an
+ * empty directory is not a loss.
+ * @module
+ */
+import { join, resolve } from "node:path";
+import { StrongroomError } from "../base/errors.ts";
+import type { Disk, FileLock } from "../base/ports.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import { isUsed } from "../replica/api/data-directory.ts";
+import { defaultStateDir, stateFolderOf, whereStateUsable } from "./state-directory.ts";
+
+const recordVersion = 1;
+const recordBytesMax = 64 * 1024;
+/** Write permission of group and others. */
+const othersWrite = 0o022;
+
+/** Identity of the database that a node opened or is about to create. */
+export interface Database {
+  /** Authenticated by the KEK, or by a key that the KEK opened. */
+  readonly cluster: Uint8Array;
+  readonly nodeId: string;
+  /** The index key of a database that has no other keys; null once it has encryption keys. */
+  readonly clear: object | null;
+}
+
+type CheckedDatabase = Pick<Database, "cluster" | "clear">;
+
+interface KnownRecord {
+  /** Hexadecimal. */
+  readonly cluster: string;
+  readonly nodeId: string;
+  /** True while a database is being created. The directory may still be empty. */
+  readonly new: boolean;
+  /** True if the database has encryption keys. A database without keys is then refused. */
+  readonly encrypted: boolean;
+}
+
+function recordFile(folder: string): string {
+  return join(folder, "data.json");
+}
+
+function readRecord(disk: Disk, folder: string): KnownRecord | null {
+  const path = recordFile(folder);
+  const status = disk.status(path);
+  if (status === null) return null;
+  const damaged = new StrongroomError("STATE_DIR_UNUSABLE", `${path} is damaged`);
+  if (status.kind !== "file" || status.bytes > recordBytesMax) throw damaged;
+  try {
+    const read = JSON.parse(disk.readFile(path).toString("utf8"));
+    const { version, cluster, nodeId, new: fresh, encrypted } = read;
+    const flags = typeof fresh === "boolean" && typeof encrypted === "boolean";
+    const known = version === recordVersion && flags;
+    if (known && typeof nodeId === "string" && /^[0-9a-f]{32}$/.test(cluster))
+      return { cluster, nodeId, new: fresh, encrypted };
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
+  }
+  throw damaged;
+}
+
+function checkSame(record: KnownRecord | null, dataDir: string, database: CheckedDatabase): void {
+  if (record === null) return;
+  const found = hexOf(database.cluster);
+  const plain = record.encrypted && database.clear !== null;
+  if (record.cluster === found && !plain) return;
+  const now = record.cluster === found ? "without encryption" : found;
+  const detail = `${dataDir}: cluster ${record.cluster} was here, now it is ${now}`;
+  throw new StrongroomError("DATA_DIR_EXCHANGED", detail);
+}
+
+/**
+ * Compares the cluster for commands that only read. Records and locks nothing.
+ * @throws DATA_DIR_EXCHANGED, STATE_DIR_UNUSABLE.
+ */
+export function checkKnown(
+  disk: Disk,
+  { stateDir, dataDir }: { readonly stateDir: string; readonly dataDir: string },
+  database: CheckedDatabase,
+): void {
+  const folder = stateFolderOf(stateDir, dataDir);
+  checkSame(
+    whereStateUsable(stateDir, () => readRecord(disk, folder)),
+    dataDir,
+    database,
+  );
+}
+
+/** The record of one data directory. A node holds it, with a lock, while it uses the directory. */
+export class KnownData {
+  private readonly disk: Disk;
+  private readonly stateDir: string;
+  /** Absolute path. */
+  private readonly dataDir: string;
+  private readonly folder: string;
+  private readonly lock: FileLock;
+  private record: KnownRecord | null;
+
+  private constructor(disk: Disk, stateDir: string, dataDir: string, realDataDir: string) {
+    this.disk = disk;
+    this.stateDir = stateDir;
+    this.dataDir = resolve(dataDir);
+    this.folder = stateFolderOf(stateDir, dataDir);
+    if (`${disk.realPath(stateDir)}/`.startsWith(`${realDataDir}/`))
+      throw new StrongroomError("STATE_DIR_UNUSABLE", `${stateDir} is in the data directory`);
+    disk.makeDirectory(this.folder);
+    const mode = disk.status(disk.realPath(stateDir))?.mode ?? 0;
+    if ((mode & othersWrite) !== 0) {
+      const detail = `${stateDir}: other users can write there, mode ${mode.toString(8)}`;
+      throw new StrongroomError("STATE_DIR_UNUSABLE", detail);
+    }
+    const lock = disk.lock(join(this.folder, "lock"));
+    if (lock === null) throw new StrongroomError("DATA_DIR_IN_USE");
+    this.lock = lock;
+    try {
+      this.record = readRecord(disk, this.folder);
+    } catch (error) {
+      lock.release();
+      throw error;
+    }
+  }
+
+  /** @throws STATE_DIR_UNUSABLE; DATA_DIR_IN_USE while another process uses the directory. */
+  static claim(disk: Disk, stateDir: string, dataDir: string): KnownData {
+    const real = disk.realPath(dataDir);
+    return whereStateUsable(stateDir, () => new KnownData(disk, stateDir, dataDir, real));
+  }
+
+  release(): void {
+    this.lock.release();
+  }
+
+  /** The node that first served the database; null if none is recorded. */
+  get nodeId(): string | null {
+    return this.record?.nodeId ?? null;
+  }
+
+  /**
+   * Call it before the data directory is created. If the whole directory is missing, somebody
+   * deleted it on purpose. The record then allows a new database, but no other existing one.
+   * @returns the deleted cluster; null if there is none.
+   */
+  allowNewIfGone(): string | null {
+    const { record } = this;
+    if (record === null || this.disk.status(this.dataDir) !== null) return null;
+    if (!record.new) this.write({ ...record, new: true });
+    return record.cluster;
+  }
+
+  /**
+   * Call it if the directory contains no data.
+   * @throws DATA_DIR_EMPTIED if the directory held a database.
+   */
+  refuseIfEmptied(): void {
+    const { disk, dataDir, record } = this;
+    if ((record === null || record.new) && !isUsed(disk, dataDir)) return;
+    const detail = record === null ? "" : `: it held cluster ${record.cluster}`;
+    throw new StrongroomError("DATA_DIR_EMPTIED", `${dataDir}${detail}`);
+  }
+
+  /** Called before the first file of a new database is written. */
+  begin(database: Database): void {
+    this.write(recordOf(database, true));
+  }
+
+  /**
+   * Compares the directory's database with the known one, and remembers it if none is known.
+   * @throws DATA_DIR_EXCHANGED.
+   */
+  confirm(database: Database): void {
+    const { record, dataDir } = this;
+    checkSame(record, dataDir, database);
+    const found = recordOf(database, false);
+    if (record === null || record.new || record.encrypted !== found.encrypted) this.write(found);
+  }
+
+  /**
+   * Deletes the record, so that the next start accepts any database.
+   * @returns the recorded cluster; null if there was none.
+   */
+  forget(): string | null {
+    const { record } = this;
+    if (record === null) return null;
+    whereStateUsable(this.stateDir, () => {
+      this.disk.unlink(recordFile(this.folder));
+      this.disk.syncDirectory(this.folder);
+    });
+    this.record = null;
+    return record.cluster;
+  }
+
+  private write(record: KnownRecord): void {
+    const value = { version: recordVersion, directory: this.dataDir, ...record };
+    const text = `${JSON.stringify(value, null, 2)}\n`;
+    whereStateUsable(this.stateDir, () =>
+      this.disk.replaceFile(recordFile(this.folder), Buffer.from(text)),
+    );
+    this.record = record;
+  }
+}
+
+/**
+ * Takes the record for a start, before the data directory is created or locked.
+ * @throws as `KnownData.claim`.
+ */
+export function claimKnown(
+  disk: Disk,
+  { dataDir, stateDir = defaultStateDir() }: Pick<NodeOptions, "dataDir" | "stateDir">,
+  alarm: (event: string, detail: string) => void,
+): KnownData {
+  const known = KnownData.claim(disk, stateDir, dataDir);
+  try {
+    const gone = known.allowNewIfGone();
+    if (gone !== null) alarm("data-dir-gone", `${dataDir} held cluster ${gone}`);
+    return known;
+  } catch (error) {
+    known.release();
+    throw error;
+  }
+}
+
+function recordOf({ cluster, nodeId, clear }: Database, fresh: boolean): KnownRecord {
+  return { cluster: hexOf(cluster), nodeId, new: fresh, encrypted: clear === null };
+}
+
+function hexOf(cluster: Uint8Array): string {
+  return Buffer.from(cluster).toString("hex");
+}

@@ -1,0 +1,132 @@
+/**
+ * Opens a group of a node: store, control state, log and keys. It changes nothing on disk. If a
+ * step fails, everything opened before it is closed in reverse order.
+ * @module
+ */
+import { activeKey, bornEncrypted } from "../control/document.ts";
+import { explainStoreFailure, type Reconciliation, reconcile } from "../control/reconcile.ts";
+import { fromRecords } from "../control/restore.ts";
+import { controlRows } from "../control/row-text.ts";
+import { memoryBytes } from "../platform/process/memory.ts";
+import type { GroupPlace } from "../replica/api/data-directory.ts";
+import { fileSizesOf } from "../replica/flush/file-sizes.ts";
+import { runBytesFor } from "../replica/flush/flusher.ts";
+import { WorkerExecutor } from "../replica/flush/worker-executor.ts";
+import { StorageKeyProvider } from "../replica/keystate/storage-keys.ts";
+import type { NodeContext } from "../replica/node-context.ts";
+import { LogSession } from "../replica/propose/log-session.ts";
+import { GroupRuntime } from "../replica/replica.ts";
+import type { ClusterLog } from "../storage/log/cluster-log.ts";
+import { SharedGroupLog } from "../storage/log/group-log.ts";
+import { openSegmentLog } from "../storage/log/segments/open.ts";
+import { requireDurableControl } from "../storage/store/capability.ts";
+import { openSegmentStore, type SegmentStore } from "../storage/store/segments/store.ts";
+import { type Close, closeAll, restoreRows } from "./checks.ts";
+
+export interface OpenedGroup {
+  readonly runtime: GroupRuntime;
+  /** How the keyring file differs from the group's control state. */
+  readonly reconciled: Reconciliation;
+  /** Stops the group and closes its files. */
+  close(): Promise<void>;
+}
+
+/** @throws the reason to refuse the start: STORE_*, LOG_*, SIDECAR_*, ENCRYPTION_*, CONTROL_*. */
+export async function openGroup(node: NodeContext, place: GroupPlace): Promise<OpenedGroup> {
+  const closers: Close[] = [];
+  try {
+    return { ...(await buildGroup(node, place, closers)), close: () => closeAll(closers) };
+  } catch (error) {
+    // Report the reason of the refusal, not errors of the clean-up.
+    await closeAll(closers).catch(() => {});
+    throw error;
+  }
+}
+
+async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
+  const { keystore, keeper, identity, primitives, options } = node;
+  const { document } = keeper;
+  const { group } = at;
+  const place = { cluster: document.cluster, group };
+  const encrypted = bornEncrypted(document);
+  const port = new StorageKeyProvider(keystore, group, identity.node16, encrypted);
+  const store = openStore(node, at, port);
+  closers.push(() => store.close());
+  const records = [...store.controls()];
+  const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
+  const state = fromRecords(controlRows(records), { sha256, group }, document.cluster);
+  port.state = state;
+  const reconciled = reconcile(document, state, options.encryption);
+  const cluster = await joinLog(node);
+  const log = cluster === null ? openLog(node, at) : new SharedGroupLog(cluster);
+  closers.push(() => log.close());
+  const session = new LogSession(state, keystore, primitives, place);
+  closers.push(() => session.dispose());
+  const indexKey = document.clear?.keyId ?? activeKey(document, "index");
+  const keys = keystore.physicalKeys(indexKey, group);
+  closers.push(() => keys.dispose());
+  const parts = { place, state, session, port, keys, store };
+  const runtime = new GroupRuntime(node, { ...parts, log, cluster });
+  closers.push(() => runtime.stop());
+  restoreRows(runtime, records, document.nodeId);
+  return { runtime, reconciled };
+}
+
+function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider): SegmentStore {
+  const { options, disk, random, scheduler, primitives, alarm } = node;
+  const { document } = node.keeper;
+  const { segmentBytes, idleBytes, outputBytes } = fileSizesOf(disk, options);
+  const workers = options.worker !== false;
+  const executors = workers
+    ? { executor: new WorkerExecutor(), compactExecutor: new WorkerExecutor() }
+    : {};
+  const open = (): SegmentStore =>
+    openSegmentStore({
+      disk,
+      directory: at.store,
+      place: { cluster: document.cluster, group: at.group },
+      primitives,
+      keys,
+      scheduler,
+      random,
+      compress: options.compress,
+      memoryBytes: memoryBytes(disk),
+      runBytes: runBytesFor(options.cacheBytes),
+      compactor: { idleBytes, outputBytes, alarm },
+      requireSealed: bornEncrypted(document),
+      requireCutover: document.storageCutover > 0 && !bornEncrypted(document),
+      segmentBytes,
+      ...executors,
+    });
+  try {
+    return requireDurableControl(open());
+  } catch (error) {
+    void executors.executor?.close();
+    void executors.compactExecutor?.close();
+    throw explainStoreFailure(error);
+  }
+}
+
+/** Null for an embedded log. */
+export async function joinLog({ cluster, identity }: NodeContext): Promise<ClusterLog | null> {
+  if (cluster === null) return null;
+  const { peerAddress, clientAddress } = cluster;
+  return cluster.root.openLog({ nodeId: identity.id, peerAddress, clientAddress });
+}
+
+function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: GroupPlace) {
+  const entryBytesMax = options.valueBytesMax + (64 << 20);
+  return openSegmentLog({
+    disk,
+    directory: at.log,
+    cluster: keeper.document.cluster as never,
+    group: at.group,
+    scheduler,
+    clock,
+    limits: {
+      entryBytesMax,
+      pendingBytesMax: entryBytesMax,
+      fileBytes: fileSizesOf(disk, options).logFileBytes,
+    },
+  });
+}

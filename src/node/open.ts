@@ -1,0 +1,269 @@
+/**
+ * Opens a node: lock, KEKs, keyring file, group, replay, registration, serve. If a step fails,
+ * everything opened before it is closed in reverse order. No user data is changed before all of it
+ * has been checked.
+ * @module
+ */
+import { type Audit, noAudit } from "../audit/event.ts";
+import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
+import { TurnQueue } from "../base/turn-queue.ts";
+import { identityOf } from "../control/planning.ts";
+import { confirmReplayed } from "../control/reconcile.ts";
+import { type KekSet, type OpenKek, openKeks } from "../crypto/kek/kek-set.ts";
+import { register } from "../key-management/register.ts";
+import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.ts";
+import { systemRandom } from "../platform/crypto/random.ts";
+import { NodeDisk } from "../platform/disk/disk.ts";
+import { pathError } from "../platform/disk/path-errors.ts";
+import { systemClock } from "../platform/process/clock.ts";
+import { memoryBytes } from "../platform/process/memory.ts";
+import { systemScheduler } from "../platform/process/scheduler.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import { keyringGroup } from "../replica/api/data-directory.ts";
+import type { ClusterParts } from "../replica/api/peer-api.ts";
+import { AlarmCounts, auditedAlarms } from "../replica/counters/alarms.ts";
+import { CommandProbe } from "../replica/counters/latency-probe.ts";
+import type { NodeSystem } from "../replica/node-context.ts";
+import { openScripts } from "../replica/scripts.ts";
+import { NodeSettings } from "../replica/settings.ts";
+import {
+  type Close,
+  checkLogMatchesStore,
+  closeAll,
+  replayLog,
+  sidecarRebuildReason,
+} from "./checks.ts";
+import {
+  type KeyMaterial,
+  type KeyMaterialDeps,
+  lockDirectory,
+  openKeyMaterial,
+  type Rebuild,
+} from "./key-material.ts";
+import { claimKnown } from "./known-database.ts";
+import { type OpenedGroup, openGroup } from "./open-group.ts";
+import { type Joined, MemberOpening } from "./open-member.ts";
+import { ServingNode, type StrongroomNode } from "./serving-node.ts";
+
+export type { StrongroomNode } from "./serving-node.ts";
+
+const aliveMs = 60_000;
+
+/** Replacements for the system's resources, for tests and host programs. */
+export interface NodeDeps {
+  readonly clock?: Clock;
+  readonly disk?: Disk;
+  readonly random?: Random;
+  readonly scheduler?: Scheduler;
+  readonly primitives?: Primitives;
+  /** Makes the node a member of a cluster. Without it, the node has its own log. */
+  readonly cluster?: ClusterParts;
+  /** Reports a problem to the operator. The text contains no keys and no user data. */
+  readonly alarm?: (event: string, detail: string) => void;
+  /** Records halts and the rotations that the node starts by itself. */
+  readonly audit?: Audit;
+  /** Called when a client sends SHUTDOWN. */
+  readonly shutdown?: () => Promise<void>;
+  /** Opens a KEK by its spec. */
+  readonly openKek?: OpenKek;
+  /** True once the node was asked to stop. A start that is waiting then ends. */
+  readonly stopping?: () => boolean;
+}
+
+/** @throws StrongroomError: the reason to refuse the start. Nothing stays open. */
+export async function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<StrongroomNode> {
+  const closers: Close[] = [];
+  // Keeps the process alive while the start waits for a KEK.
+  const alive = setInterval(() => {}, aliveMs);
+  try {
+    return await new Opening(systemOf(options, deps), closers).open(deps.openKek);
+  } catch (error) {
+    // Report the reason of the refusal, not errors of the clean-up.
+    await closeAll(closers).catch(() => {});
+    throw pathError(error, options.dataDir);
+  } finally {
+    clearInterval(alive);
+  }
+}
+
+function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
+  const { clock = systemClock, audit = noAudit } = deps;
+  const alarmCounts = new AlarmCounts(deps.alarm ?? (() => {}));
+  const disk = deps.disk ?? new NodeDisk();
+  return {
+    options,
+    startedMs: clock.monotonicMs(),
+    disk,
+    clock,
+    random: deps.random ?? systemRandom,
+    scheduler: deps.scheduler ?? systemScheduler,
+    primitives: deps.primitives ?? loadPrimitives(),
+    settings: new NodeSettings(options, memoryBytes(disk)),
+    scripts: openScripts(),
+    probe: new CommandProbe(),
+    alarm: auditedAlarms(audit, alarmCounts.alarm),
+    alarmCounts,
+    audit,
+    cluster: deps.cluster ?? null,
+    stopping: deps.stopping ?? (() => false),
+    shutdown: deps.shutdown ?? (() => Promise.resolve()),
+  };
+}
+
+/** The keys of a node, and its group, which is not replayed yet. */
+interface Opened {
+  readonly material: KeyMaterial;
+  readonly group: OpenedGroup;
+}
+
+class Opening {
+  private readonly system: NodeSystem;
+  private readonly closers: Close[];
+  private served = false;
+  /** The node is closing. An opening that is under way then ends. */
+  private cancelled = false;
+
+  constructor(system: NodeSystem, closers: Close[]) {
+    const stopping = (): boolean => this.cancelled || system.stopping();
+    this.system = { ...system, stopping };
+    this.closers = closers;
+  }
+
+  async open(openKek?: OpenKek): Promise<StrongroomNode> {
+    const { system, closers } = this;
+    const { options, disk, random, primitives, scheduler, alarm, stopping } = system;
+    const kekSet = await openKeks(options.keks, openKek);
+    closers.push(() => kekSet.close());
+    const known = claimKnown(disk, options, alarm);
+    closers.push(() => known.release());
+    const lock = lockDirectory(disk, options.dataDir);
+    closers.push(() => (this.served ? lock.release() : lock.undo()));
+    const waiting = { scheduler, alarm, stopping };
+    const { keks, broken } = kekSet;
+    for (const { error } of broken) alarm("kek-broken", error.message);
+    const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
+    const { cluster } = system;
+    if (cluster !== null) return this.openMember({ ...own, known, root: cluster.root }, kekSet);
+    const opened = await this.openKeysAndGroup({ ...own, known }, kekSet);
+    const { runtime } = opened.group;
+    runtime.space.makeRoom();
+    const full = this.mayServeReads(opened) && !runtime.space.allowsStart();
+    const whole = await this.replay(opened, full);
+    const complete = (): Promise<void> => this.complete(opened);
+    if (whole && !full) await complete();
+    this.served = true;
+    return new ServingNode(runtime.node, runtime, closers, whole && full ? complete : null, null);
+  }
+
+  /** Opens a node of a cluster, which follows or leads. */
+  private async openMember(deps: KeyMaterialDeps, kekSet: KekSet): Promise<StrongroomNode> {
+    const { closers, system } = this;
+    const opening = new MemberOpening(system, closers);
+    const enter = (): Promise<Joined> =>
+      opening.enter(
+        async () => {
+          const opened = await this.openKeysAndGroup(deps, kekSet);
+          // A snapshot may replace the store, which has the only other copy of the node's id.
+          await this.saveRebuilt(opened.material);
+          return opened;
+        },
+        (opened) => this.restore(opened),
+      );
+    const { runtime, membership } = await enter();
+    this.served = true;
+    const cancel = (): void => {
+      this.cancelled = true;
+    };
+    const member = { opening, membership, enter, cancel };
+    return new ServingNode(runtime.node, runtime, closers, null, member);
+  }
+
+  /** Uses the present keyring file or, if that is unusable, a rebuilt one. */
+  private async openKeysAndGroup(deps: KeyMaterialDeps, kekSet: KekSet): Promise<Opened> {
+    const { system, closers } = this;
+    const { options, alarm } = system;
+    const mark = closers.length;
+    let former: KeyMaterial | null = null;
+    const attempt = async (rebuild: Rebuild | null): Promise<Opened> => {
+      const material = await openKeyMaterial(options, deps, rebuild);
+      former = material;
+      const { keystore, keeper, macs, document } = material;
+      closers.push(() => keystore.close());
+      const identity = identityOf(document.nodeId);
+      const keys = { identity, kekSet, keystore, keeper, macs, keyTurns: new TurnQueue() };
+      const group = await openGroup({ ...system, ...keys }, keyringGroup(options.dataDir));
+      closers.push(() => group.close());
+      return { material, group };
+    };
+    try {
+      return await attempt(null);
+    } catch (error) {
+      const why = sidecarRebuildReason(error, options.rebuildSidecar === true);
+      if (why === null) throw error;
+      alarm("sidecar-passed-over", (error as Error).message);
+      await closeAll(closers.splice(mark));
+      const known = former as KeyMaterial | null;
+      const formerNodeId = why === "older" ? (known?.document.nodeId ?? null) : null;
+      return await attempt({ formerNodeId });
+    }
+  }
+
+  /** Restores the state of the store, and checks that the log continues it. */
+  private async restore({ material, group }: Opened): Promise<void> {
+    const { keeper, document } = material;
+    const { runtime, reconciled } = group;
+    const { machine, databases, executor } = runtime;
+    const { store, log, state, cluster } = runtime.deps;
+    const { durable } = store;
+    machine.appliedIndex = durable.appliedIndex;
+    state.logDigest = durable.logDigest;
+    // A shared log that ends before this state has lost entries. `follow` tells all nodes about it.
+    if (cluster === null || log.last >= durable.appliedIndex)
+      await checkLogMatchesStore(log, durable, state.deps.sha256);
+    for (let id = 1; id < databases.nextId; id++)
+      if (!databases.isLive(id) && store.recordsOf(id) > 0) store.dropKeyspace(id);
+    if (reconciled.kind === "rewrite") {
+      await executor.unwrapMissing();
+      await keeper.follow(state, document.nodeId);
+    }
+  }
+
+  /**
+   * Restores the state up to the end of the log.
+   * @param full - True if the disk has no free space. The log then cannot start.
+   * @returns false if an entry cannot be applied. The node then starts halted, to allow a skip.
+   */
+  private async replay(opened: Opened, full: boolean): Promise<boolean> {
+    await this.restore(opened);
+    const { keeper } = opened.material;
+    const { runtime } = opened.group;
+    const { log, state } = runtime.deps;
+    if (full) log.confirmLast();
+    else await log.start();
+    const whole = await replayLog(runtime);
+    await this.saveRebuilt(opened.material);
+    if (!whole) return false;
+    confirmReplayed(keeper.document, state, this.system.options.encryption);
+    return true;
+  }
+
+  private async saveRebuilt({ keeper, rebuilt }: KeyMaterial): Promise<void> {
+    if (!rebuilt) return;
+    await keeper.write(keeper.document);
+    this.system.alarm("sidecar-rebuilt", "encryption/keys.json");
+  }
+
+  /** The last steps of a start. They need free disk space. */
+  private async complete({ material, group }: Opened): Promise<void> {
+    const { keeper, document } = material;
+    const { state, log } = group.runtime.deps;
+    await log.start();
+    await keeper.follow(state, document.nodeId);
+    await register(group.runtime, this.system.options.encryption);
+  }
+
+  /** False if the replay itself has to write the keyring file. */
+  private mayServeReads({ material, group }: Opened): boolean {
+    return !material.first && !material.rebuilt && group.reconciled.kind === "consistent";
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * Rebuilds a lost sidecar from the store. The store's control records name every key, with its
+ * wraps in readable form. The KEKs open these wraps. With the keys the store is opened and every
+ * MAC verified, and only then open.ts writes the file. Before the first flush, the first log entry
+ * contains the same data.
+ *
+ * Hazard: an epoch that was used before. The lost file counted the epochs. The rebuild takes them
+ * from the writer registry, which has every incarnation that ever sealed anything, because a
+ * registration is applied before anything is sealed under it. It adds a margin for incarnations
+ * that were planned but never registered. Even a repeated epoch would repeat no nonce, because each
+ * incarnation and each segment has its own random salt, and so its own subkey
+ * (docs/formats/sidecar.md).
+ * @module
+ */
+import { equalBytes } from "../base/bytes.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { Disk } from "../base/ports.ts";
+import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import type { SidecarDocument, SidecarKey } from "../control/document.ts";
+import type { Encryption } from "../control/guards.ts";
+import { documentOf } from "../control/keyring-file.ts";
+import { epochMax, identityOf } from "../control/planning.ts";
+import { planRebuild } from "../control/reconcile.ts";
+import { fromRecords } from "../control/restore.ts";
+import { controlRows } from "../control/row-text.ts";
+import { type KekWaiting, waitForKek } from "../crypto/kek/kek-retry.ts";
+import type { Keystore } from "../crypto/keystore.ts";
+import { type Bootstrap, bootstrapIn, controlOpcodes } from "../formats/codec/control.ts";
+import { decodeKeyChange } from "../formats/codec/key-change.ts";
+import { entryHeaderBytes } from "../formats/codec/log-entry.ts";
+import type { Primitives } from "../platform/crypto/primitives.ts";
+import { systemScheduler } from "../platform/process/scheduler.ts";
+import { keyringGroup } from "../replica/api/data-directory.ts";
+import { readLocalRows } from "../replica/keystate/local-records.ts";
+import { openSegmentLog, type SegmentLog } from "../storage/log/segments/open.ts";
+import { clusterOfLog } from "../storage/log/segments/salvage.ts";
+import { salvageControls } from "../storage/store/segments/recovery/salvage.ts";
+
+/** Margin for incarnations that were planned but never registered, by consecutive failed starts. */
+const epochJump = 16;
+const noLog = { first: 1, last: 0 } as const;
+
+export interface RebuildInput {
+  readonly disk: Disk;
+  readonly dataDir: string;
+  readonly primitives: Primitives;
+  readonly keks: readonly Kek[];
+  readonly waiting?: KekWaiting | undefined;
+  readonly encryption: Encryption;
+  /** From the configuration, and from an authentic but older sidecar. */
+  readonly nodeId: string | null;
+  readonly formerNodeId: string | null;
+  /** The node that served the database, from the state directory. */
+  readonly servedBy: string | null;
+  readonly inCluster: boolean;
+  /** True if nothing will be sealed under the node id. The id may then stay unknown. */
+  readonly reading: boolean;
+}
+
+/**
+ * Returns the document, and adds its keys to the keystore. Writes nothing. Verifies only that the
+ * KEKs open the wraps. The caller must open the store with the document, and compare the two.
+ * @throws SIDECAR_MISSING, NODE_ID_UNKNOWN, NODE_ID_CHANGED, CONTROL_RECORDS_DAMAGED, STORE_*,
+ *   FILE_*, FORMAT_*, LOG_*, KEK_*, KEY_WRAP_DAMAGED, ENCRYPTION_*.
+ */
+export async function rebuildDocument(
+  input: RebuildInput,
+  keystore: Keystore,
+): Promise<SidecarDocument> {
+  const document = plan(input);
+  if (document.clear !== null)
+    keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
+  if (document.keys.size === 0) return document;
+  const keys = wrappedKeys(document.keys);
+  const open = () => unwrapAll(keys, document.cluster, input.keks);
+  moveToKeystore(await waitForKek(open, input.waiting), keystore);
+  return document;
+}
+
+function plan(input: RebuildInput): SidecarDocument {
+  const { disk, dataDir, primitives, encryption } = input;
+  const { group, store } = keyringGroup(dataDir);
+  const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
+  const salvaged = salvageControls(disk, store);
+  const rows = controlRows(salvaged?.controls ?? []);
+  const state = fromRecords(rows, { sha256, group });
+  if (salvaged !== null && state.cluster !== null && !equalBytes(state.cluster, salvaged.cluster))
+    throw new StrongroomError("STORE_FOREIGN", "its control records belong to another cluster");
+  const local = readLocalRows(salvaged?.controls ?? []);
+  const log = state.bootstrapped ? noLog : (openedLog(input) ?? noLog);
+  if (planRebuild(state, log, encryption) === "log") return fromLog(input, local.nodeId);
+  const wrote = (full: bigint): boolean =>
+    [...state.writers.values()].some(({ fullNodeId }) => fullNodeId === full);
+  const nodeId = nodeIdFor(input, local.nodeId, wrote);
+  const { node16 } = identityOf(nodeId);
+  const epochs = (keyId: number): number => beyond(state.writer(keyId, node16)?.lastSeen ?? 0);
+  const document = documentOf(state, nodeId, epochs);
+  if (document === null) throw new StrongroomError("SIDECAR_MISSING");
+  return document;
+}
+
+/** An epoch after every planned one; 0 for a key under which this node never wrote. */
+function beyond(lastSeen: number): number {
+  if (lastSeen === 0) return 0;
+  return Math.max(lastSeen, Math.min(lastSeen + epochJump, epochMax - epochJump));
+}
+
+/**
+ * Finds the node id. The store contains it, unless the store was written before that row existed.
+ * Then the configured id, or that of the last node that served, is used if that node has written
+ * here.
+ */
+function nodeIdFor(
+  { nodeId, formerNodeId, servedBy, reading, inCluster }: RebuildInput,
+  stored: string | null,
+  wrote: (fullNodeId: bigint) => boolean,
+): string {
+  // A snapshot contains the id of the node that sent it.
+  const known = inCluster ? (formerNodeId ?? stored) : (stored ?? formerNodeId);
+  if (known !== null && nodeId !== null && known !== nodeId)
+    throw new StrongroomError("NODE_ID_CHANGED", `created by node ${known}`);
+  const id = known ?? nodeId ?? servedBy;
+  if (id === null && reading) return "";
+  if (id === null) throw new StrongroomError("NODE_ID_UNKNOWN");
+  if (wrote(identityOf(id).fullNodeId)) return id;
+  if (known === null && nodeId === null) throw new StrongroomError("NODE_ID_UNKNOWN");
+  throw new StrongroomError("NODE_ID_CHANGED", `node ${id} never wrote here`);
+}
+
+/** Opens the log only for reading. The log changes nothing before it is started. */
+function openedLog({ disk, dataDir }: RebuildInput): SegmentLog | null {
+  const { group, log: directory } = keyringGroup(dataDir);
+  const cluster = clusterOfLog(disk, directory);
+  if (cluster === null) return null;
+  return openSegmentLog({ disk, directory, cluster, group, scheduler: systemScheduler });
+}
+
+/**
+ * Rebuilds the document from the first log entry, which made the keys. The store is empty, so the
+ * whole log will be replayed.
+ */
+function fromLog(input: RebuildInput, stored: string | null): SidecarDocument {
+  const log = openedLog(input);
+  const first = log === null ? undefined : [...log.read(log.first, log.first)][0];
+  if (first === undefined) throw new StrongroomError("SIDECAR_MISSING");
+  const none = { appliedIndex: 0, storageCutover: 0, logCutover: 0 };
+  const bootstrap = bootstrapIn(first.entry);
+  if (bootstrap !== null) {
+    const { registrations } = bootstrap;
+    const cluster = Buffer.from(bootstrap.cluster);
+    const wrote = (full: bigint) => registrations.some(({ fullNodeId }) => fullNodeId === full);
+    const nodeId = nodeIdFor(input, stored, wrote);
+    return { nodeId, cluster, ...none, keys: keysOf(bootstrap), clear: null };
+  }
+  const isChange = first.entry[entryHeaderBytes] === controlOpcodes.keyChange;
+  const change = isChange ? decodeKeyChange(first.entry.subarray(entryHeaderBytes + 1)) : null;
+  if (change?.kind !== "clear-index-key") throw new StrongroomError("SIDECAR_MISSING");
+  const { cluster, keyId, raw, registration } = change;
+  const nodeId = nodeIdFor(input, stored, (full) => registration.fullNodeId === full);
+  const clear = { keyId, raw: Buffer.from(raw), localEpoch: beyond(registration.epoch) };
+  return { nodeId, cluster: Buffer.from(cluster), ...none, keys: new Map(), clear };
+}
+
+function keysOf(bootstrap: Bootstrap): Map<number, SidecarKey> {
+  const keys = new Map<number, SidecarKey>();
+  for (const purpose of ["storage", "log", "index"] as const) {
+    const { keyId, wraps } = bootstrap[purpose];
+    const registered = bootstrap.registrations.find(({ dek }) => dek === keyId);
+    const localEpoch = beyond(registered?.epoch ?? 0);
+    keys.set(keyId, { purpose, wraps, created: 0, localEpoch, state: "active" });
+  }
+  return keys;
+}

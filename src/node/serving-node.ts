@@ -1,0 +1,172 @@
+/**
+ * A node that serves. It owns the timer for periodic work, and the entry points for clients, key
+ * operations, status and metrics. `openNode` creates it.
+ * @module
+ */
+import { assert } from "../base/assert.ts";
+import { KeyForwarding } from "../cluster/key-forwarding.ts";
+import type { Membership } from "../cluster/membership.ts";
+import { keyOperations } from "../key-management/operations.ts";
+import { type VerifyProgress, verifyNode } from "../key-management/verify-node.ts";
+import type { NodeStatus, RotateResult } from "../replica/api/api.ts";
+import type { KeyOperations } from "../replica/api/key-api.ts";
+import type { ClusterMembership } from "../replica/api/peer-api.ts";
+import type { GroupEngine } from "../replica/engine.ts";
+import { metricsOf, type NodeMetrics } from "../replica/metrics.ts";
+import type { NodeContext } from "../replica/node-context.ts";
+import type { GroupRuntime } from "../replica/replica.ts";
+import { statusOf } from "../replica/status.ts";
+import { type Close, closeAll } from "./checks.ts";
+import type { Joined, MemberOpening } from "./open-member.ts";
+import { beginServing, completeLater } from "./reads-first.ts";
+
+/** A node in this process. */
+export interface StrongroomNode {
+  /** A node of a cluster replaces it when it takes the state of another node. */
+  readonly engine: GroupEngine;
+  /** Called after each change of `engine`. */
+  onEngine: (engine: GroupEngine) => void;
+  /** Null if the node has its own log. */
+  readonly cluster: ClusterMembership | null;
+  readonly keys: KeyOperations;
+  status(): NodeStatus;
+  rotate(purpose: "storage" | "log"): Promise<RotateResult>;
+  checkpoint(): Promise<void>;
+  /** Verifies store and log while the node serves. `bytesPerSecond` 0 means 64 MiB. */
+  verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
+  /** The data for metrics. */
+  metrics(): NodeMetrics;
+  /** Flushes and closes everything. Idempotent. */
+  close(): Promise<void>;
+}
+
+/** The part of a node that is a member of a cluster. */
+interface ServingMember {
+  readonly opening: MemberOpening;
+  readonly membership: Membership;
+  /** Opens the group again, with the state of another node if necessary. */
+  enter(): Promise<Joined>;
+  /** Ends `enter`, which then throws NODE_STOPPING. */
+  cancel(): void;
+}
+
+/** Pause after a failed attempt to enter the cluster again. */
+const retryMs = 1000;
+
+export class ServingNode implements StrongroomNode {
+  engine!: GroupEngine;
+  readonly keys: KeyOperations;
+  onEngine: (engine: GroupEngine) => void = () => {};
+  readonly cluster: ClusterMembership | null;
+  private readonly node: NodeContext;
+  /** The group whose log holds the keyring. */
+  private keyring!: GroupRuntime;
+  /** The key operations of this node alone. */
+  private ownKeys!: KeyOperations;
+  private readonly closers: Close[];
+  private readonly member: ServingMember | null;
+  private rejoining: Promise<void> = Promise.resolve();
+  private closing: Promise<void> | null = null;
+
+  /**
+   * @param group - The only group of the node.
+   * @param closers - Close the parts of the node, the last one first.
+   * @param complete - The rest of the start, if the disk has no space for it. Until then the node
+   *   serves only reads.
+   * @param member - Null if the log is embedded.
+   * @throws KEY_POLICY_INVALID.
+   */
+  constructor(
+    node: NodeContext,
+    group: GroupRuntime,
+    closers: Close[],
+    complete: (() => Promise<void>) | null,
+    member: ServingMember | null,
+  ) {
+    this.node = node;
+    this.closers = closers;
+    this.member = member;
+    this.cluster = member?.opening.view ?? null;
+    this.use(group);
+    this.keys = member === null ? this.ownKeys : this.forwardedKeys(member);
+    if (complete === null) this.serve(group, member?.membership ?? null);
+    else
+      void completeLater(group, complete).then((done) => {
+        if (done) this.serve(group, null);
+      });
+    if (member !== null) member.opening.onGroup = (next) => this.use(next);
+  }
+
+  /** Answers clients and operators from this group. */
+  private use(group: GroupRuntime): void {
+    this.keyring = group;
+    this.engine = group.engine;
+    this.ownKeys = keyOperations(group);
+    this.onEngine(this.engine);
+  }
+
+  private forwardedKeys({ opening: { view } }: ServingMember): KeyOperations {
+    const { cluster, scheduler } = this.node;
+    assert(cluster !== null);
+    const { peers } = cluster;
+    const local = (): KeyOperations => this.ownKeys;
+    const appliedIndex = (): number => this.keyring.machine.appliedIndex;
+    return new KeyForwarding({ local, view, peers, scheduler, appliedIndex }).operations;
+  }
+
+  private serve(group: GroupRuntime, membership: Membership | null): void {
+    this.closers.push(beginServing(group, membership));
+    group.reopen = () => {
+      this.rejoining = this.rejoin();
+      return this.rejoining;
+    };
+    void membership?.ended.then(() => (membership.isLeftBehind ? group.reopen() : null));
+  }
+
+  /** Opens the group again, with the data of another node if its own is too old. */
+  private async rejoin(): Promise<void> {
+    const { member, node } = this;
+    while (member !== null && this.closing === null) {
+      try {
+        const { runtime, membership } = await member.enter();
+        this.serve(runtime, membership);
+        return;
+      } catch (error) {
+        if (this.closing !== null) return;
+        node.alarm("rejoin-failed", (error as Error).message);
+        await node.scheduler.delay(retryMs);
+      }
+    }
+  }
+
+  status(): NodeStatus {
+    return statusOf(this.keyring);
+  }
+
+  rotate(purpose: "storage" | "log"): Promise<RotateResult> {
+    return this.keys.rotate(this.node.random.bytes(16).toString("hex"), purpose, 0);
+  }
+
+  checkpoint(): Promise<void> {
+    return this.engine.checkpoint();
+  }
+
+  verify(bytesPerSecond: number): AsyncIterable<VerifyProgress> {
+    return verifyNode(this.keyring, bytesPerSecond);
+  }
+
+  metrics(): NodeMetrics {
+    return metricsOf(this.keyring);
+  }
+
+  close(): Promise<void> {
+    this.closing ??= this.end();
+    return this.closing;
+  }
+
+  private async end(): Promise<void> {
+    this.member?.cancel();
+    await this.rejoining;
+    await closeAll(this.closers);
+  }
+}

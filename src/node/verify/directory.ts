@@ -1,0 +1,169 @@
+/**
+ * Checks a data directory for `verify`. It opens the keyring file, the KEKs and the keys as a start
+ * does, then checks the store, the log, and whether all three have the same history. Writes
+ * nothing. The caller holds the directory's lock.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Disk, Random } from "../../base/ports.ts";
+import type { Kek } from "../../control/deks.ts";
+import { bornEncrypted } from "../../control/document.ts";
+import type { Encryption } from "../../control/guards.ts";
+import { readSidecar } from "../../control/keeper.ts";
+import { openKeks } from "../../crypto/kek/kek-set.ts";
+import type { Keystore } from "../../crypto/keystore.ts";
+import type { Primitives } from "../../platform/crypto/primitives.ts";
+import { type GroupPlace, holdsData, keyringGroup } from "../../replica/api/data-directory.ts";
+import { StorageKeyProvider } from "../../replica/keystate/storage-keys.ts";
+import { recoverLog } from "../../storage/log/segments/recover.ts";
+import { readState } from "../../storage/store/segments/format/manifest.ts";
+import { type KeyMaterial, openKeyMaterial, type Rebuild } from "../key-material.ts";
+import { checkKnown } from "../known-database.ts";
+import { Findings, type VerifyResult } from "./findings.ts";
+import { verifyHistory } from "./history.ts";
+import { verifyLog } from "./log.ts";
+import { verifyStore } from "./store.ts";
+
+export interface VerifyDeps {
+  readonly disk: Disk;
+  readonly random: Random;
+  readonly primitives: Primitives;
+  /** State directory, which contains the identity of the expected database; empty: none. */
+  readonly stateDir: string;
+}
+
+/** Options that `openKeyMaterial` requires but does not use when it only reads. */
+const unused = { keks: [], cacheBytes: 0, compress: false, valueBytesMax: 0 } as const;
+
+class DirectoryCheck {
+  private readonly deps: VerifyDeps;
+  private readonly dataDir: string;
+  private readonly keks: readonly Kek[];
+  private readonly findings: Findings;
+  private readonly group: GroupPlace;
+
+  constructor(deps: VerifyDeps, dataDir: string, keks: readonly Kek[], findings: Findings) {
+    this.deps = deps;
+    this.dataDir = dataDir;
+    this.keks = keks;
+    this.findings = findings;
+    this.group = keyringGroup(dataDir);
+  }
+
+  async run(): Promise<void> {
+    const foundation = await this.found();
+    try {
+      this.judgePlace(foundation);
+      await this.check(foundation);
+    } finally {
+      foundation.keystore.close();
+    }
+    this.findings.count("keys", foundation.document.keys.size);
+  }
+
+  /** Checks that this is the same database as at the last start. */
+  private judgePlace({ document }: KeyMaterial): void {
+    const { dataDir, findings } = this;
+    const { disk, stateDir } = this.deps;
+    if (stateDir === "") return;
+    try {
+      checkKnown(disk, { stateDir, dataDir }, document);
+    } catch (error) {
+      if (!isStrongroomError(error, "DATA_DIR_EXCHANGED")) throw error;
+      findings.addWhole(error);
+    }
+  }
+
+  /** Opens the keys from the keyring file, or from the store if a start would rebuild the file. */
+  private async found(): Promise<KeyMaterial> {
+    const { dataDir, findings } = this;
+    const sidecar = readSidecar(this.deps.disk, dataDir);
+    if (sidecar === null) {
+      findings.count("keyring file missing, a start rebuilds it (no damage)");
+      return this.rebuilt();
+    }
+    const { clear, nodeId } = sidecar.document;
+    const encryption = clear === null ? "migrate" : "off";
+    const foundation = await this.lay(encryption, null);
+    if (!this.isOlderThanStore(foundation)) return foundation;
+    foundation.keystore.close();
+    findings.count("keyring file older than the store, a start rebuilds it (no damage)");
+    return this.lay(encryption, { formerNodeId: nodeId });
+  }
+
+  /** Without the keyring file, only the store says whether the data is encrypted: try both. */
+  private async rebuilt(): Promise<KeyMaterial> {
+    try {
+      return await this.lay("off", null);
+    } catch (error) {
+      if (!isStrongroomError(error, "ENCRYPTION_OFF_OVER_SEALED")) throw error;
+      return this.lay("migrate", null);
+    }
+  }
+
+  private lay(encryption: Encryption, rebuild: Rebuild | null): Promise<KeyMaterial> {
+    const { deps, dataDir, keks } = this;
+    const options = { ...unused, dataDir, encryption };
+    return openKeyMaterial(options, { ...deps, keks, reading: true }, rebuild);
+  }
+
+  /** True if the store uses a key that is missing from the keyring file. */
+  private isOlderThanStore({ document, keystore }: KeyMaterial): boolean {
+    const { disk, primitives } = this.deps;
+    const { directory, keys, place } = this.source(document.cluster, keystore);
+    try {
+      const read = readState(primitives, keys, disk, directory, place);
+      const segments = read?.state.segments ?? [];
+      return segments.some(({ keyId }) => keyId !== 0 && !keystore.has(keyId));
+    } catch (error) {
+      // Other problems of the manifest are reported when the store is verified.
+      return isStrongroomError(error, "CRYPTO_KEY_UNKNOWN");
+    }
+  }
+
+  private source(cluster: Buffer, keystore: Keystore) {
+    const { group, store } = this.group;
+    return {
+      directory: store,
+      keys: new StorageKeyProvider(keystore, group, 0, true),
+      place: { cluster, group },
+    };
+  }
+
+  private async check(foundation: KeyMaterial): Promise<void> {
+    const { keks, findings } = this;
+    const { disk, primitives } = this.deps;
+    const { document, keystore, macs } = foundation;
+    const source = { ...this.source(document.cluster, keystore), disk, primitives };
+    const { place } = source;
+    const requireSealed = bornEncrypted(document);
+    const requireCutover = document.storageCutover > 0 && !requireSealed;
+    const store = verifyStore({ ...source, requireSealed, requireCutover }, findings);
+    const { group, log: directory } = this.group;
+    const survey = findings.attempt(directory, () => recoverLog(disk, directory, place));
+    if (survey === undefined) return;
+    const { recovered, loads } = store;
+    // This comes first because it may find keys that encrypt entries of the log.
+    const shared = { disk, primitives, foundation, survey };
+    if (recovered !== null) await verifyHistory({ ...shared, group, keks, recovered }, findings);
+    const log = { disk, primitives, directory, place, keystore, macs, loads, survey };
+    verifyLog(log, findings);
+  }
+}
+
+/** @throws DATA_DIR_EMPTY, SIDECAR_*, KEK_*: the directory cannot be opened at all. */
+export async function verifyDirectory(
+  deps: VerifyDeps,
+  dataDir: string,
+  specs: readonly string[],
+): Promise<VerifyResult> {
+  if (!holdsData(deps.disk, dataDir)) throw new StrongroomError("DATA_DIR_EMPTY", dataDir);
+  const findings = new Findings(dataDir);
+  const opened = await openKeks(specs);
+  try {
+    await new DirectoryCheck(deps, dataDir, opened.keks, findings).run();
+  } finally {
+    opened.close();
+  }
+  return findings;
+}

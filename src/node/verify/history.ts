@@ -1,0 +1,179 @@
+/**
+ * Checks that the keyring file, the store and the log have the same history, by the rules of a
+ * start: the store's control records must match the keyring file, the log must continue the store's
+ * last commit, and the control entries of the log must lead to the state of the keyring file. Each
+ * part may be intact while another is missing or from a different moment; acknowledged writes are
+ * then lost, and no start serves the data. Only reads. Keys that only the log or the store name are
+ * added to the keystore. See docs/formats/sidecar.md.
+ * @module
+ */
+import type { GroupId, LogIndex } from "../../base/brand.ts";
+import { equalBytes } from "../../base/bytes.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
+import { advance, advancePassed, classifyRead, needSameHistory } from "../../control/admit.ts";
+import { applyControl, readSkip } from "../../control/apply.ts";
+import {
+  bootstrapDeks,
+  type Kek,
+  moveToKeystore,
+  unwrapDek,
+  type WrappedDek,
+} from "../../control/deks.ts";
+import { verifierOf } from "../../control/macs.ts";
+import type { ControlEntry } from "../../control/outcome.ts";
+import { confirmReplayed, reconcile } from "../../control/reconcile.ts";
+import { fromRecords } from "../../control/restore.ts";
+import { controlRows } from "../../control/row-text.ts";
+import type { ControlState } from "../../control/state.ts";
+import { bootstrapIn, isControlOpcode } from "../../formats/codec/control.ts";
+import type { Skip } from "../../formats/codec/key-change.ts";
+import {
+  entryHeaderBytes,
+  entryHeaderIn,
+  logDigestOf,
+  readEntryHeader,
+} from "../../formats/codec/log-entry.ts";
+import type { Primitives } from "../../platform/crypto/primitives.ts";
+import { readLocalRows } from "../../replica/keystate/local-records.ts";
+import type { LogEntry } from "../../storage/log/log.ts";
+import { readEntries } from "../../storage/log/segments/reader.ts";
+import type { RecoveredLog } from "../../storage/log/segments/recover.ts";
+import type { Recovered } from "../../storage/store/segments/recovery/recover.ts";
+import { checkLogMatchesStore } from "../checks.ts";
+import type { KeyMaterial } from "../key-material.ts";
+import type { Findings } from "./findings.ts";
+
+export interface HistoryInput {
+  readonly group: GroupId;
+  readonly disk: Disk;
+  readonly primitives: Primitives;
+  readonly foundation: KeyMaterial;
+  readonly keks: readonly Kek[];
+  readonly recovered: Recovered;
+  readonly survey: RecoveredLog;
+}
+
+class HistoryCheck {
+  private readonly input: HistoryInput;
+  private readonly state: ControlState;
+  /** Entries that an operator told this node to skip, by index. */
+  private readonly skips = new Map<number, Skip>();
+
+  /** @throws CONTROL_RECORDS_DAMAGED, SIDECAR_FOREIGN, SIDECAR_OTHER_NODE. */
+  constructor(input: HistoryInput) {
+    const { group, primitives, foundation, recovered } = input;
+    const { cluster, nodeId } = foundation.document;
+    const records = [...recovered.storeState.controls.live()];
+    const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
+    this.input = input;
+    this.state = fromRecords(controlRows(records), { sha256, group }, cluster);
+    const stored = readLocalRows(records).nodeId;
+    if (stored !== null && stored !== nodeId)
+      throw new StrongroomError("SIDECAR_OTHER_NODE", `the store belongs to node ${stored}`);
+  }
+
+  /** @throws the error that would refuse a start; KEK_*. */
+  async run(): Promise<void> {
+    const { state } = this;
+    const { sha256 } = state.deps;
+    const { foundation, recovered, survey } = this.input;
+    const { document } = foundation;
+    const encryption = document.clear === null ? "migrate" : "off";
+    if (reconcile(document, state, encryption).kind === "rewrite")
+      for (const { id, state: of } of state.keys.values())
+        if (of !== "retired") await this.learn(id);
+    const first = (survey.state?.firstIndex ?? 1) as LogIndex;
+    const last = survey.last as LogIndex;
+    const log = { first, last, follow: (from: number, to: number) => this.read(from, to) };
+    await checkLogMatchesStore(log, recovered.durable, sha256);
+    state.logDigest = recovered.durable.logDigest;
+    await this.replay(recovered.durable.appliedIndex + 1);
+    confirmReplayed(document, state, encryption);
+    // A keyring file that is behind after the replay must be an older one of this history.
+    reconcile(document, state, encryption);
+  }
+
+  private read(from: number, to: number = this.input.survey.last): Generator<LogEntry> {
+    const { disk, survey } = this.input;
+    return readEntries(disk, survey.files, from, to);
+  }
+
+  /** Applies the effects of entries after the last commit to keys and sessions. */
+  private async replay(from: number): Promise<void> {
+    const { state } = this;
+    this.readSkips(from);
+    for (const { index, entry } of this.read(from)) {
+      const skip = this.skips.get(index);
+      const passed = skip !== undefined && equalBytes(skip.digest, state.deps.sha256(entry));
+      const header = passed ? entryHeaderIn(entry) : readEntryHeader(entry);
+      if (!passed && header !== null) needSameHistory(state, header, index);
+      state.logDigest = passed ? skip.next : logDigestOf(entry, state.deps.sha256);
+      if (header === null) continue;
+      const control = controlOf(index, entry);
+      if (passed) advancePassed(state, header);
+      else if (control !== null) await this.control(control, entry);
+      else if (classifyRead(state, header, index) === "apply") advance(state, header);
+    }
+  }
+
+  private async control(entry: ControlEntry, whole: Buffer): Promise<void> {
+    const { state } = this;
+    const { macs, keystore } = this.input.foundation;
+    const bootstrap = state.bootstrapped ? null : bootstrapIn(whole);
+    if (bootstrap !== null)
+      for (const key of bootstrapDeks(bootstrap)) await this.open(key, bootstrap.cluster);
+    const { outcome, effects } = applyControl(state, entry, verifierOf(macs));
+    if (outcome.kind === "halt")
+      throw new StrongroomError(outcome.code, `log entry ${entry.index}: ${outcome.detail}`);
+    const clear = effects.clearIndexKey;
+    if (clear !== null) keystore.add(clear.keyId, "index", clear.raw);
+    for (const keyId of effects.unwrap) await this.learn(keyId);
+    // This entry may have added the key that signed a skip.
+    if (state.keyringIndex === entry.index) this.readSkips(entry.index + 1);
+  }
+
+  private readSkips(from: number): void {
+    const verify = verifierOf(this.input.foundation.macs);
+    for (const { index, entry } of this.read(from)) {
+      const control = controlOf(index, entry);
+      const skip = control === null ? null : readSkip(this.state, control, verify);
+      if (skip !== null) this.skips.set(skip.index, skip);
+    }
+  }
+
+  /** Opens a key that is missing from the keyring file. */
+  private async learn(keyId: number): Promise<void> {
+    const { cluster, keys } = this.state;
+    const row = keys.get(keyId);
+    if (row === undefined || cluster === null) throw new StrongroomError("CRYPTO_KEY_UNKNOWN");
+    await this.open({ keyId: row.id, purpose: row.purpose, wraps: row.wraps }, cluster);
+  }
+
+  private async open(key: WrappedDek, cluster: Uint8Array): Promise<void> {
+    const { foundation, keks } = this.input;
+    if (foundation.keystore.has(key.keyId)) return;
+    moveToKeystore([{ ...key, raw: await unwrapDek(key, cluster, keks) }], foundation.keystore);
+  }
+}
+
+/** Null if it is not a control entry. */
+function controlOf(index: number, entry: Buffer): ControlEntry | null {
+  const header = entryHeaderIn(entry);
+  const opcode = entry[entryHeaderBytes] as number;
+  if (header?.keyId !== 0 || !isControlOpcode(opcode)) return null;
+  return { index, header, opcode, body: entry.subarray(entryHeaderBytes + 1) };
+}
+
+/**
+ * Records every error that would refuse a start as damage.
+ * @throws KEK_*: the keys cannot be opened at all.
+ */
+export async function verifyHistory(input: HistoryInput, findings: Findings): Promise<void> {
+  try {
+    await new HistoryCheck(input).run();
+  } catch (error) {
+    if (isStrongroomError(error) && (error as StrongroomError).code.startsWith("KEK_")) throw error;
+    findings.addWhole(error);
+  }
+}

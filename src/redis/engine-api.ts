@@ -1,7 +1,0 @@
-/**
- * The interface between connections and the node. It is defined in `node`, which implements it and
- * must not import this folder.
- * @module
- */
-export type * from "../node/engine-api.ts";
-export { pipelinePrefetchMax } from "../node/engine-api.ts";

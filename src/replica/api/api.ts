@@ -1,0 +1,104 @@
+/**
+ * The interface of a running node for its servers, the command line and the library.
+ * @module
+ */
+import type { Encryption } from "../../control/guards.ts";
+
+/** Settings of a node. Sizes are in bytes. Each setting is a flag of `serve` with the same name. */
+export interface NodeOptions {
+  readonly dataDir: string;
+  /** Directory that records which database `dataDir` holds. Default: `~/.strongroom`. */
+  readonly stateDir?: string;
+  /** KEK specs, `file:PATH` or `env:NAME`. Every KEK in the list wraps every new DEK. */
+  readonly keks: readonly string[];
+  readonly encryption: Encryption;
+  /** Limit of the resident set. Default 256 MiB. */
+  readonly cacheBytes: number;
+  /** Compress string values of 4 KiB or more with zstd before sealing. */
+  readonly compress: boolean;
+  /** Ignore a sidecar that fails verification, and rebuild it from the store. */
+  readonly rebuildSidecar?: boolean;
+  /** Continue a shared log that has lost entries with the state of this node. */
+  readonly continueLog?: boolean;
+  /** Refuse any other database than the one with this id, and never create one. 32 hex digits. */
+  readonly clusterId?: string | undefined;
+  /** Do not hand over to spread the leaders of the groups over the machines. */
+  readonly keepsLeader?: boolean;
+  /** Name of this node. Default: generated once and kept in the data directory. */
+  readonly nodeId?: string;
+  /** Largest value in bytes (proto-max-bulk-len). Default 512 MiB. */
+  readonly valueBytesMax: number;
+  /** Units of work after which a script ends, 100,000 to 2^31 - 1. Default 200,000,000. */
+  readonly luaFuelMax?: number;
+  /**
+   * `guarded` (default): the node refuses writes while its clock is hours away from the last
+   * commit.
+   * `trusted`: the operator has checked the clock.
+   */
+  readonly clock?: "guarded" | "trusted";
+  /** Unflushed bytes at which a flush to the store starts. Default 16 MiB. */
+  readonly flushBytes?: number;
+  /** Longest time that a change stays unflushed. Default 2000 ms. */
+  readonly flushIntervalMs?: number;
+  /** The node stops proposing writes above this many unflushed bytes. Default 256 MiB. */
+  readonly pinnedBytes?: number;
+  /** Limits at which keys are rotated: `30d`, `storage:100gb`, `log:1000000writes`. */
+  readonly rotateAfter?: readonly string[];
+  /** Rotate the storage key and the log key once the node serves. */
+  readonly rotateOnStartup?: boolean;
+  /** Size at which a store segment is closed. */
+  readonly segmentBytes?: number;
+  /** Size at which a log file is closed. */
+  readonly logFileBytes?: number;
+  /** Seal and write store runs in a worker thread. Tests may turn this off. Default true. */
+  readonly worker?: boolean;
+}
+
+export interface KeyStatus {
+  readonly id: number;
+  readonly purpose: "storage" | "log" | "index";
+  readonly state: "active" | "decrypt-only" | "fenced" | "retired";
+  readonly bytes: number;
+  readonly records: number;
+}
+
+export interface NodeStatus {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  readonly encryption: boolean;
+  readonly state: "serving" | "halted" | "stopping";
+  readonly haltReason?: string;
+  /** The error that a write would get now: a full disk, a wrong clock, a halt. Absent if none. */
+  readonly writesRefused?: string;
+  readonly appliedIndex: number;
+  readonly durableIndex: number;
+  readonly log: { readonly first: number; readonly last: number; readonly bytes: number };
+  readonly store: { readonly bytes: number; readonly deadBytes: number; readonly segments: number };
+  readonly resident: {
+    readonly bytes: number;
+    readonly limit: number;
+    readonly dirtyBytes: number;
+  };
+  readonly active: { readonly storage: number; readonly log: number; readonly index: number };
+  readonly keys: readonly KeyStatus[];
+  readonly primitives: "native" | "node";
+  /** Absent for a node with an embedded log. */
+  readonly cluster?: ClusterStatus;
+}
+
+export interface ClusterStatus {
+  readonly role: "leader" | "follower";
+  /** Id of the node that leads; null if there is none. */
+  readonly leader: string | null;
+  /** Ids of the KEKs that the node has opened. */
+  readonly kekIds: readonly string[];
+  /** Ids of the keys that the node has unwrapped. */
+  readonly heldKeys: readonly number[];
+  /** The reason why the node could not encrypt its data; null if it could. */
+  readonly incapable: string | null;
+}
+
+export interface RotateResult {
+  readonly keyId: number;
+  readonly appliedIndex: number;
+}

@@ -1,0 +1,88 @@
+/**
+ * Names of the files and directories inside the data directory. They contain no user data.
+ * @module
+ */
+import type { GroupId } from "../../base/brand.ts";
+import type { Disk } from "../../base/ports.ts";
+import { isDiskFull } from "../../formats/files/batch-file.ts";
+
+export const folders = {
+  /** A file that exists while the store is being replaced by a snapshot of another node. */
+  incoming: "incoming",
+  lock: "lock",
+  log: "log",
+  reserve: "reserve",
+  /** Hard links to the files of the store while another node reads them. */
+  snapshot: "snapshot",
+  store: "store",
+} as const;
+
+/** All names that this program creates in a data directory. */
+export const knownNames: readonly string[] = [
+  "encryption",
+  folders.incoming,
+  folders.lock,
+  folders.log,
+  folders.reserve,
+  folders.snapshot,
+  folders.store,
+];
+
+/** The directories of a group, and its number, which every file and encrypted record names. */
+export interface GroupPlace {
+  readonly group: GroupId;
+  readonly log: string;
+  readonly store: string;
+}
+
+/** The place of the group whose log holds the keyring. An embedded node has no other group. */
+export function keyringGroup(dataDir: string): GroupPlace {
+  return {
+    group: 0 as GroupId,
+    log: `${dataDir}/${folders.log}`,
+    store: `${dataDir}/${folders.store}`,
+  };
+}
+
+/** True if there is a log, a store or a sidecar. A failed start may leave other files. */
+export function holdsData(disk: Disk, dataDir: string): boolean {
+  const filled = (name: string): boolean => disk.list(`${dataDir}/${name}`).length > 0;
+  const sidecar = `${dataDir}/encryption/keys.json`;
+  return filled(folders.log) || filled(folders.store) || disk.status(sidecar) !== null;
+}
+
+/**
+ * Records in the lock file that a database was created here. A first start that failed leaves the
+ * lock file empty. The text remains if somebody deletes everything else, so the loss can be
+ * reported. If the disk is full, a later start writes the text.
+ */
+export function markUsed(disk: Disk, dataDir: string): void {
+  if (isUsed(disk, dataDir)) return;
+  const file = disk.open(`${dataDir}/${folders.lock}`, { mode: "write" });
+  try {
+    file.write(Buffer.from("This directory holds a Strongroom database.\n"), 0);
+    file.sync();
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+  } finally {
+    file.close();
+  }
+}
+
+/** True if a database was ever created in the directory, even if its files are gone. */
+export function isUsed(disk: Disk, dataDir: string): boolean {
+  return (disk.status(`${dataDir}/${folders.lock}`)?.bytes ?? 0) > 0;
+}
+
+/** Marks the store as incomplete or useless. The next start of a cluster's node deletes it. */
+export function markIncoming(disk: Disk, dataDir: string): void {
+  disk.replaceFile(`${dataDir}/${folders.incoming}`, Buffer.alloc(0));
+}
+
+/** fsck(8) creates this directory at the root of a volume. */
+const ofVolumes = "lost+found";
+
+/** Names in the directory that neither this program nor a file system creates. */
+export function foreignNames(disk: Disk, dataDir: string): string[] {
+  return disk.list(dataDir).filter((name) => !knownNames.includes(name) && name !== ofVolumes);
+}

@@ -1,0 +1,219 @@
+/**
+ * The key operations of a running node. The admin service and the command line use this interface.
+ *
+ * An operation that changes keys is a log entry. The node verifies it before it proposes it, and
+ * the result is the index at which it was applied. An operation on this node's files only (rewrite,
+ * resync) is durable in the node's store. Each operation carries a request id. A repeated request
+ * id returns the first result, also after a restart.
+ * @module
+ */
+import type { KekHealth } from "../../crypto/kek/health.ts";
+
+export type KeyPurpose = "storage" | "log" | "index";
+/** `clear` is key 0: records written before the storage cutover, unencrypted. */
+export type KeyLife = "active" | "decrypt-only" | "fenced" | "retired" | "clear";
+
+/** Identifies an operation permanently: 16 random bytes as 32 hex digits. */
+export type RequestId = string;
+
+export interface Applied {
+  /** Index of the entry that made the change, now or in an earlier request. */
+  readonly appliedIndex: number;
+  /** False if an earlier request had already made the change. */
+  readonly changed: boolean;
+}
+
+export interface KeyInfo {
+  /** 0 means unencrypted. */
+  readonly id: number;
+  readonly purpose: KeyPurpose;
+  readonly state: KeyLife;
+  /** Bytes on disk that are sealed under this key: store records or log entries. */
+  readonly bytes: number;
+  readonly records: number;
+  readonly kekIds: readonly string[];
+  /** Milliseconds since 1970, 0 if unknown. For diagnosis only. */
+  readonly createdMs: number;
+  readonly createdIndex: number;
+  readonly activatedIndex: number;
+  /** Envelopes that can still be sealed under the current subkeys before a rotation is forced. */
+  readonly writesLeft: number;
+}
+
+export type KekInfo = KekHealth;
+
+export interface WriterInfo {
+  readonly keyId: number;
+  readonly node16: number;
+  readonly fullNodeId: string;
+  readonly firstSeen: number;
+  readonly lastSeen: number;
+  readonly session: string;
+  readonly open: boolean;
+}
+
+/** Describes what this node is able to do. */
+export interface Capability {
+  readonly encryptionCapable: boolean;
+  readonly encryption: "on" | "off";
+  readonly kekConfigured: boolean;
+  readonly sidecarPresent: boolean;
+  readonly sidecarUsable: boolean;
+  readonly build: string;
+  readonly nodeId: string;
+  readonly fullNodeId: string;
+  /** Local epoch of each key that this node has used for writing, by key id. */
+  readonly localEpochs: Readonly<Record<string, number>>;
+}
+
+export interface KeyringInfo {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly bootstrapped: boolean;
+  readonly active: { readonly storage: number; readonly log: number; readonly index: number };
+  /** Index from which the storage or log envelope is on; 0 while it is off. */
+  readonly storageCutover: number;
+  readonly logCutover: number;
+  readonly appliedIndex: number;
+  readonly durableIndex: number;
+  readonly keys: readonly KeyInfo[];
+  readonly keks: readonly KekInfo[];
+  readonly writers: readonly WriterInfo[];
+  readonly rewrites: readonly RewriteInfo[];
+  readonly state: "serving" | "halted" | "stopping";
+  readonly haltReason: string;
+}
+
+export interface KeyEvent {
+  readonly index: number;
+  /** The proposer's clock, in milliseconds since 1970; 0 if unknown. */
+  readonly timeMs: number;
+  readonly proposer: string;
+  /** bootstrap, add, activate, rewrap, fence, retire, enable-storage, enable-log, skip … */
+  readonly kind: string;
+  readonly keyId: number;
+  readonly purpose: KeyPurpose | "";
+  /** For example KEK ids or the reason of a skip. Contains no secrets. */
+  readonly detail: string;
+}
+
+export interface RewriteInfo {
+  readonly keyId: number;
+  readonly state: "running" | "paused" | "done" | "cancelled";
+  readonly bytesTotal: number;
+  readonly bytesDone: number;
+  readonly recordsDone: number;
+  /** 0: unthrottled. */
+  readonly bytesPerSecond: number;
+  /** Average over the last seconds. */
+  readonly currentBytesPerSecond: number;
+  /** Milliseconds, -1 if unknown. */
+  readonly etaMs: number;
+}
+
+export interface ProofCount {
+  /** "store segment", "log entry", "hint", "wrap in sidecar", "wrap in control records" … */
+  readonly surface: string;
+  readonly count: number;
+  readonly bytes: number;
+  /** File names (numbers, no user data), at most 100. */
+  readonly files: readonly string[];
+}
+
+export interface Proof {
+  readonly keyId: number;
+  readonly purpose: KeyPurpose;
+  readonly state: KeyLife;
+  /**
+   * True if no remaining data is sealed under the key. For a retired key, no wrap may remain
+   * either. An active key is never clean.
+   */
+  readonly clean: boolean;
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly appliedIndex: number;
+  readonly timeMs: number;
+  readonly counted: readonly ProofCount[];
+  readonly filesExamined: number;
+  /** Id of the log DEK that signs the proof, and HMAC-SHA-256 over the other fields. */
+  readonly macKeyId: number;
+  readonly mac: string;
+}
+
+/** The rewrite at the time of the reply. */
+export type RewriteChanged = Applied & RewriteInfo;
+
+export interface ResyncReport {
+  /** One line per step, in the order of execution. Empty if there is nothing to do. */
+  readonly steps: readonly string[];
+  readonly done: boolean;
+}
+
+export interface KeyOperations {
+  capability(): Capability;
+  keyring(): KeyringInfo;
+  /** Newest last. */
+  history(): readonly KeyEvent[];
+  /** Checks every KEK now. Reads and writes never need this. */
+  probeKeks(): Promise<readonly KekInfo[]>;
+  /**
+   * Takes the KEK specs from a reloaded configuration. Only these KEKs can be added.
+   * @throws KEK_NOT_CONFIGURED, KEK_SPEC_INVALID, KEK_PERMISSIONS: nothing has changed.
+   */
+  configureKeks(specs: readonly string[]): Promise<void>;
+
+  /** Creates the first keys of an unencrypted database. Nothing is sealed under them yet. */
+  bootstrap(request: RequestId): Promise<Applied>;
+  enableStorage(request: RequestId): Promise<Applied>;
+  enableLog(request: RequestId): Promise<Applied>;
+  /**
+   * Creates and activates a new key. Every KEK of the active key wraps the new key.
+   * @param ifActive - The key to replace; if another key is active, the rotation counts as done. 0:
+   *   any.
+   * @param without - Ids of KEKs that need not wrap the new key. The history records them.
+   * @throws KEK_NEEDED.
+   */
+  rotate(
+    request: RequestId,
+    purpose: "storage" | "log",
+    ifActive: number,
+    without?: readonly string[],
+  ): Promise<Applied & { readonly keyId: number }>;
+  /** Starts a new incarnation of this node under the active keys: new epochs, salts and session. */
+  registerWriter(request: RequestId): Promise<Applied>;
+  /**
+   * Wraps every DEK under this KEK too, and verifies each wrap.
+   * @param kek - Spec or id of a KEK in the configuration.
+   * @throws KEK_NOT_ALLOWED.
+   */
+  addKek(request: RequestId, kek: string): Promise<Applied & { readonly kekId: string }>;
+  /** Refuses to remove the last KEK that this node can use. */
+  removeKek(request: RequestId, kekId: string): Promise<Applied>;
+  /** @param by - Spec or id, as for `addKek`. */
+  replaceKek(
+    request: RequestId,
+    kekId: string,
+    by: string,
+  ): Promise<Applied & { readonly kekId: string }>;
+  fence(request: RequestId, keyId: number): Promise<Applied>;
+  /** Fences the key first if necessary. Refused while any data is sealed under the key. */
+  retire(request: RequestId, keyId: number): Promise<Applied>;
+  proof(keyId: number): Promise<Proof>;
+  /** Skips the entry at which the node halted. Refused on a node that is not halted. */
+  skip(request: RequestId, index: number, reason: string): Promise<Applied>;
+
+  /** Copies all records under the key to the active key. 0 bytes per second: unthrottled. */
+  startRewrite(request: RequestId, keyId: number, bytesPerSecond: number): Promise<RewriteChanged>;
+  pauseRewrite(request: RequestId, keyId: number): Promise<RewriteChanged>;
+  resumeRewrite(request: RequestId, keyId: number): Promise<RewriteChanged>;
+  throttleRewrite(
+    request: RequestId,
+    keyId: number,
+    bytesPerSecond: number,
+  ): Promise<RewriteChanged>;
+  cancelRewrite(request: RequestId, keyId: number): Promise<RewriteChanged>;
+  rewrite(keyId: number): RewriteInfo | null;
+
+  /** Lists the differences between sidecar and store. With `apply`, also repairs them. */
+  resync(request: RequestId, apply: boolean): Promise<Applied & ResyncReport>;
+}

@@ -1,0 +1,54 @@
+/**
+ * Divides the memory of the machine or container. The kernel kills a process that exceeds the limit
+ * of its container, so the defaults must fit, and a cache that cannot fit is refused.
+ * @module
+ */
+import { commandChangeMax } from "../../state/keyspace/types/copy.ts";
+
+const mebibyte = 1 << 20;
+
+/** Memory of an idle node beside its cache: the runtime, the program and its threads. */
+const runtimeBytes = 192 * mebibyte;
+/** Memory that the defaults leave for the program, the index, connections and other buffers. */
+const spareBytes = 256 * mebibyte;
+const cacheBytesMin = 4 * mebibyte;
+const cacheBytesMax = 256 * mebibyte;
+const cacheShare = 1 / 2;
+const valueBytesMin = mebibyte;
+const valueBytesMax = 512 * mebibyte;
+/** A value takes several times its size while it is received, logged and flushed. */
+const valueShare = 1 / 16;
+const commandChangeMin = 64 * mebibyte;
+
+function within(bytes: number, min: number, max: number): number {
+  return Math.floor(Math.min(Math.max(bytes, min), max) / mebibyte) * mebibyte;
+}
+
+/** Default of `--cache-bytes`. */
+export function cacheBytesFor(memoryBytes: number): number {
+  return within((memoryBytes - spareBytes) * cacheShare, cacheBytesMin, cacheBytesMax);
+}
+
+/** Default of `--value-bytes-max`. */
+export function valueBytesFor(memoryBytes: number): number {
+  return within((memoryBytes - spareBytes) * valueShare, valueBytesMin, valueBytesMax);
+}
+
+/** Bytes of pages that one command may change. They take less memory than a value of that size. */
+export function commandChangeFor(largestValueBytes: number): number {
+  return within(4 * largestValueBytes, commandChangeMin, commandChangeMax);
+}
+
+/** Returns why a cache of this size cannot fit into the memory; null if it can. */
+export function cacheProblem(cacheBytes: number, memoryBytes: number): string | null {
+  const needed = cacheBytes + runtimeBytes;
+  if (needed <= memoryBytes || cacheBytes <= cacheBytesMin) return null;
+  const [cache, runtime, all, memory] = [cacheBytes, runtimeBytes, needed, memoryBytes].map(
+    (bytes) => `${Math.ceil(bytes / mebibyte)} MiB`,
+  );
+  const most = Math.max(Math.floor((memoryBytes - runtimeBytes) / mebibyte), 4);
+  return (
+    `${cache} for the cache and ${runtime} for the program are ${all}, but the machine or ` +
+    `container has ${memory}; use at most ${most}mb`
+  );
+}

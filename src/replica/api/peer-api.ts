@@ -1,0 +1,135 @@
+/**
+ * The connections between the nodes of a cluster, as a node sees them. `src/servers/peers`
+ * implements them over the network, and `testing/local-peers.ts` in one process. A call fails with
+ * the StrongroomError that the other node threw, with the same code and detail, or with
+ * PEER_UNREACHABLE.
+ * @module
+ */
+import type { LogIndex } from "../../base/brand.ts";
+import type { SlotState, SlotTable } from "../../state/keyspace/slots/state.ts";
+import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
+import type { ClusterLog, ClusterRoot, KnownNode, Member } from "../../storage/log/cluster-log.ts";
+import type { NodeStatus } from "./api.ts";
+
+/** Complete files from an interrupted snapshot: their digests as hex digits, by name. */
+export type HeldFiles = ReadonlyMap<string, string>;
+
+/** The calls that a node answers for other nodes of its cluster. */
+export interface PeerCalls {
+  /**
+   * Asks the leader to propose a control entry for the caller.
+   * @param request - Opaque for the network. At most 64 KiB.
+   * @returns the index at which the entry was applied.
+   * @throws NODE_NOT_LEADER if the node does not lead (any more); and the reason of a refusal.
+   */
+  propose(request: Uint8Array): Promise<LogIndex>;
+  status(): Promise<NodeStatus>;
+  /** The index up to which the node's store is durable, after a flush that this call may start. */
+  durable(): Promise<LogIndex>;
+  /**
+   * Streams the whole state of the node at one index, which is at least `from - 1`, in encrypted
+   * chunks. The node reads on only when the caller takes the next chunk. To end early, the caller
+   * calls `return`. Each chunk has at most 1 MiB + 64 bytes.
+   * @param held - The node leaves out the content of these files if its own are equal.
+   */
+  snapshot(from: LogIndex, held?: HeldFiles): AsyncIterable<Buffer>;
+  /**
+   * Asks the leader of another group for a step of a move of slots (`cluster/slots/wire.ts`).
+   * @throws NODE_NOT_LEADER.
+   */
+  slots(request: Buffer): Promise<Buffer>;
+  /** Runs a call of the admin service for a node of another group (`admin/groups.ts`). */
+  admin(request: Buffer): Promise<Buffer>;
+  /** Stops the node, as SIGTERM does. Resolves once it has begun to stop. */
+  leave(): Promise<void>;
+  /**
+   * Runs one of `KeyOperations`, whose arguments and result fit into JSON. `key-forwarding.ts`
+   * lists the possible ones. Takes up to 10 minutes.
+   */
+  keys(operation: string, args: readonly unknown[]): Promise<unknown>;
+}
+
+/** This node, for the connections. */
+export interface LocalPeer {
+  /** Others connect to this id, and are refused if the address belongs to another node by now. */
+  readonly nodeId: string;
+  /**
+   * 32 bytes that only the members of the cluster know. They never change, also when keys are
+   * rotated. Both sides of a connection must prove that they know them.
+   */
+  readonly sharedKey: Buffer;
+  /**
+   * The key that the nodes of another group share. Any node can open it with its KEK.
+   * @throws KEK_*, LOG_UNREACHABLE; PEER_UNREACHABLE if the group has no keys yet.
+   */
+  keyOf(group: number): Promise<Buffer>;
+  /** Answers the calls of other nodes. */
+  readonly calls: PeerCalls;
+}
+
+export interface PeerNetwork {
+  /** Begins to accept calls. The node calls it once, as soon as it has unwrapped its keys. */
+  open(local: LocalPeer): Promise<void>;
+  /**
+   * The calls to another node. Connects at the first call, and again after a lost connection.
+   * @param group - Default: that of this node.
+   */
+  to(member: Member, group?: number): PeerCalls;
+  /** Ends all calls, in both directions. */
+  close(): Promise<void>;
+}
+
+/** The cluster as the servers for clients see it: they relay, and they report roles. */
+export interface ClusterView
+  extends Pick<ClusterLog, "self" | "members" | "leader" | "leads" | "onChange" | "resign"> {
+  /** All groups of the cluster. Null: there is only this one. */
+  readonly groups: ClusterGroups | null;
+  /**
+   * False while this node takes the state of another one, and after a halt. The leader must then
+   * run all commands, also those of READONLY clients.
+   */
+  readonly mayReadLocally: boolean;
+}
+
+/** The cluster as the admin service sees it. */
+export interface ClusterMembership extends ClusterView {
+  /** @param group - That of the node; default: this one. @throws PEER_UNREACHABLE. */
+  statusOf(member: Member, group?: number): Promise<NodeStatus>;
+  /**
+   * Sends a call of the admin service to a node of another group, whose `onAdmin` answers it.
+   * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the error of that node.
+   */
+  administer(group: number, request: Buffer): Promise<Buffer>;
+  onAdmin: (request: Buffer) => Promise<Buffer>;
+  /** The nodes that do not run, but may still have data on their disks. */
+  stopped(): Promise<readonly KnownNode[]>;
+  /**
+   * Forgets a node of this group, whose data will be deleted or is gone. Stops it first if it is
+   * another one that runs. @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN.
+   */
+  remove(nodeId: string): Promise<void>;
+  /** The slots of a group. @throws CLUSTER_NONE: there is only one group. */
+  slotsOf(group: number): GroupSlots;
+}
+
+/** The calls to the leader of any group. They throw CLUSTER_NO_LEADER, SLOTS_GROUP_UNKNOWN. */
+export interface GroupSlots {
+  state(): Promise<SlotState>;
+  /**
+   * Begins to move slots to another group.
+   * @returns the number of the move. `state` has the result.
+   * @throws SLOTS_MOVE_RUNNING, SLOTS_NOT_OWNED.
+   */
+  begin(target: number, slots: SlotTable): Promise<number>;
+}
+
+/** A node gets these to be a member of a cluster. It closes them, also if its start fails. */
+export interface ClusterParts {
+  readonly root: ClusterRoot;
+  readonly peers: PeerNetwork;
+  /** Absent: the cluster has only this group. */
+  readonly groups?: ClusterGroups;
+  /** `HOST:PORT` at which other nodes, and clients, reach this one. */
+  readonly peerAddress: string;
+  readonly clientAddress: string;
+}

@@ -1,0 +1,361 @@
+/**
+ * The apply loop of a group. It takes every committed entry in log order, checks whether it is
+ * admitted, applies it, and answers its clients. Entries of this process come from the proposer,
+ * with their plaintext. All others come from the log, also at a start, and are opened first. An
+ * entry that cannot be applied halts the group, and the applied index does not advance.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import type { LogIndex } from "../../base/brand.ts";
+import { equalBytes } from "../../base/bytes.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import {
+  type Admission,
+  advance,
+  advancePassed,
+  classifyRead,
+  needSameHistory,
+} from "../../control/admit.ts";
+import type { ControlState } from "../../control/state.ts";
+import type { Skip } from "../../formats/codec/key-change.ts";
+import { entryHeaderBytes, entryHeaderIn, opcode } from "../../formats/codec/log-entry.ts";
+import { discardSink } from "../../state/machine/discard.ts";
+import type { StateMachine } from "../../state/machine/machine.ts";
+import type { ReplicatedLog } from "../../storage/log/log.ts";
+import { type CommittedEntry, type EntryOpener, LoggedEntry } from "../propose/logged-entry.ts";
+import type { PendingBatch, PendingControl } from "../propose/pending-batch.ts";
+import type { Proposer } from "../propose/proposer.ts";
+import type { Applier } from "../propose/proposer-ports.ts";
+import { type BatchReplies, failAll, refusalText } from "../reply/batch-replies.ts";
+import type { ControlExecutor } from "./control-executor.ts";
+import { haltOf, isDefect } from "./defect.ts";
+
+/** Learns what the apply loop has done. */
+export interface ApplyObserver {
+  /** Called after entries were applied, to evict and flush. */
+  applied(): void;
+  /** Called once, when the group halts. */
+  halted(error: StrongroomError): void;
+  /** Called when the log had no disk space for an entry. */
+  diskFull(): void;
+  /** Null if the next entry of another node may be applied now; otherwise resolves when it may. */
+  room(): Promise<void> | null;
+}
+
+export interface ApplyLoopDeps {
+  readonly log: ReplicatedLog;
+  /** True if other nodes append, too. Then nobody can skip an entry. */
+  readonly isShared: boolean;
+  readonly machine: StateMachine;
+  readonly state: ControlState;
+  readonly executor: ControlExecutor;
+  readonly opener: EntryOpener;
+  readonly observer: ApplyObserver;
+}
+
+export class ApplyLoop implements Applier {
+  /** The reason of the halt. */
+  haltedBy: StrongroomError | null = null;
+  /** Index of the entry that could not be applied; 0 if the halt has another cause. */
+  haltedAt = 0;
+  /** The reason of the halt with the entry's index; empty if the group is not halted. */
+  get haltReason(): string {
+    if (this.haltedBy === null) return "";
+    return `${this.haltedAt === 0 ? "" : `entry ${this.haltedAt}: `}${this.haltedBy.message}`;
+  }
+  /** Set if the last append found a full disk. */
+  logFull: Error | null = null;
+  /** Entries that an operator has skipped, by index. */
+  private readonly skips = new Map<number, Skip>();
+  private readonly deps: ApplyLoopDeps;
+  private proposer!: Proposer;
+  private replies!: BatchReplies;
+  /** Durable batches of this process. They wait while a control entry takes effect. */
+  private readonly queue: PendingBatch[] = [];
+  private applying = false;
+  /** Resolves when the effects of this process's last control entry are durable, or have failed. */
+  private recording: Promise<void> = Promise.resolve();
+
+  constructor(deps: ApplyLoopDeps) {
+    this.deps = deps;
+  }
+
+  /** Called once, because the proposer and its apply loop need each other. */
+  attach(proposer: Proposer, replies: BatchReplies): void {
+    this.proposer = proposer;
+    this.replies = replies;
+  }
+
+  /** False if a halt or a failed start prevents the effects from becoming durable. */
+  get settling(): boolean {
+    const given = this.haltedAt !== 0 && !this.applying;
+    return this.deps.executor.effectsPending && this.haltedBy === null && !given;
+  }
+
+  committed(batch: PendingBatch, index: number): void {
+    this.logFull = null;
+    batch.index = index;
+    this.queue.push(batch);
+    this.drain();
+  }
+
+  /** After any error except a full disk nobody knows what is durable, so the group halts. */
+  failed(batch: PendingBatch, error: Error): void {
+    if (isStrongroomError(error, "LOG_WRITE_FAILED")) this.halt(error);
+    if (isStrongroomError(error, "LOG_DISK_FULL")) {
+      this.logFull = error;
+      this.deps.observer.diskFull();
+    }
+    failAll(batch, error);
+  }
+
+  /** Applies durable batches until one has effects that take longer. */
+  private drain(): void {
+    while (!this.applying) {
+      const batch = this.queue.shift();
+      if (batch === undefined) return;
+      try {
+        if (this.haltedBy !== null) throw this.haltedBy;
+        const effects = this.apply(batch.index, batch, batch);
+        if (effects !== null) {
+          void this.complete(batch, effects);
+          return;
+        }
+      } catch (error) {
+        this.fail(batch, error as Error);
+      }
+      this.finish(batch);
+    }
+  }
+
+  private async complete(batch: PendingBatch, effects: Promise<void>): Promise<void> {
+    this.applying = true;
+    await effects.catch((error: Error) => this.fail(batch, error));
+    this.applying = false;
+    this.finish(batch);
+    this.drain();
+  }
+
+  private finish(batch: PendingBatch): void {
+    this.proposer.release(batch);
+    this.deps.observer.applied();
+  }
+
+  /** True if every durable batch of this process has been applied, with its effects. */
+  get idle(): boolean {
+    return !this.applying && this.queue.length === 0 && !this.settling;
+  }
+
+  /**
+   * Applies the log's entries after the applied index, except skipped ones, until this node leads.
+   * @throws the error of an entry that cannot be applied; `haltedAt` is its index.
+   */
+  async follow(): Promise<void> {
+    const { log, machine, state } = this.deps;
+    const from = (machine.appliedIndex + 1) as LogIndex;
+    if (!this.deps.isShared) await this.readSkips(from);
+    for await (const { index, entry } of log.follow(from)) {
+      this.needRunning();
+      const skip = this.skips.get(index);
+      try {
+        if (skip !== undefined && equalBytes(skip.digest, state.deps.sha256(entry))) {
+          this.pass(skip, entry);
+          continue;
+        }
+        await this.applyLogged(index, entry);
+        // This entry may have added the key that signs a skip. Search for skips again.
+        if (state.keyringIndex === index && !this.deps.isShared)
+          await this.readSkips((index + 1) as LogIndex);
+      } catch (error) {
+        this.haltedAt = index;
+        throw error;
+      }
+    }
+    this.needRunning();
+  }
+
+  /** The entries of other nodes do not end with a halt of this one, whose memory is limited. */
+  private needRunning(): void {
+    if (this.deps.isShared && this.haltedBy !== null) throw this.haltedBy;
+  }
+
+  private async applyLogged(index: number, entry: Buffer): Promise<void> {
+    const { state, opener, observer } = this.deps;
+    const logged = new LoggedEntry(entry, state.deps.sha256, opener);
+    if (logged.isControl) await this.recording;
+    const own = this.proposer.take(logged);
+    if (own === null) {
+      // Another node has taken the place of this node's next entry.
+      if (this.deps.isShared) this.proposer.giveUp(new StrongroomError("NODE_NOT_LEADER"));
+      await this.apply(index, logged, null);
+      observer.applied();
+      await observer.room();
+      return;
+    }
+    own.index = index;
+    try {
+      await this.apply(index, own, own);
+    } catch (error) {
+      this.fail(own, error as Error);
+      throw error;
+    } finally {
+      this.finish(own);
+    }
+  }
+
+  /**
+   * Applies the next entry.
+   * @param own - The batch of this process that became the entry; null for any other entry.
+   * @returns null if the entry is applied; for a control entry a promise, because its effects take
+   *   longer.
+   */
+  private apply(
+    index: number,
+    entry: CommittedEntry,
+    own: PendingBatch | null,
+  ): Promise<void> | null {
+    const { machine, state } = this.deps;
+    needSameHistory(state, entry, index);
+    if (entry.isControl) return this.applyControl(index, entry, own?.control ?? null);
+    const admission = classifyRead(state, entry, index);
+    if (admission === "apply") this.applyCommands(index, entry, own);
+    else {
+      machine.skip(index);
+      if (own !== null && !this.proposer.retry(own, admission)) failAll(own, refusalOf(admission));
+    }
+    state.logDigest = entry.digest;
+    return null;
+  }
+
+  private applyCommands(index: number, entry: CommittedEntry, own: PendingBatch | null): void {
+    const { machine, state } = this.deps;
+    const payload = entry.payload();
+    if (own !== null) this.replies.begin(own);
+    const sink = own === null ? this.replies.others : this.replies;
+    machine.apply(index, entry, payload, 0, payload.length, sink);
+    advance(state, entry);
+    if (own === null) this.replies.endOthers();
+    else this.replies.end();
+  }
+
+  private async applyControl(
+    index: number,
+    entry: CommittedEntry,
+    own: PendingControl | null,
+  ): Promise<void> {
+    const { machine, state, executor } = this.deps;
+    if (entry instanceof LoggedEntry) await executor.openBootstrapKeys(entry.bytes);
+    const payload = entry.payload();
+    machine.apply(index, entry, payload, 0, payload.length, discardSink);
+    state.logDigest = entry.digest;
+    await executor.applyKeyEffects();
+    if (own === null) {
+      await executor.persistSidecar();
+      return;
+    }
+    const refusal = executor.refusal();
+    if (refusal === null) own.applied();
+    this.recording = this.record(index, own, refusal);
+  }
+
+  /** Reports to the proposer when the entry's effects are durable. Clients do not wait. */
+  private async record(
+    index: number,
+    own: PendingControl,
+    refusal: StrongroomError | null,
+  ): Promise<void> {
+    try {
+      await this.deps.executor.persistSidecar();
+      if (refusal === null) own.resolve(index);
+      else own.reject(refusal);
+    } catch (error) {
+      this.failControl(index, own, error as Error);
+    }
+    this.proposer.wake();
+    this.deps.observer.applied();
+  }
+
+  /** Halts at the entry of this batch, and answers the clients that have no reply yet. */
+  private fail(batch: PendingBatch, error: Error): void {
+    const { index, control } = batch;
+    if (control !== null) {
+      this.failControl(index, control, error);
+      return;
+    }
+    if (this.haltedBy === null) this.haltedAt = index;
+    const halt = this.halt(error);
+    // The other nodes apply the entry. After an error reply the clients would send it again.
+    if (this.deps.isShared) for (const client of batch.clients) client?.abandon?.();
+    failAll(batch, halt, this.answered(index, halt));
+  }
+
+  private failControl(index: number, own: PendingControl, error: Error): void {
+    if (this.haltedBy === null) this.haltedAt = index;
+    const halt = this.halt(error);
+    own.reject(isDefect(error) ? halt : error);
+  }
+
+  /** After a failed batch: returns how many of its commands have their reply. */
+  private answered(index: number, error: unknown): number {
+    const { machine } = this.deps;
+    const { resident } = machine.databases;
+    const begun = machine.midEntry && resident.index === index;
+    return begun ? this.replies.abort(resident.ordinal, refusalText(error)) : 0;
+  }
+
+  /** Searches the log for skip entries. */
+  private async readSkips(from: LogIndex): Promise<void> {
+    const { log, executor } = this.deps;
+    for await (const { index, entry } of log.follow(from, log.last)) {
+      const header = entryHeaderIn(entry);
+      if (header === null || header.keyId !== 0 || entry[entryHeaderBytes] !== opcode.keyring)
+        continue;
+      const skip = executor.skipIn(index, header, entry.subarray(entryHeaderBytes + 1));
+      if (skip !== null) this.skips.set(skip.index, skip);
+    }
+  }
+
+  private pass({ index, next }: Skip, entry: Buffer): void {
+    const { machine, state, executor } = this.deps;
+    const header = entryHeaderIn(entry);
+    machine.skip(index);
+    if (header !== null) advancePassed(state, header);
+    state.logDigest = next;
+    executor.passed(index);
+  }
+
+  /**
+   * Continues after a halt, once the log contains the skip entry.
+   * @throws the error of the next entry that cannot be applied. The group is then halted again.
+   */
+  async resume(): Promise<void> {
+    assert(this.haltedBy !== null && !this.applying, "a group that is not halted");
+    this.applying = true;
+    this.haltedBy = null;
+    try {
+      await this.follow();
+      this.haltedAt = 0;
+    } catch (error) {
+      this.halt(error as Error);
+      throw error;
+    } finally {
+      this.applying = false;
+    }
+  }
+
+  /**
+   * Stops applying until a restart or a skip.
+   * @returns the reason of the halt.
+   */
+  halt(error: Error): StrongroomError {
+    if (this.haltedBy !== null) return this.haltedBy;
+    this.haltedBy = haltOf(error, this.haltedAt !== 0);
+    this.deps.observer.halted(this.haltedBy);
+    return this.haltedBy;
+  }
+}
+
+/** The error for the proposer of a no-op: the entry was not applied and may be sent again. */
+function refusalOf(admission: Admission): StrongroomError {
+  return new StrongroomError("NODE_ENTRY_REFUSED", admission);
+}

@@ -1,0 +1,293 @@
+/**
+ * Performs the effects of control entries. The effects must be durable before the entry counts as
+ * applied, for its proposer and for the store. Order: unwrap new DEKs into the keystore, write the
+ * sidecar, drop retired keys. Later commands wait only for the first step (docs/decisions/0053).
+ * The executor retries while a KEK service is unreachable or the disk is full. Every other error
+ * halts the group.
+ * @module
+ */
+import { equalBytes } from "../../base/bytes.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/ports.ts";
+import { applyControl, readSkip } from "../../control/apply.ts";
+import {
+  bootstrapDeks,
+  type Kek,
+  moveToKeystore,
+  unwrapDek,
+  type WrappedDek,
+} from "../../control/deks.ts";
+import type { SidecarKeeper } from "../../control/keeper.ts";
+import type { VerifyMac } from "../../control/macs.ts";
+import type { ControlResult } from "../../control/outcome.ts";
+import { proposerOf } from "../../control/registry.ts";
+import type { ControlState, KeyRow } from "../../control/state.ts";
+import type { Keystore } from "../../crypto/keystore.ts";
+import { bootstrapIn, type ControlOpcode, controlOpcodes } from "../../formats/codec/control.ts";
+import type { EntryHeader, EntryTurn } from "../../formats/codec/log-entry.ts";
+import { sameWraps, type Wrap } from "../../formats/codec/wraps.ts";
+import { isDiskFull } from "../../formats/files/batch-file.ts";
+import type { ControlApplier } from "../../state/machine/ports.ts";
+import type { GroupLog } from "../../storage/log/group-log.ts";
+import type { SegmentStore } from "../../storage/store/segments/store.ts";
+
+const waitMsMin = 200;
+const waitMsMax = 10_000;
+
+/** The error code for each cause while the executor waits for disk space. */
+const fullCodes = {
+  sidecar: "SIDECAR_DISK_FULL",
+  storage: "STORE_DISK_FULL",
+  log: "LOG_DISK_FULL",
+} as const;
+
+/** Reports to the operator. The text never contains keys or user data. */
+export type Alarm = (event: string, detail: string) => void;
+
+export interface ControlExecutorDeps {
+  readonly state: ControlState;
+  readonly keystore: Keystore;
+  readonly keeper: SidecarKeeper;
+  readonly keks: readonly Kek[];
+  readonly verify: VerifyMac;
+  readonly scheduler: Scheduler;
+  readonly nodeId: string;
+  readonly alarm: Alarm;
+  /** True once the node was asked to stop, also during its start. */
+  readonly stopping: () => boolean;
+  /** `isOwn`: true for the session in which this process proposes. */
+  readonly session: { isOwn(session: bigint): boolean };
+  /** Called before a retired key is dropped. @throws if this node's store still needs it. */
+  readonly retiring: (keyId: number) => void;
+  /** Store and log prepare for their cutover before the sidecar records it. */
+  readonly store: Pick<SegmentStore, "cutover">;
+  readonly log: Pick<GroupLog, "forbidReuse">;
+}
+
+export class ControlExecutor implements ControlApplier {
+  /** True from the application of a control entry until its effects are durable. */
+  effectsPending = false;
+  /** True while the effects wait for disk space or for a KEK. */
+  waiting = false;
+  private readonly deps: ControlExecutorDeps;
+  private result: ControlResult | null = null;
+  private stopped = false;
+  /** The incarnations that this process has planned, to recognize their registrations. */
+  private readonly own: { readonly salt: Uint8Array; readonly passing: readonly string[] }[] = [];
+  private readonly prepared = new Map<number, { wraps: readonly Wrap[]; raw: Buffer }>();
+
+  constructor(deps: ControlExecutorDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Call it before the incarnation with this salt is proposed. Its refusal halts the node.
+   * @param passing - Codes of refusals after which the caller registers another incarnation.
+   */
+  planned(salt: Uint8Array, passing: readonly string[] = []): void {
+    this.own.push({ salt, passing });
+  }
+
+  proposerOf(header: EntryTurn): bigint {
+    return proposerOf(this.deps.state, header);
+  }
+
+  applyControl(index: number, header: EntryHeader, code: number, body: Buffer): void {
+    const { state, verify } = this.deps;
+    const opcode = code as ControlOpcode;
+    const result = applyControl(state, { index, header, opcode, body }, verify);
+    const { outcome } = result;
+    if (outcome.kind === "halt") throw new StrongroomError(outcome.code, outcome.detail);
+    this.result = result;
+    this.effectsPending = true;
+  }
+
+  /** Reads an authentic skip entry ahead of its turn. Returns the entry that it skips. */
+  skipIn(index: number, header: EntryHeader, body: Buffer) {
+    const { state, verify } = this.deps;
+    return readSkip(state, { index, header, opcode: controlOpcodes.keyChange, body }, verify);
+  }
+
+  /** Called when an entry was skipped. Discards its partial result. */
+  passed(index: number): void {
+    this.result = null;
+    this.effectsPending = false;
+    this.deps.alarm("entry-skipped", `entry ${index}`);
+  }
+
+  /** Why the last entry was not accepted; null if its change was made, now or before. */
+  refusal(): StrongroomError | null {
+    const outcome = this.result?.outcome;
+    if (outcome?.kind === "refused") return new StrongroomError(outcome.code, outcome.detail);
+    if (outcome?.kind !== "noop") return null;
+    if (!outcome.alarm) return null;
+    return new StrongroomError("NODE_ENTRY_REFUSED", outcome.reason);
+  }
+
+  /** True if the last entry made its change; false if the change had been made before. */
+  get accepted(): boolean {
+    return this.result?.outcome.kind === "accepted";
+  }
+
+  /** Index of an earlier entry that made the same change; 0 if none is known. */
+  get before(): number {
+    const outcome = this.result?.outcome;
+    return outcome?.kind === "noop" ? outcome.first : 0;
+  }
+
+  /**
+   * Keeps the DEK that this node is about to add, so that applying the entry needs no KEK. The DEK
+   * is used only if the entry has the same wraps. A second DEK with the same id replaces the first.
+   * @param raw - Owned by the executor from now on, which zeroes it.
+   */
+  prepare(keyId: number, wraps: readonly Wrap[], raw: Buffer): void {
+    this.prepared.get(keyId)?.raw.fill(0);
+    this.prepared.set(keyId, { wraps, raw });
+  }
+
+  /** Zeroes DEKs that no entry used. Call it at the end of a key operation. */
+  dropPrepared(): void {
+    for (const { raw } of this.prepared.values()) raw.fill(0);
+    this.prepared.clear();
+  }
+
+  /** Moves the prepared DEK into the keystore. False if a KEK must unwrap the key. */
+  private takePrepared(row: KeyRow): boolean {
+    const prepared = this.prepared.get(row.id);
+    if (prepared === undefined) return false;
+    this.prepared.delete(row.id);
+    const same = sameWraps(prepared.wraps, row.wraps);
+    if (same) this.deps.keystore.add(row.id, row.purpose, prepared.raw);
+    prepared.raw.fill(0);
+    return same;
+  }
+
+  /** Performs the effects that later entries may need. `persistSidecar` does the rest. */
+  async applyKeyEffects(): Promise<void> {
+    const { result, deps } = this;
+    if (result === null) return;
+    const { outcome, effects } = result;
+    if (outcome.kind === "noop" && outcome.alarm) deps.alarm("control-noop", outcome.reason);
+    if (outcome.kind === "refused") deps.alarm("control-refused", `[${outcome.code}]`);
+    for (const { registration, code, detail } of effects.refusedLoads)
+      if (
+        this.own.some(
+          (one) => equalBytes(one.salt, registration.salt) && !one.passing.includes(code),
+        )
+      )
+        throw new StrongroomError(code, detail);
+    const { clearIndexKey } = effects;
+    if (clearIndexKey !== null)
+      deps.keystore.add(clearIndexKey.keyId, "index", Buffer.from(clearIndexKey.raw));
+    for (const keyId of effects.unwrap) await this.unwrap(keyId);
+    if (effects.cutover !== null) await this.cutOver(effects.cutover);
+    for (const session of effects.closed)
+      if (deps.session.isOwn(session) && effects.opened.length === 0)
+        throw new StrongroomError("WRITER_SUPERSEDED");
+  }
+
+  /**
+   * Writes the sidecar, and drops retired keys. Meanwhile commands may be applied, but no control
+   * entries. Until it resolves, no commit of the store may include the entry (`effectsPending`).
+   * After a crash before that, the start replays the entry from the log.
+   */
+  async persistSidecar(): Promise<void> {
+    const { result, deps } = this;
+    for (const keyId of result?.effects.forget ?? []) deps.retiring(keyId);
+    if (result?.effects.sidecar === true) await this.writeSidecar();
+    for (const keyId of result?.effects.forget ?? []) deps.keystore.drop(keyId);
+    this.effectsPending = false;
+  }
+
+  /** Ends all waiting with an error. The next start repeats the work. */
+  stop(): void {
+    this.stopped = true;
+    this.dropPrepared();
+  }
+
+  /** @throws NODE_STOPPING. */
+  private async wait(ms: number): Promise<void> {
+    this.waiting = true;
+    const ends = (): boolean => this.stopped || this.deps.stopping();
+    for (let left = ms; left > 0 && !ends(); left -= waitMsMin)
+      await this.deps.scheduler.delay(Math.min(left, waitMsMin));
+    this.waiting = false;
+    if (ends()) throw new StrongroomError("NODE_STOPPING");
+  }
+
+  private writeSidecar(): Promise<void> {
+    const { keeper, state, nodeId } = this.deps;
+    return this.withRoom("sidecar", () => keeper.follow(state, nodeId));
+  }
+
+  private cutOver(of: "storage" | "log"): Promise<void> {
+    const { state, store, log } = this.deps;
+    return this.withRoom(of, async () => {
+      if (state.bornEncrypted) return;
+      if (of === "storage") await store.cutover();
+      else log.forbidReuse();
+    });
+  }
+
+  /** Retries while the disk is full. */
+  private async withRoom(of: keyof typeof fullCodes, work: () => Promise<void>): Promise<void> {
+    for (let wait = waitMsMin; ; wait = Math.min(wait * 2, waitMsMax)) {
+      try {
+        await work();
+        return;
+      } catch (error) {
+        const coded = isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL");
+        if (!coded && !isDiskFull(error)) throw error;
+        const full = coded ? (error as StrongroomError) : new StrongroomError(fullCodes[of]);
+        const what = of === "sidecar" ? "encryption/keys.json" : `enabling ${of} encryption`;
+        this.deps.alarm("disk-full", `${what} waits for free disk space: ${full.explain()}`);
+        await this.wait(wait);
+      }
+    }
+  }
+
+  /** Unwraps the keys that the keystore lacks, for example after a start with an older sidecar. */
+  async unwrapMissing(): Promise<void> {
+    for (const { id, state } of this.deps.state.keys.values())
+      if (state !== "retired") await this.unwrap(id);
+  }
+
+  /**
+   * Adds the keys of a bootstrap entry to the keystore before it is applied, because one of them
+   * verifies its MAC. Does nothing for other entries.
+   */
+  async openBootstrapKeys(entry: Buffer): Promise<void> {
+    const { state, keystore } = this.deps;
+    if (state.bootstrapped) return;
+    const bootstrap = bootstrapIn(entry);
+    if (bootstrap === null) return;
+    for (const key of bootstrapDeks(bootstrap))
+      if (!keystore.has(key.keyId)) await this.open(key, bootstrap.cluster);
+  }
+
+  private async unwrap(keyId: number): Promise<void> {
+    const { state, keystore } = this.deps;
+    if (keystore.has(keyId)) return;
+    const row = state.keys.get(keyId);
+    if (row === undefined || state.cluster === null)
+      throw new StrongroomError("CRYPTO_KEY_UNKNOWN");
+    if (this.takePrepared(row)) return;
+    await this.open({ keyId: row.id, purpose: row.purpose, wraps: row.wraps }, state.cluster);
+  }
+
+  /** Unwraps a DEK into the keystore. Retries while no KEK can be reached. */
+  private async open(key: WrappedDek, cluster: Uint8Array): Promise<void> {
+    const { keystore, keks, alarm } = this.deps;
+    for (let wait = waitMsMin; ; wait = Math.min(wait * 2, waitMsMax)) {
+      try {
+        const raw = await unwrapDek(key, cluster, keks);
+        moveToKeystore([{ keyId: key.keyId, purpose: key.purpose, raw }], keystore);
+        return;
+      } catch (error) {
+        if (!isStrongroomError(error) || !(error as StrongroomError).retryable) throw error;
+        alarm("kek-unavailable", `key ${key.keyId}: ${(error as Error).message}`);
+        await this.wait(wait);
+      }
+    }
+  }
+}

@@ -1,0 +1,383 @@
+/**
+ * Runs the commands of connections and of the library on one group. Writes go to the proposer.
+ * Reads run at once on the resident set. Memory is limited here, before commands are accepted,
+ * because an entry that is already in the log must be applied.
+ * @module
+ */
+import { absentOrdinal, type Watch } from "../formats/codec/batch.ts";
+import type { Reply } from "../resp/reply.ts";
+import type { Args } from "../state/commands/args.ts";
+import { type CommandContext, type CommandSpec, isWrite } from "../state/commands/command.ts";
+import { changesNothing } from "../state/commands/dispatch.ts";
+import { loggedArgs } from "../state/commands/scripting/limits.ts";
+import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
+import type { Modified } from "../state/keyspace/api.ts";
+import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
+import { ScriptPermissions } from "../state/machine/script-permissions.ts";
+import type { NodeStatus } from "./api/api.ts";
+import type {
+  Client,
+  DatabaseInfo,
+  Engine,
+  EngineCounters,
+  EngineSettings,
+  QueuedCommand,
+  SaveStatus,
+  ScriptStats,
+  WatchToken,
+} from "./api/engine-api.ts";
+import { commandChangeFor } from "./api/memory-budget.ts";
+import { CacheLimit } from "./cache-limit.ts";
+import { Histogram } from "./counters/histogram.ts";
+import type { CommandProbe } from "./counters/latency-probe.ts";
+import { databaseInfo } from "./database-info.ts";
+import type { EngineDeps } from "./engine-deps.ts";
+import { admitTransaction, admitWrite, halted, readError } from "./prepare/admission.ts";
+import { WriteLoader } from "./prepare/write-loader.ts";
+import { ReadCommands } from "./read/read-commands.ts";
+import { runUnreplicated } from "./reply/batch-replies.ts";
+import { BlockedClients } from "./reply/blocked-clients.ts";
+import { CommandTimer } from "./reply/command-timer.ts";
+import { KeyEventQueue } from "./reply/key-events.ts";
+import { GroupSlots } from "./shared/group-slots.ts";
+import { ReplicatedUsers } from "./shared/replicated-users.ts";
+import { ReplicatedSettings } from "./shared/shared-settings.ts";
+import { saveStatus } from "./status.ts";
+
+/** Connections stop reading above this many proposed bytes that are not durable yet. */
+const proposedBytesMax = 32 << 20;
+
+/** Measures one read in 256: measuring would cost as much as a short read itself. */
+const sampleMask = 255;
+
+interface Token extends WatchToken, Watch {}
+
+export class GroupEngine implements Engine {
+  onReady: (() => void) | null = null;
+  holdClients: Engine["holdClients"] = () => () => {};
+  checkpointing = false;
+  /** Duration of one read in `sampleMask + 1`. */
+  readonly reads = new Histogram();
+  private readCount = 0;
+  readonly databaseCount: number;
+  readonly settings: EngineSettings;
+  readonly sharedSettings: Engine["sharedSettings"];
+  readonly users: Engine["users"];
+  readonly slots: GroupSlots;
+  readonly probe: CommandProbe;
+  readonly keyEvents: KeyEventQueue;
+  /** For transactions that only read. */
+  private readonly stopwatch: CommandTimer;
+  readonly blocked: BlockedClients;
+  private readonly deps: EngineDeps;
+  private readonly contexts: CommandContext[] = [];
+  /** For scripts that only read. */
+  private readonly permissions: ScriptPermissions;
+  private readonly loader: WriteLoader;
+  private readonly cache: CacheLimit;
+  private clockMs = 0;
+  private readonly turnOver = (): void => {
+    this.clockMs = 0;
+  };
+  /** True if a connection waits for `onReady`. */
+  private awaited = false;
+  /** Counts at the last CONFIG RESETSTAT. */
+  private before = { hits: 0, misses: 0, expired: 0, limited: 0 };
+
+  constructor(deps: EngineDeps) {
+    this.deps = deps;
+    this.cache = new CacheLimit(deps);
+    this.settings = deps.settings;
+    this.sharedSettings = new ReplicatedSettings(deps.machine.databases, deps.proposer);
+    this.users = new ReplicatedUsers(deps.machine.databases.users, deps.proposer);
+    this.slots = new GroupSlots(deps.machine.databases.slots, deps.proposer, deps.firstSlots);
+    this.probe = deps.probe;
+    this.blocked = new BlockedClients(deps.proposer);
+    this.keyEvents = new KeyEventQueue(deps.machine.databases);
+    this.stopwatch = new CommandTimer(deps);
+    const { databases, waiting } = deps.machine;
+    this.databaseCount = databases.databaseCount;
+    this.permissions = new ScriptPermissions(databases);
+    const { scripts, proposer } = deps;
+    const fuel = (): number => this.luaFuel;
+    const inner = new ReadCommands(scripts, this.permissions, this.contexts, fuel);
+    for (let n = 0; n < databases.databaseCount; n++)
+      this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
+    this.loader = new WriteLoader(databases, this.contexts, proposer, waiting.queue, scripts);
+    this.loader.changeMax = commandChangeFor(deps.valueBytesMax);
+  }
+
+  write(
+    client: Client,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    user: string | null = null,
+  ): void {
+    admitWrite(this.deps, spec, args);
+    const parsed = spec.parse(args);
+    if (spec.runsScripts) this.beginScripts(user);
+    const isReading = spec.readsNothing?.(parsed) !== true && this.proposes;
+    if (isReading && this.loader.load(spec, parsed, db, args, this.readTime)) this.trim();
+    if (spec.audited !== undefined) this.deps.proposer.audits({ spec, db });
+    const logged = spec.runsScripts ? this.loggedScript(spec, args, user) : args;
+    if (spec.waits === undefined) this.deps.proposer.write(client, spec.code, db, logged);
+    else this.blocked.submit(client, spec, db, args);
+  }
+
+  private beginScripts(user: string | null): void {
+    this.loader.user = user;
+    const { machine, memoryLoader } = this.deps;
+    if (machine.databases.resident.holds !== "all") memoryLoader.step();
+  }
+
+  private loggedScript(spec: CommandSpec, args: Args, user: string | null): Args {
+    return loggedArgs(spec, args, { fuel: this.luaFuel, user });
+  }
+
+  private get luaFuel(): number {
+    return Number(this.settings.get("lua-fuel-max"));
+  }
+
+  /**
+   * False after a halt: nothing will be proposed any more, and every write gets the reason as its
+   * reply. A full disk does not count, because it may have room again when the write is proposed.
+   */
+  private get proposes(): boolean {
+    return this.deps.applier.haltedBy === null;
+  }
+
+  changesNothing(spec: CommandSpec, db: number, args: Args): boolean {
+    if (spec.changesNothing === undefined) return false;
+    this.setReadTime();
+    const { databases } = this.deps.machine;
+    databases.counting = databases.accesses.noting = false;
+    return changesNothing(spec, this.contexts[db] as CommandContext, args);
+  }
+
+  read(
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    reply: Reply,
+    client: Client | null = null,
+    user: string | null = null,
+  ): void {
+    const { applier } = this.deps;
+    if (applier.haltedBy !== null) throw halted(applier.haltedBy);
+    this.permissions.begin(user, client);
+    this.setReadTime();
+    const { databases } = this.deps.machine;
+    databases.beginCommand(true);
+    databases.accesses.noting = spec.touches !== false;
+    const begin = (this.readCount++ & sampleMask) === 0 ? this.deps.clock.monotonicMs() : 0;
+    try {
+      spec.run(this.contexts[db] as CommandContext, spec.parse(args), reply);
+    } catch (error) {
+      throw readError(error);
+    } finally {
+      this.keyEvents.deliver(null);
+    }
+    if (begin !== 0) this.reads.add(this.deps.clock.monotonicMs() - begin, 1);
+    this.trim();
+  }
+
+  prefetch(
+    buffer: Buffer,
+    starts: Int32Array,
+    ends: Int32Array,
+    databases: Int32Array,
+    count: number,
+  ): void {
+    const { applier, machine } = this.deps;
+    if (applier.haltedBy !== null) return;
+    machine.databases.prefetch.prefetch(buffer, starts, ends, databases, count);
+  }
+
+  /** Reads use the time of the newest entry or of the clock, whichever is later. */
+  private get readTime(): number {
+    return Math.max(this.deps.machine.timeMs, this.nowMs());
+  }
+
+  private setReadTime(): void {
+    this.deps.machine.databases.nowMs = this.readTime;
+  }
+
+  /** The clock, read once per tick of the event loop for the commands of all clients. */
+  private nowMs(): number {
+    if (this.clockMs !== 0) return this.clockMs;
+    this.clockMs = this.deps.clock.nowMs();
+    this.deps.defer(this.turnOver);
+    return this.clockMs;
+  }
+
+  /** Evicts clean entries that were not used recently until the resident set is below its limit. */
+  trim(): void {
+    this.loader.hasRoom = this.cache.trim();
+  }
+
+  /** Called after entries and flushes. Evicts, and ends the backpressure if possible. */
+  progressed(): void {
+    this.cache.update();
+    this.trim();
+    if (!this.awaited || this.overloaded()) return;
+    this.awaited = false;
+    this.onReady?.();
+  }
+
+  get busy(): boolean {
+    const overloaded = this.overloaded();
+    if (overloaded) this.awaited = true;
+    return overloaded;
+  }
+
+  private overloaded(): boolean {
+    const { proposer, flusher, space } = this.deps;
+    if (proposer.bytes > proposedBytesMax) return true;
+    if (proposer.refusing !== null || space.isShort) return false;
+    return flusher.full || space.crowded;
+  }
+
+  mayRead(client: Client): boolean {
+    const { log } = this.deps;
+    if (log.mayRead) return true;
+    log.barrier().then(
+      () => client.readReady(),
+      // The log is closed, or another node leads: this node cannot answer.
+      () => client.abandon?.(),
+    );
+    return false;
+  }
+
+  exec(client: Client, commands: readonly QueuedCommand[], watches: readonly WatchToken[]): void {
+    if (commands.some(({ spec }) => isWrite(spec))) {
+      admitTransaction(this.deps, commands);
+      if (this.proposes) {
+        if (commands.some(({ spec }) => spec?.runsScripts))
+          this.beginScripts(commands[0]?.user ?? null);
+        this.loader.loadMany(commands, watches as readonly Token[], this.readTime);
+        this.trim();
+      }
+      const logged = commands.map((command) => {
+        const { spec, args, user = null } = command;
+        return spec?.runsScripts
+          ? { ...command, logged: this.loggedScript(spec, args, user) }
+          : command;
+      });
+      this.deps.proposer.transaction(client, logged, watches as readonly Token[]);
+      return;
+    }
+    if ((watches as readonly Token[]).every((watch) => this.holds(watch))) {
+      client.reply.array(commands.length);
+      this.keyEvents.held = true;
+      for (const command of commands) {
+        this.stopwatch.startInner(client, command.spec, command.args);
+        runUnreplicated(command, client.reply, this, client);
+        this.stopwatch.stop();
+      }
+      this.keyEvents.held = false;
+      this.keyEvents.deliver(null);
+    } else client.reply.nilArray();
+    client.completed(1);
+  }
+
+  private holds({ db, key, index, ordinal }: Token): boolean {
+    const { machine } = this.deps;
+    this.setReadTime();
+    try {
+      return machine.watchHolds(db, key, index, ordinal);
+    } catch (error) {
+      throw readError(error);
+    }
+  }
+
+  watch(db: number, key: Uint8Array): WatchToken {
+    const { machine } = this.deps;
+    this.setReadTime();
+    const modified = this.modified(db, key);
+    const token: Token = {
+      db,
+      database: db,
+      key: Buffer.from(key),
+      index: modified?.index ?? machine.appliedIndex,
+      ordinal: modified?.ordinal ?? absentOrdinal,
+    };
+    return token;
+  }
+
+  private modified(db: number, key: Uint8Array): Modified | null {
+    try {
+      return this.deps.machine.databases.database(db).modified(key);
+    } catch (error) {
+      throw readError(error);
+    }
+  }
+
+  status(): NodeStatus {
+    return this.deps.status();
+  }
+
+  counters(): EngineCounters {
+    const { machine } = this.deps;
+    const { limited, stalePercent } = this.deps.expiry;
+    return {
+      expiredKeys: machine.expiredKeys - this.before.expired,
+      evictedKeys: 0,
+      stalePercent,
+      expiryLimited: limited - this.before.limited,
+      damagedRecords: this.deps.catalog.damagedRecords,
+      keyspaceHits: machine.databases.hits - this.before.hits,
+      keyspaceMisses: machine.databases.misses - this.before.misses,
+    };
+  }
+
+  resetCounters(): void {
+    const { machine, expiry } = this.deps;
+    const { hits, misses } = machine.databases;
+    this.before = { hits, misses, expired: machine.expiredKeys, limited: expiry.limited };
+  }
+
+  databases(): DatabaseInfo[] {
+    return databaseInfo(this.deps.machine.databases, this.deps.expiry);
+  }
+
+  scripts(): ScriptStats {
+    const { machine, scripts } = this.deps;
+    machine.databases.beginCommand(true);
+    return { ...countScripts(machine.databases), memory: scripts.memory };
+  }
+
+  async checkpoint(): Promise<void> {
+    this.checkpointing = true;
+    try {
+      await this.deps.flusher.flush();
+    } finally {
+      this.checkpointing = false;
+    }
+  }
+
+  saves(): SaveStatus {
+    return saveStatus(this.deps);
+  }
+
+  get lastCheckpointMs(): number {
+    return this.deps.flusher.lastFlushMs;
+  }
+
+  setAccessPolicy(policy: AccessPolicy): void {
+    this.deps.machine.databases.accesses.policy = policy;
+  }
+
+  setActiveExpiry(on: boolean): void {
+    this.deps.expiry.enabled = on;
+  }
+
+  async evictAll(): Promise<void> {
+    await this.checkpoint();
+    this.deps.machine.databases.resident.evictAll();
+  }
+
+  shutdown(): Promise<void> {
+    return this.deps.shutdown();
+  }
+}

@@ -1,0 +1,306 @@
+/**
+ * Writes changed entries to the store. A run holds exactly the state at one applied index. To get
+ * it, the flusher freezes the set of dirty entries between two log entries, and encodes a frozen
+ * record before a command changes it. A record stays resident until its run is durable and indexed.
+ * The flusher works in slices, so that clients wait for one slice at most.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Clock, Scheduler } from "../../base/ports.ts";
+import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import type { FrozenEntryObserver } from "../../state/keyspace/resident/ports.ts";
+import type { CommitMeta, RunBuilder, Store } from "../../storage/store/store.ts";
+import { Encoder } from "./record-encoder.ts";
+
+const none = new Int32Array(0);
+/** Records marked as flushed before the flusher yields to the event loop. */
+const settledRecords = 4096;
+/** Pause after a full disk before the next attempt. */
+const fullPauseMs = 200;
+/** Share of an ordinary run that the flusher hands to the writer thread at a time. */
+const partShare = 1 / 8;
+/** Room for the control records and the commit of a run. */
+const runSpareBytes = 1 << 20;
+/** Size of the control record for a collection that a record of the run replaces. */
+const replacedRowBytes = 96;
+/** If at least this share of the changes overwrites unflushed entries, a flush may wait longer. */
+const repeatShareMin = 1 / 20;
+/** Share of the cache that may be unflushed before connections stop reading. */
+const unflushedShareMax = 1 / 4;
+/** The same limit while changes overwrite each other. */
+const repeatedShareMax = 5 / 8;
+/** A flush starts at this share of the cache at the latest. */
+const flushShareMax = 1 / 8;
+const grownShareMax = 1 / 2;
+/** Share of the cache for the resident set, which never returns memory that it has taken. */
+const residentShare = 11 / 16;
+/** Above this share of its limit the resident set counts as full. */
+export const fullShare = 0.9;
+/** Share of the cache left for a run beside a full resident set. The store needs the rest. */
+const runShare = 1 / 8;
+/** Writers wait at this share of unflushed changes, or later if there is more room. */
+const waitShareMin = 3 / 16;
+/**
+ * Limit of unflushed bytes for a cache of any size. A run stores its offsets in 31 bits, and all
+ * unflushed data plus the largest pending entries must fit into one run.
+ */
+const pinnedMax = 256 << 20;
+/** Factors by which a flush may wait longer: in changed bytes, and in time. */
+const patienceBytes = 24;
+const patienceTime = 2;
+
+/** Size of a run's buffer: all unflushed data with its overhead. Unused pages cost nothing. */
+export function runBytesFor(cacheBytes: number): number {
+  return Math.ceil(Math.min(cacheBytes * repeatedShareMax, pinnedMax) * 1.25) + (4 << 20);
+}
+
+export interface FlushLimits {
+  /** A flush starts at this many dirty bytes, or at an eighth of the cache if that is less. */
+  readonly flushBytes: number;
+  /** Milliseconds after which any change is flushed. */
+  readonly flushIntervalMs: number;
+  /** Replaces `pinnedMax`. */
+  readonly pinnedBytes?: number;
+}
+
+export interface FlusherDeps {
+  readonly databases: Databases;
+  readonly store: Store;
+  readonly keys: PhysicalKeys;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly limits: FlushLimits;
+  /** Limit of the resident set together with the store's memory. May change. */
+  readonly cacheBytes: () => number;
+  /** False while an entry or its effects are incomplete, and after a halt: no flush may start. */
+  readonly mayFlush: () => boolean;
+  readonly halted: () => boolean;
+  /** True if a flush must not wait, because the disk has little space. */
+  readonly hurried: () => boolean;
+  /** True if entries were applied since the last commit, even if they changed nothing. */
+  readonly hasUncommittedEntries: () => boolean;
+  /** Upper limit of the log bytes of all entries applied since the start. */
+  readonly appliedBytes: () => number;
+  /** Returns the commit record for the state between two entries, now. */
+  readonly commit: () => CommitMeta;
+  /** Adds the control records that changed since the last successful run. */
+  readonly controls: (run: RunBuilder) => void;
+  /** Called for a collection on disk that the run replaces. */
+  readonly replaced: (physical: Buffer, at: number) => void;
+  /** Adds the control records that result from the encoding of the run. */
+  readonly controlsAfter: (run: RunBuilder) => void;
+  readonly flushed: (appliedIndex: number) => void;
+  /** Called when a flush has ended: the next one may start, and waiting writers may continue. */
+  readonly idle: () => void;
+  readonly failed: (error: Error) => void;
+}
+
+export class Flusher implements FrozenEntryObserver {
+  /** Bytes of the run that is being written. */
+  flushingBytes = 0;
+  /** Entries in the current run, by id. SCAN needs them, as they are not indexed yet. */
+  flushing: Int32Array = none;
+  lastFlushMs: number;
+  /** Number of completed flushes, and the duration of the last one in ms; -1: there was none. */
+  flushes = 0;
+  lastTookMs = -1;
+  private readonly deps: FlusherDeps;
+  /** Encoder of the current run. */
+  private encoder: Encoder | null = null;
+  private under: Promise<void> | null = null;
+  private stopped = false;
+  private oldestDirtyMs = 0;
+  /** True if changes overwrote each other before the current run was frozen. */
+  private repeated = false;
+  /** Value of `appliedBytes` when the last run was frozen. */
+  private frozenAtBytes = 0;
+  /** After a full disk: time of the next attempt. Otherwise 0. */
+  private retryAtMs = 0;
+
+  constructor(deps: FlusherDeps) {
+    this.deps = deps;
+    this.lastFlushMs = deps.clock.nowMs();
+    deps.databases.resident.watchFreeze(this);
+  }
+
+  /** Starts a flush if one is due. Called after entries and by a timer. */
+  tick(): void {
+    if (this.under !== null || this.stopped || !this.deps.mayFlush()) return;
+    const { databases, limits, clock } = this.deps;
+    const { resident } = databases;
+    if (this.retryAtMs !== 0 && clock.monotonicMs() < this.retryAtMs) return;
+    // Entries that change nothing also need a flush: only a commit allows the log to be truncated.
+    if (resident.dirty.length === 0 && !this.deps.hasUncommittedEntries()) {
+      this.oldestDirtyMs = 0;
+      return;
+    }
+    const patient = this.repeating;
+    const most = patient ? this.room : this.flushBytes;
+    const behindBytes = this.deps.appliedBytes() - this.frozenAtBytes;
+    const due = resident.dirtyBytes >= most || behindBytes >= this.flushBytes * patienceBytes;
+    if (!due && !this.deps.hurried()) {
+      const now = clock.monotonicMs();
+      if (this.oldestDirtyMs === 0) this.oldestDirtyMs = now;
+      const intervalMs = limits.flushIntervalMs * (patient ? patienceTime : 1);
+      if (now - this.oldestDirtyMs < intervalMs) return;
+    }
+    void this.start();
+  }
+
+  /**
+   * True if changes overwrite unflushed entries, so that a later flush writes less. Directly after
+   * a freeze there are no overwrites yet. Until its run is flushed, the value from before the
+   * freeze therefore still counts; otherwise writers would wait for the runs that were allowed to
+   * grow.
+   */
+  get repeating(): boolean {
+    const { changes, dirty } = this.deps.databases.resident;
+    return this.repeated || changes - dirty.length > changes * repeatShareMin;
+  }
+
+  /** A flush starts well before the amount at which clients must wait. */
+  private get flushBytes(): number {
+    const cacheBytes = this.deps.cacheBytes() * flushShareMax;
+    return Math.min(this.deps.limits.flushBytes, cacheBytes, this.pinnedMax / 2);
+  }
+
+  /** Limit of the resident set. Runs may grow further only while the set is below it (`room`). */
+  get residentMax(): number {
+    return Math.floor(this.deps.cacheBytes() * residentShare);
+  }
+
+  /** Bytes that a delayed run may take beside the resident set. */
+  private get room(): number {
+    const { resident } = this.deps.databases;
+    const bytes = this.deps.cacheBytes();
+    const full = resident.bytes > this.residentMax * fullShare;
+    const left = full ? bytes * runShare : bytes - resident.bytes;
+    return Math.max(this.flushBytes, Math.min(left, bytes * grownShareMax, this.pinnedMax / 2));
+  }
+
+  private get pinnedMax(): number {
+    return this.deps.limits.pinnedBytes ?? pinnedMax;
+  }
+
+  /** True if no more entries may be applied before a flush finishes. */
+  get backpressure(): boolean {
+    return this.pinnedBytes > this.pinnedMax;
+  }
+
+  /** True if writers must wait: too little can be evicted, or the next run would not fit. */
+  get full(): boolean {
+    if (this.backpressure) return true;
+    const bytes = this.deps.cacheBytes();
+    if (!this.repeating) return this.pinnedBytes > bytes * unflushedShareMax;
+    const { dirtyBytes } = this.deps.databases.resident;
+    const room = Math.max(bytes * waitShareMin, this.room);
+    return this.pinnedBytes > bytes * repeatedShareMax || dirtyBytes > room;
+  }
+
+  /** Bytes that cannot be evicted before they are flushed. */
+  get pinnedBytes(): number {
+    const { dirtyBytes, sharedBytes } = this.deps.databases.resident;
+    return this.flushingBytes + dirtyBytes - sharedBytes;
+  }
+
+  /** Resolves once everything applied before the call is in the store. */
+  async flush(): Promise<void> {
+    // A command may call this while its entry is being applied.
+    await this.deps.scheduler.yieldNow();
+    if (this.under !== null) await this.under;
+    if (this.deps.halted()) throw new StrongroomError("NODE_HALTED");
+    if (this.stopped) return;
+    while (!this.deps.mayFlush()) {
+      if (this.deps.halted()) throw new StrongroomError("NODE_HALTED");
+      await this.deps.scheduler.delay(1);
+    }
+    await (this.under ?? this.start());
+  }
+
+  /** True after a flush failed, until one succeeds. */
+  get failing(): boolean {
+    return this.retryAtMs !== 0;
+  }
+
+  /** Waits for the current run and starts no more. */
+  async stop(): Promise<void> {
+    this.stopped = true;
+    if (this.under !== null) await this.under.catch(() => {});
+  }
+
+  private start(): Promise<void> {
+    this.oldestDirtyMs = 0;
+    const under = this.perform().finally(() => {
+      this.under = null;
+      this.encoder = null;
+      this.flushing = none;
+      this.repeated = false;
+      this.ended();
+      this.deps.idle();
+    });
+    this.under = under;
+    under.catch((error: Error) => this.deps.failed(error));
+    return under;
+  }
+
+  private async perform(): Promise<void> {
+    const { databases, store, scheduler, clock } = this.deps;
+    const { resident } = databases;
+    const beganMs = clock.monotonicMs();
+    const commit = this.deps.commit();
+    this.flushingBytes = resident.dirtyBytes;
+    this.repeated = this.repeating;
+    const frozen = resident.freeze();
+    // Each record may replace a collection. The run cannot grow once its first part is written.
+    const rowBytes = store.hasCollections ? frozen.length * replacedRowBytes : 0;
+    const bytesMax = resident.frozenBytes + rowBytes;
+    const run = store.newRun(bytesMax + runSpareBytes);
+    const encoder = new Encoder(this.deps, run, commit.commitTs);
+    this.encoder = encoder;
+    this.frozenAtBytes = this.deps.appliedBytes();
+    this.flushing = frozen;
+    try {
+      this.deps.controls(run);
+      run.reserve(bytesMax);
+      const partBytes = this.flushBytes * partShare;
+      let handed = 0;
+      for (let at = encoder.slice(frozen, 0); at < frozen.length; at = encoder.slice(frozen, at)) {
+        if (run.bytes - handed >= partBytes) {
+          store.advance(run);
+          handed = run.bytes;
+        }
+        await scheduler.yieldNow();
+      }
+      this.deps.controlsAfter(run);
+      await store.flush(run, commit);
+    } catch (error) {
+      store.discard(run);
+      for (const id of frozen) resident.markFlushFailed(id);
+      if (!isStrongroomError(error, "STORE_DISK_FULL")) this.stopped = true;
+      this.retryAtMs = clock.monotonicMs() + fullPauseMs;
+      throw error;
+    }
+    for (let at = 0; at < frozen.length; at++) {
+      resident.markFlushed(frozen[at] as number);
+      if (at % settledRecords === settledRecords - 1) await scheduler.yieldNow();
+    }
+    this.retryAtMs = 0;
+    this.lastFlushMs = clock.nowMs();
+    this.lastTookMs = clock.monotonicMs() - beganMs;
+    this.flushes++;
+    this.ended();
+    this.deps.flushed(commit.appliedIndex);
+  }
+
+  /** Resets the counts of memory that the run kept from eviction. */
+  private ended(): void {
+    this.flushingBytes = 0;
+    this.deps.databases.resident.sharedBytes = 0;
+  }
+
+  /** Encodes the record if it is still frozen. */
+  beforeChange(id: number): void {
+    this.encoder?.beforeChange(id);
+  }
+}

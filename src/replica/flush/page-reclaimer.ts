@@ -1,0 +1,107 @@
+/**
+ * Deletes the pages of dropped collections in small steps, so that DEL of a large collection takes
+ * no longer than DEL of a string. The deletions become durable with the next flushes. A restart
+ * continues with the collections that the store still lists as dropped.
+ * @module
+ */
+import { isStrongroomError } from "../../base/errors.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { treesForm } from "../../state/keyspace/pages/page/layout.ts";
+import { DroppedPages } from "../../state/keyspace/pages/reclaim.ts";
+import type { DroppedCollection } from "../../state/keyspace/resident/dropped.ts";
+import { ResidentPages } from "../../state/keyspace/resident/page-store.ts";
+import type { LoadedRoot } from "../../state/keyspace/resident/ports.ts";
+import { type DroppedRow, droppedRow } from "../../state/machine/records.ts";
+
+/** Pages deleted in one step: a few milliseconds. */
+const pagesPerStep = 2000;
+
+/** Reads the record of a key from the store. */
+export interface RootReader {
+  loadPhysical(
+    physical: Uint8Array,
+    at: number,
+  ): (LoadedRoot & { readonly keyspace: number }) | null;
+}
+
+export class PageReclaimer {
+  private readonly databases: Databases;
+  private readonly source: RootReader;
+  private readonly alarm: (event: string, detail: string) => void;
+  private readonly store: ResidentPages;
+  /** Pages of the first waiting collection. */
+  private pages: DroppedPages | null = null;
+  private current: DroppedCollection | null = null;
+  private replacedRows: DroppedRow[] = [];
+
+  constructor(
+    databases: Databases,
+    source: RootReader,
+    alarm: (event: string, detail: string) => void,
+  ) {
+    this.databases = databases;
+    this.source = source;
+    this.alarm = alarm;
+    this.store = new ResidentPages(databases.resident);
+  }
+
+  /** The run that is being encoded replaces the record under this physical key, a collection. */
+  replaced(physical: Buffer, at: number): void {
+    try {
+      const record = this.source.loadPhysical(physical, at);
+      if (record === null || record.buffer[record.valueStart] !== treesForm) return;
+      const root = record.buffer.subarray(record.valueStart, record.valueEnd);
+      const { dropped } = this.databases.resident;
+      const collection = dropped.addReplaced(record.keyspace, root);
+      this.replacedRows.push(droppedRow({ collection, finished: false }));
+    } catch (error) {
+      this.failed(error);
+    }
+  }
+
+  /** Rows for the run that replaces the collections. */
+  takeReplaced(): DroppedRow[] {
+    const rows = this.replacedRows;
+    this.replacedRows = [];
+    return rows;
+  }
+
+  /** Rows that changed since the last call, for the next run. */
+  takeChanged(): DroppedRow[] {
+    return this.databases.resident.dropped.takeChanges().map(droppedRow);
+  }
+
+  /** Deletes the next pages. Call it between two log entries. */
+  step(): void {
+    const { dropped } = this.databases.resident;
+    for (let left = pagesPerStep; left > 0; left--) {
+      const { first: collection } = dropped;
+      if (collection === undefined) return;
+      const page = this.nextPage(collection);
+      if (page === 0) dropped.finishFirst();
+      else this.store.delete(page);
+    }
+  }
+
+  /** The next page of the collection; 0 if there is none. */
+  private nextPage(collection: DroppedCollection): number {
+    const { keyspace, root } = collection;
+    // FLUSHDB deletes the records of a whole keyspace.
+    if (!this.databases.isLive(keyspace)) return 0;
+    try {
+      if (this.current !== collection) this.pages = new DroppedPages(this.store, keyspace, root);
+      this.current = collection;
+      return (this.pages as DroppedPages).next();
+    } catch (error) {
+      this.failed(error);
+      return 0;
+    }
+  }
+
+  /** Pages below a damaged page cannot be found. They stay until the database is flushed. */
+  private failed(error: unknown): void {
+    if (!isStrongroomError(error)) throw error;
+    const { message } = error as Error;
+    this.alarm("pages-lost", `a deleted collection still uses disk space: ${message}`);
+  }
+}

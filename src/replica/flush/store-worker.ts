@@ -1,0 +1,40 @@
+/**
+ * A worker thread that seals and writes store runs and compaction copies. It receives only the
+ * subkeys of single segments, never a DEK. WorkerExecutor starts it as a module of its own.
+ * @module
+ */
+import { readlinkSync } from "node:fs";
+import { constants, setPriority } from "node:os";
+import { parentPort } from "node:worker_threads";
+import { loadPrimitives } from "../../platform/crypto/primitives.ts";
+import { NodeDisk } from "../../platform/disk/disk.ts";
+import { type Job, type JobOutcome, StoreJobs } from "../../storage/store/segments/worker/jobs.ts";
+
+/** Lowers this thread's priority below that of the clients' thread. Linux sets it per thread. */
+function yieldToOthers(): void {
+  try {
+    const thread = readlinkSync("/proc/thread-self").split("/").at(-1);
+    setPriority(Number(thread), constants.priority.PRIORITY_BELOW_NORMAL);
+  } catch {
+    // Ignore errors: the thread works with normal priority, too.
+  }
+}
+
+// The same value as in bin/strongroom.ts.
+Buffer.poolSize = 8192;
+yieldToOthers();
+const writer = new StoreJobs(new NodeDisk(), loadPrimitives());
+
+/** Buffers over 64 KiB, which are transferred to the main thread instead of copied. */
+function movable(outcome: JobOutcome): ArrayBuffer[] {
+  if (!outcome.ok) return [];
+  const { places, hint } = outcome;
+  return (hint === null ? [places] : [places, hint.entries])
+    .filter(({ length }) => length > 64 * 1024)
+    .map(({ buffer }) => buffer as ArrayBuffer);
+}
+
+parentPort?.on("message", (job: Job) => {
+  const outcome = writer.execute(job);
+  parentPort?.postMessage(outcome, movable(outcome));
+});

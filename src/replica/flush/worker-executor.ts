@@ -1,0 +1,56 @@
+/**
+ * Runs the store's jobs in a worker thread, so that sealing and writing never block clients.
+ * Results arrive in the order of the jobs. If the worker dies, nobody knows which of its writes are
+ * durable, so every later job fails.
+ * @module
+ */
+import { Worker } from "node:worker_threads";
+import type { Job, JobExecutor, JobOutcome } from "../../storage/store/segments/worker/jobs.ts";
+
+export class WorkerExecutor implements JobExecutor {
+  private readonly worker: Worker;
+  private readonly waiting: ((outcome: JobOutcome) => void)[] = [];
+  private dead: string | null = null;
+
+  constructor() {
+    // The worker needs none of the process's flags and arguments.
+    this.worker = new Worker(new URL("./store-worker.ts", import.meta.url), {
+      execArgv: [],
+      argv: [],
+      resourceLimits: { maxOldGenerationSizeMb: 256, maxYoungGenerationSizeMb: 3 },
+    });
+    this.worker.unref();
+    this.worker.on("message", (outcome: JobOutcome) => this.waiting.shift()?.(outcome));
+    this.worker.on("error", (error) => this.die(error.name));
+    this.worker.on("exit", (code) => this.die(`exit ${code}`));
+  }
+
+  private die(detail: string): void {
+    this.dead ??= detail;
+    for (const answer of this.waiting.splice(0)) answer(this.failure());
+  }
+
+  private failure(): JobOutcome {
+    const detail = `the store's worker thread has stopped (${this.dead})`;
+    return { ok: false, full: false, code: null, detail, end: 0 };
+  }
+
+  run(job: Job): Promise<JobOutcome> {
+    if (this.dead !== null) return Promise.resolve(this.failure());
+    return new Promise((resolve) => {
+      // Keep the process alive while a job is running.
+      this.worker.ref();
+      this.waiting.push((outcome) => {
+        if (this.waiting.length === 0) this.worker.unref();
+        resolve(outcome);
+      });
+      this.worker.postMessage(job);
+    });
+  }
+
+  async close(): Promise<void> {
+    this.worker.removeAllListeners("exit");
+    await this.worker.terminate();
+    this.die("closed");
+  }
+}

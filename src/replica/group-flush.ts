@@ -1,0 +1,212 @@
+/**
+ * Connects a group with its flusher. It tells the flusher when a run may begin, adds the control
+ * records to the run, and truncates the log after it. After a failed flush it refuses writes or
+ * halts the group.
+ * @module
+ */
+import type { LogIndex } from "../base/brand.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { Clock, Scheduler } from "../base/ports.ts";
+import { type ControlRow, takeChangedRecords } from "../control/records.ts";
+import { rowText } from "../control/row-text.ts";
+import type { ControlState } from "../control/state.ts";
+import type { PhysicalKeys } from "../crypto/physical-keys.ts";
+import { blockBytes } from "../formats/files/framing.ts";
+import type { Databases } from "../state/keyspace/databases.ts";
+import type { StateMachine } from "../state/machine/machine.ts";
+import {
+  deletionsRecord,
+  keyspacesRecord,
+  limitsRecord,
+  tableDeletions,
+  tableKeyspaces,
+  tableLimits,
+  tableTime,
+  timeRecord,
+} from "../state/machine/records.ts";
+import type { ReplicatedLog } from "../storage/log/log.ts";
+import type { SegmentStore } from "../storage/store/segments/store.ts";
+import type { CommitMeta, RunBuilder, Store } from "../storage/store/store.ts";
+import type { ApplyLoop } from "./apply/apply-loop.ts";
+import type { ControlExecutor } from "./apply/control-executor.ts";
+import type { GroupEngine } from "./engine.ts";
+import type { DiskSpace } from "./flush/disk-space.ts";
+import { fileSizesOf } from "./flush/file-sizes.ts";
+import type { Flusher, FlusherDeps, FlushLimits } from "./flush/flusher.ts";
+import type { PageReclaimer } from "./flush/page-reclaimer.ts";
+import { nodeRow } from "./keystate/local-records.ts";
+import type { RequestLog } from "./keystate/request-log.ts";
+import type { RewriteJobs } from "./keystate/rewrites.ts";
+import type { StorageKeyProvider } from "./keystate/storage-keys.ts";
+import type { NodeContext } from "./node-context.ts";
+import type { Proposer } from "./propose/proposer.ts";
+import type { NodeKeyCatalog } from "./read/key-catalog.ts";
+import { flushLimitsOf } from "./settings.ts";
+
+const empty = Buffer.alloc(0);
+
+/** The parts of a group that take part in a flush. */
+export interface FlushedGroup {
+  readonly node: NodeContext;
+  readonly deps: {
+    readonly state: ControlState;
+    readonly keys: PhysicalKeys;
+    readonly store: SegmentStore;
+    readonly log: ReplicatedLog;
+    readonly port: StorageKeyProvider;
+  };
+  readonly databases: Databases;
+  readonly catalog: NodeKeyCatalog;
+  readonly reclaimer: PageReclaimer;
+  readonly machine: StateMachine;
+  readonly executor: ControlExecutor;
+  readonly applier: ApplyLoop;
+  readonly proposer: Proposer;
+  readonly flusher: Flusher;
+  readonly space: DiskSpace;
+  readonly engine: GroupEngine;
+  readonly rewrites: RewriteJobs;
+  readonly requests: RequestLog;
+  readonly state: "starting" | "serving" | "stopping";
+  /** True if the store has the row with the node id. */
+  nodeKnown: boolean;
+  /** The error for writes while another node leads; null on the leader. */
+  readonly following: Error | null;
+  /** Called when a flush has ended. */
+  applied(): void;
+}
+
+export class GroupFlush implements FlusherDeps {
+  readonly databases: Databases;
+  readonly store: Store;
+  readonly keys: PhysicalKeys;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly limits: FlushLimits;
+  private readonly group: FlushedGroup;
+  /** Changed control records that are not durable yet; `carried` are in the current run. */
+  private readonly unflushed: ControlRow[] = [];
+  private carried = 0;
+  /** Ids of dropped keyspaces whose drop the current run makes durable. */
+  private dropped: number[] = [];
+
+  constructor(group: FlushedGroup) {
+    const { clock, scheduler, options, disk } = group.node;
+    this.group = group;
+    this.databases = group.databases;
+    this.store = group.deps.store;
+    this.keys = group.deps.keys;
+    this.clock = clock;
+    this.scheduler = scheduler;
+    this.limits = flushLimitsOf(options, fileSizesOf(disk, options).segmentBytes);
+  }
+
+  cacheBytes(): number {
+    return this.group.node.settings.cacheBytes;
+  }
+
+  mayFlush(): boolean {
+    const { machine, executor } = this.group;
+    const { port } = this.group.deps;
+    return !machine.midEntry && !executor.effectsPending && !this.halted() && port.mayWrite;
+  }
+
+  halted(): boolean {
+    return this.group.applier.haltedBy !== null;
+  }
+
+  hurried(): boolean {
+    return this.group.space.needsFlush;
+  }
+
+  appliedBytes(): number {
+    const { machine } = this.group;
+    // Each entry of the embedded log starts a new block.
+    return machine.appliedBytes + machine.appliedIndex * blockBytes;
+  }
+
+  hasUncommittedEntries(): boolean {
+    return this.group.machine.appliedIndex > this.store.durable.appliedIndex;
+  }
+
+  commit(): CommitMeta {
+    const { machine, deps } = this.group;
+    return {
+      appliedIndex: machine.appliedIndex,
+      logDigest: deps.state.logDigest,
+      commitTs: (BigInt(machine.timeMs) << 16n) | BigInt(machine.timeLogical),
+    };
+  }
+
+  controls(run: RunBuilder): void {
+    const { group, unflushed, databases } = this;
+    const { machine } = group;
+    for (const record of takeChangedRecords(group.deps.state))
+      unflushed.push({ ...record, value: rowText(record.value) });
+    unflushed.push(...group.rewrites.takeChanged(), ...group.requests.takeChanged());
+    if (!group.nodeKnown) unflushed.push(nodeRow(group.node.identity.id));
+    group.nodeKnown = true;
+    this.carried = 0;
+    this.addControls(run, group.reclaimer.takeChanged());
+    run.control(tableTime, false, empty, timeRecord(machine));
+    const { deletions } = databases.resident;
+    if (deletions.changed) run.control(tableDeletions, false, empty, deletionsRecord(machine));
+    deletions.changed = false;
+    const { limits } = databases;
+    if (limits.changed) run.control(tableLimits, false, empty, limitsRecord(machine));
+    limits.changed = false;
+    run.control(tableKeyspaces, false, empty, keyspacesRecord(machine));
+    this.dropped = databases.droppedKeyspaces.slice();
+  }
+
+  replaced(physical: Buffer, at: number): void {
+    this.group.reclaimer.replaced(physical, at);
+  }
+
+  controlsAfter(run: RunBuilder): void {
+    this.addControls(run, this.group.reclaimer.takeReplaced());
+  }
+
+  /** Adds rows, which a failed run passes on to the next one. */
+  private addControls(run: RunBuilder, rows: readonly ControlRow[]): void {
+    this.unflushed.push(...rows);
+    for (; this.carried < this.unflushed.length; this.carried++) {
+      const { table, deleted, key, value } = this.unflushed[this.carried] as ControlRow;
+      run.control(table, deleted, key, value);
+    }
+  }
+
+  flushed(index: number): void {
+    const { group, databases } = this;
+    const { store, log } = group.deps;
+    this.unflushed.splice(0, this.carried);
+    group.catalog.flushed();
+    for (const id of this.dropped)
+      if (store.count(id) > 0 || store.recordsOf(id) > 0) store.dropKeyspace(id);
+    databases.droppedKeyspaces.splice(0, this.dropped.length);
+    if (group.proposer.refusing !== null && group.state === "serving" && !this.halted())
+      group.proposer.refuse(group.following);
+    log.truncate((index + 1) as LogIndex).catch((error: Error) => {
+      group.node.alarm("log-truncate", error.message);
+    });
+  }
+
+  idle(): void {
+    this.group.applied();
+    this.group.proposer.wake();
+  }
+
+  failed(error: Error): void {
+    const { applier, engine, proposer, node, flusher, space } = this.group;
+    node.alarm("flush-failed", error.message);
+    this.databases.resident.deletions.changed = true;
+    this.databases.limits.changed = true;
+    const code = error instanceof StrongroomError ? error.code : null;
+    if (code === "STORE_DISK_FULL") {
+      space.full();
+      // Refuse even deletes once the unflushed data has reached its memory limit.
+      if (!this.halted() && flusher.backpressure) proposer.refuse(error);
+      engine.progressed();
+    } else if (code !== "STORE_CLOSED") applier.halt(error);
+  }
+}

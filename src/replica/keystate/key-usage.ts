@@ -1,0 +1,118 @@
+/**
+ * Counts the data under each key on this node's disk: store records, hints and log entries. Key 0
+ * means unencrypted. Hazard: the proof that a key is unused must come from the files, not from the
+ * expected state. So the store's files are checked for the key id that they contain, and log
+ * entries are counted as they are written, or read at start. docs/operations.
+ * @module
+ */
+import type { GroupLog } from "../../storage/log/group-log.ts";
+import type { SegmentStore } from "../../storage/store/segments/store.ts";
+
+export interface UsageSource {
+  readonly store: SegmentStore;
+  readonly log: GroupLog;
+}
+
+/** Data sealed under one key. Sizes are bytes on disk. */
+export interface KeyUsageOf {
+  readonly keyId: number;
+  readonly storeSegments: number;
+  readonly storeRecords: number;
+  readonly storeBytes: number;
+  readonly logEntries: number;
+  readonly logBytes: number;
+}
+
+const none: Omit<KeyUsageOf, "keyId"> = {
+  storeSegments: 0,
+  storeRecords: 0,
+  storeBytes: 0,
+  logEntries: 0,
+  logBytes: 0,
+};
+
+/** Usage of every key with data, from counters in memory. For status reports. */
+export function usageOfAll({ store, log }: UsageSource): ReadonlyMap<number, KeyUsageOf> {
+  const usage = new Map<number, KeyUsageOf>();
+  for (const { keyId, segments, records, bytes } of store.stats().keys)
+    usage.set(keyId, {
+      ...none,
+      keyId,
+      storeSegments: segments,
+      storeRecords: records,
+      storeBytes: bytes,
+    });
+  for (const { keyId, entries, bytes } of log.usage())
+    usage.set(keyId, {
+      ...(usage.get(keyId) ?? { ...none, keyId }),
+      logEntries: entries,
+      logBytes: bytes,
+    });
+  return usage;
+}
+
+/** Usage of one key, from counters in memory. */
+export function usageOf(source: UsageSource, keyId: number): KeyUsageOf {
+  return usageOfAll(source).get(keyId) ?? { ...none, keyId };
+}
+
+/** One kind of place that may hold data under a key. Same shape as `ProofCount`. */
+export interface Surface {
+  readonly surface: string;
+  readonly count: number;
+  readonly bytes: number;
+  readonly files: readonly string[];
+}
+
+export interface Evidence {
+  readonly surfaces: readonly Surface[];
+  readonly filesExamined: number;
+}
+
+const filesNamedMax = 100;
+
+function surfaceOf(
+  surface: string,
+  files: readonly { readonly name: string; readonly bytes: number }[],
+): Surface {
+  const names = files.slice(0, filesNamedMax).map(({ name }) => name);
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
+  return { surface, count: files.length, bytes, files: names };
+}
+
+/**
+ * Checks every file of store and log for data under the key. The result lists all surfaces, also
+ * empty ones. For a retirement and its proof. Reads a block of every store file.
+ */
+export async function evidenceOf(source: UsageSource, keyId: number): Promise<Evidence> {
+  const { store, log } = source;
+  const files = await store.files();
+  const under = (kind: string) =>
+    surfaceOf(
+      `store ${kind}`,
+      files.filter((file) => file.kind === kind && file.keyId === keyId),
+    );
+  // A file without a readable key id may be under any key. New files and a temporary manifest do
+  // not count: they are under the active key.
+  const unknown = files.filter(
+    ({ keyId: of, kind, number }) =>
+      of === null && !store.isNew(number) && !(kind === "temporary" && number === 0),
+  );
+  const { storeRecords, storeBytes, logEntries, logBytes } = usageOf(source, keyId);
+  const inLog = log.usage().find((one) => one.keyId === keyId);
+  const records = { surface: "store record", count: storeRecords, bytes: storeBytes, files: [] };
+  const entries = { count: logEntries, bytes: logBytes, files: inLog?.files ?? [] };
+  const open = store.openKeyId === keyId ? 1 : 0;
+  return {
+    surfaces: [
+      under("segment"),
+      records,
+      under("hint"),
+      under("manifest"),
+      surfaceOf("store file of an unknown key", unknown),
+      { surface: "pending flush", count: open, bytes: 0, files: [] },
+      { surface: "log entry", ...entries, files: entries.files.slice(0, filesNamedMax) },
+    ],
+    filesExamined: files.length + log.fileCount,
+  };
+}

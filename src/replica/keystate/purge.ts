@@ -1,0 +1,59 @@
+/**
+ * Permanently removes old data from the files: all present log entries, and old versions of control
+ * records. After a retirement no file of this node contains a wrap of the key. docs/operations.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/ports.ts";
+import { controlTables, keyringKey } from "../../control/records.ts";
+import type { GroupLog } from "../../storage/log/group-log.ts";
+import type { SegmentStore } from "../../storage/store/segments/store.ts";
+
+export interface ClearingDeps {
+  readonly store: SegmentStore;
+  readonly log: GroupLog;
+  readonly scheduler: Scheduler;
+  /** Makes everything applied durable in the store. */
+  readonly flush: () => Promise<void>;
+  /** True while another node leads, which then purges the log. */
+  readonly follows: () => boolean;
+  /** Appends an entry without effect to a shared log, which always keeps its newest entry. */
+  readonly lengthen: () => void;
+}
+
+const attemptsMax = 100;
+const pauseMs = 10;
+
+/**
+ * Deletes every present log file, including recycled and free ones. Their entries are in the store.
+ * Entries that arrive meanwhile go to new files.
+ * @throws CLEARING_INCOMPLETE if a file is still being read or entries cannot be applied; errors of
+ *   flush and log.
+ */
+export async function purgeLog(deps: ClearingDeps): Promise<void> {
+  const { store, log, scheduler, flush, lengthen } = deps;
+  if (deps.follows()) return flush();
+  await log.clear(log.first);
+  const { last } = log;
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    if (log.last === last) lengthen();
+    await flush();
+    await log.truncate((store.durable.appliedIndex + 1) as typeof last);
+    if (log.first > last && !log.holdsRetiredFiles) return;
+    await scheduler.delay(pauseMs);
+  }
+  throw new StrongroomError("CLEARING_INCOMPLETE", `the log still begins at entry ${log.first}`);
+}
+
+/**
+ * Removes every older version of these keys' rows, and the log entries that made them. No file then
+ * contains the keys' earlier wraps. Used for retired keys and after the removal of a KEK.
+ * @throws CLEARING_INCOMPLETE, and errors of flush, log and compactor.
+ */
+export async function purgeWraps(deps: ClearingDeps, keyIds: readonly number[]): Promise<void> {
+  await purgeLog(deps);
+  const rows = keyIds.map((id) => ({ table: controlTables.keyring, key: keyringKey(id) }));
+  const left = await deps.store.compactor.clearControls(rows);
+  if (left.length > 0)
+    throw new StrongroomError("CLEARING_INCOMPLETE", `segments ${left.slice(0, 10).join(", ")}`);
+}

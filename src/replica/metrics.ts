@@ -1,0 +1,108 @@
+/**
+ * Collects the metrics of a node from the counters of its parts. They contain no key names and no
+ * values.
+ * @module
+ */
+import type { StoreStats } from "../storage/store/store.ts";
+import type { NodeStatus } from "./api/api.ts";
+import type { Histogram } from "./counters/histogram.ts";
+import type { GroupRuntime } from "./replica.ts";
+import { statusOf } from "./status.ts";
+
+/** Envelopes sealed and opened since the start. */
+export interface EnvelopeCounts {
+  readonly seals: number;
+  readonly opens: number;
+}
+
+export interface NodeMetrics {
+  readonly status: NodeStatus;
+  readonly uptimeMs: number;
+  readonly store: StoreStats;
+  readonly envelopes: { readonly log: EnvelopeCounts; readonly store: EnvelopeCounts };
+  /** Number of records that did not open, by error code. */
+  readonly failures: ReadonlyMap<string, number>;
+  /** Number of alarms, by event and by error code. */
+  readonly alarms: ReadonlyMap<string, number>;
+  readonly alarmCodes: ReadonlyMap<string, number>;
+  /** Time from the append of a batch until its commands were answered, counted per command. */
+  readonly writes: Histogram;
+  readonly batches: number;
+  /** Duration of one read in 256. */
+  readonly reads: Histogram;
+  /** Number of keys, by database. */
+  readonly databases: readonly { readonly db: number; readonly keys: number }[];
+  readonly disk: { readonly freeBytes: number; readonly reserveBytes: number };
+  /** Null if the node is not a member of a cluster. */
+  readonly cluster: ClusterMetrics | null;
+  readonly hits: number;
+  readonly misses: number;
+  readonly expired: number;
+}
+
+export interface ClusterMetrics {
+  readonly leads: boolean;
+  readonly hasLeader: boolean;
+  /** Nodes that run, including this one. */
+  readonly nodes: number;
+  /** Entries in the log that this node has not applied yet. */
+  readonly behind: number;
+  /** Used part of the space of etcd. */
+  readonly usedShare: number;
+}
+
+function clusterMetrics({ deps, machine }: GroupRuntime): ClusterMetrics | null {
+  const { cluster } = deps;
+  if (cluster === null) return null;
+  const { leads, leader, members, last, usedShare } = cluster;
+  return {
+    leads,
+    hasLeader: leader?.alive === true,
+    nodes: members.filter(({ alive }) => alive).length,
+    behind: Math.max(last - machine.appliedIndex, 0),
+    usedShare,
+  };
+}
+
+/** Counters of the servers, outside the engine. */
+export interface CommandMetrics {
+  readonly connections: number;
+  readonly connectionsTotal: number;
+  readonly rejectedTotal: number;
+  readonly inputBytes: number;
+  readonly outputBytes: number;
+  readonly commands: readonly {
+    readonly name: string;
+    readonly calls: number;
+    readonly failed: number;
+    readonly rejected: number;
+  }[];
+}
+
+/** @param group - The group whose log holds the keyring. */
+export function metricsOf(group: GroupRuntime): NodeMetrics {
+  const { node, deps, machine, engine, proposer, databases, space } = group;
+  const { store, session } = deps;
+  const { figures } = store;
+  return {
+    status: statusOf(group),
+    uptimeMs: node.clock.monotonicMs() - node.startedMs,
+    store: store.stats(),
+    envelopes: {
+      log: { seals: session.seals, opens: session.opens },
+      store: { seals: figures.sealed, opens: figures.opened },
+    },
+    failures: figures.failures,
+    alarms: node.alarmCounts.events,
+    alarmCodes: node.alarmCounts.codes,
+    writes: proposer.durations,
+    batches: proposer.batches,
+    reads: engine.reads,
+    databases: engine.databases(),
+    disk: space.usage,
+    cluster: clusterMetrics(group),
+    hits: databases.hits,
+    misses: databases.misses,
+    expired: machine.expiredKeys,
+  };
+}

@@ -1,0 +1,59 @@
+/**
+ * The parts of a node that all its groups share: the system's resources, the KEKs, the keyring file
+ * and the settings. The node opens them before its groups, and closes them after its groups.
+ * @module
+ */
+import type { Audit } from "../audit/event.ts";
+import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
+import type { TurnQueue } from "../base/turn-queue.ts";
+import type { SidecarKeeper } from "../control/keeper.ts";
+import type { MacSource } from "../control/macs.ts";
+import type { NodeIdentity } from "../control/planning.ts";
+import type { KekSet } from "../crypto/kek/kek-set.ts";
+import type { Keystore } from "../crypto/keystore.ts";
+import type { Primitives } from "../platform/crypto/primitives.ts";
+import type { ScriptRuntime } from "../state/lua/runtime.ts";
+import type { NodeOptions } from "./api/api.ts";
+import type { ClusterParts } from "./api/peer-api.ts";
+import type { AlarmCounts } from "./counters/alarms.ts";
+import type { CommandProbe } from "./counters/latency-probe.ts";
+import type { NodeSettings } from "./settings.ts";
+
+/** The resources of the system, and the connections to the host program. */
+export interface NodeSystem {
+  readonly options: NodeOptions;
+  /** On the monotonic clock. */
+  readonly startedMs: number;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly scheduler: Scheduler;
+  readonly primitives: Primitives;
+  readonly settings: NodeSettings;
+  /** The Lua interpreter. */
+  readonly scripts: ScriptRuntime;
+  /** Selects the commands that are timed. */
+  readonly probe: CommandProbe;
+  /** Reports a problem to the operator. The text contains no keys and no user data. */
+  readonly alarm: (event: string, detail: string) => void;
+  /** Counts the calls of `alarm`. */
+  readonly alarmCounts: AlarmCounts;
+  readonly audit: Audit;
+  /** Null for a node with an embedded log. */
+  readonly cluster: ClusterParts | null;
+  /** True once the node was asked to stop, also during its start. */
+  readonly stopping: () => boolean;
+  /** Called when a client sends SHUTDOWN. */
+  readonly shutdown: () => Promise<void>;
+}
+
+export interface NodeContext extends NodeSystem {
+  readonly identity: NodeIdentity;
+  readonly kekSet: KekSet;
+  readonly keystore: Keystore;
+  readonly macs: MacSource;
+  /** Owns the keyring file. */
+  readonly keeper: SidecarKeeper;
+  /** Runs key operations one at a time, so that each sees the result of the one before. */
+  readonly keyTurns: TurnQueue;
+}

@@ -1,0 +1,51 @@
+/**
+ * Refuses writes for which the disk has no space, before they enter the log. Also makes the errors
+ * of other refused commands.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Args } from "../../state/commands/args.ts";
+import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import type { QueuedCommand } from "../api/engine-api.ts";
+import type { DiskSpace } from "../flush/disk-space.ts";
+import { preloadErrorText } from "./preload.ts";
+
+const noSpace = new StrongroomError("NODE_DISK_FULL");
+
+/** The reasons to refuse a write before it is proposed. */
+export interface Admission {
+  readonly space: DiskSpace;
+  /** `refusal`: the error reply for writes while another node leads; null on the leader. */
+  readonly role: { readonly refusal: CommandError | null };
+}
+
+/** @throws CommandError if the write must be refused. */
+export function admitWrite({ space, role }: Admission, spec: CommandSpec, args: Args): void {
+  if (role.refusal !== null) throw role.refusal;
+  const { starts, ends, first, count } = args;
+  const bytes = count === 0 ? 0 : (ends[first + count - 1] as number) - (starts[first] as number);
+  if (!space.admits(bytes, spec.frees === true))
+    throw new CommandError(`ERR ${(space.refusal ?? noSpace).explain()}`);
+}
+
+/** @throws CommandError if one of the writes must be refused. */
+export function admitTransaction(to: Admission, commands: readonly QueuedCommand[]): void {
+  for (const { spec, args } of commands)
+    if (spec !== null && isWrite(spec)) admitWrite(to, spec, args);
+}
+
+/** The error reply for the reader of a damaged record. */
+export function readError(error: unknown): unknown {
+  return error instanceof StrongroomError ? new CommandError(`ERR ${error.message}`) : error;
+}
+
+/** The error reply for a write that was not proposed. */
+export function commandErrorOf(error: unknown, prefix: string): unknown {
+  const text = preloadErrorText(error);
+  return text === null ? error : new CommandError(prefix + text);
+}
+
+export function halted(error: StrongroomError): CommandError {
+  return new CommandError(`ERR [NODE_HALTED] the node has halted: ${error.message}`);
+}

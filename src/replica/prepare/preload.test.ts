@@ -1,0 +1,271 @@
+// Goal: an accepted write has the same result on every replica, whichever records of this one are
+// damaged. A write that does not need the damaged record is accepted.
+// Method: random writes run on two keyspaces. One keeps everything in memory. The other loads the
+// needed records before each write, and has other damaged records each time. Time passes between
+// the check of a write and its application.
+import { expect, test } from "vitest";
+import { randomCommand } from "../../../test/differential/generator.ts";
+import { Choices } from "../../../test/differential/random.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { sha1Hex } from "../../platform/process/lua-file.ts";
+import { RespWriter } from "../../resp/writer.ts";
+import { Args } from "../../state/commands/args.ts";
+import { type CommandContext, type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import { runCommand } from "../../state/commands/dispatch.ts";
+import { arityFits } from "../../state/commands/errors.ts";
+import { blmove } from "../../state/commands/lists/blmove.ts";
+import { rpush } from "../../state/commands/lists/rpush.ts";
+import { payloadOf } from "../../state/commands/rdb/dumping.ts";
+import { stringPayload } from "../../state/commands/rdb/payload.ts";
+import { commandNamed } from "../../state/commands/table.ts";
+import { ResidentSubject } from "../../state/commands/testing/resident.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import { ScriptRuntime } from "../../state/lua/runtime.ts";
+import { discardReply } from "../../state/machine/discard.ts";
+import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
+import { WaitingQueue } from "../../state/machine/waiting/queue.ts";
+import type { WaitingSpec } from "../../state/machine/waiting/waiter.ts";
+import { ReadCommands } from "../read/read-commands.ts";
+import { openScripts } from "../scripts.ts";
+import { WritePreloader } from "./preload.ts";
+
+const writeCount = 10_000;
+/** Milliseconds before a write is checked, and until it is applied. */
+const pauses = [0, 0, 0, 0, 1, 500, 10_000];
+const delays = [0, 0, 0, 0, 1, 500, 999, 60_000];
+const payload = stringPayload(Buffer.from("v"));
+
+/** Writes that delete a few keys, and writes that let these keys expire soon. */
+function deletion(choices: Choices, nowMs: number): (string | Buffer)[] {
+  const key = choices.of(["a", "b", "c"]);
+  const seconds = Math.ceil(nowMs / 1000) + choices.of([0, 1, 2, 3, 60, 61]);
+  const ms = `${seconds * 1000 - choices.of([0, 1, 500, 999])}`;
+  return choices.of([
+    ["del", key],
+    ["unlink", key, "d"],
+    ["bitop", "or", key, "none"],
+    ["sort", "none", "store", key],
+    ["set", key, "v", "pxat", ms],
+    ["set", key, "v", "exat", `${seconds}`],
+    ["restore", key, ms, payload, "replace", "absttl"],
+    ["pexpireat", key, ms],
+  ]);
+}
+
+function contextsOf({ keyspace }: ResidentSubject): CommandContext[] {
+  const numbers = Array.from({ length: keyspace.databaseCount }, (_, n) => n);
+  return numbers.map((n) => ({ keyspace, db: keyspace.database(n) }));
+}
+
+/** All keys of all databases, with their values and metadata. */
+function contents({ keyspace }: ResidentSubject): string[] {
+  const rows: string[] = [];
+  for (let number = 0; number < keyspace.databaseCount; number++) {
+    const db = keyspace.database(number);
+    for (const key of keyspace.directory.scan(number, 0n, 10_000).keys) {
+      const value = payloadOf(db, key, db.typeOf(key))?.toString("latin1");
+      const more = [db.expireAt(key), db.encoding(key), JSON.stringify(db.modified(key))];
+      rows.push([number, key, value, ...more].join("\0"));
+    }
+  }
+  return rows;
+}
+
+const noSwaps = { swapping: 0, writes: 0, written: 0, swaps() {}, keeps() {} };
+
+class Replicas {
+  readonly choices: Choices;
+  nowMs = 1_700_000_000_000;
+  readonly whole = new ResidentSubject(this.nowMs);
+  readonly damaged = new ResidentSubject(this.nowMs);
+  private readonly contexts = [contextsOf(this.whole), contextsOf(this.damaged)];
+  private readonly needed: WritePreloader;
+  refused = 0;
+  /** Number of accepted writes although one of their keys was damaged. */
+  past = 0;
+
+  constructor(seed: number) {
+    this.choices = new Choices(seed);
+    const { keyspace } = this.damaged;
+    const contexts = this.contexts[1] as CommandContext[];
+    this.needed = new WritePreloader(
+      keyspace,
+      contexts,
+      noSwaps,
+      new WaitingQueue(keyspace),
+      openScripts(),
+    );
+  }
+
+  write(spec: CommandSpec, args: Args, text: string): void {
+    const { choices, damaged, whole } = this;
+    damaged.unload();
+    const { shelf } = damaged;
+    this.nowMs += choices.of(pauses);
+    shelf.damaged.clear();
+    for (const name of shelf.records.keys()) if (choices.once(2)) shelf.damaged.add(name);
+    if (!this.admits(spec, args)) {
+      this.refused++;
+      return;
+    }
+    if (shelf.damaged.has(`1:${args.count > 0 ? args.text(0) : ""}`)) this.past++;
+    this.nowMs += choices.of(delays);
+    if (choices.once(2)) damaged.resident.evictAll();
+    const replies = [whole, damaged].map((subject, n) => {
+      subject.nextEntry();
+      subject.keyspace.nowMs = this.nowMs;
+      const writer = new RespWriter();
+      runCommand(spec, this.contexts[n]?.[0] as CommandContext, args, writer);
+      return writer.take().toString("latin1");
+    });
+    expect(replies[1], text).toBe(replies[0]);
+  }
+
+  private admits(spec: CommandSpec, args: Args): boolean {
+    try {
+      this.needed.load(spec, spec.parse(args), 0, args, this.nowMs);
+    } catch (error) {
+      if (error instanceof CommandError) return true;
+      if (!(error instanceof StrongroomError)) throw error;
+      return false;
+    }
+    return true;
+  }
+}
+
+test("preload: a push needs the destination of a client that waits in BLMOVE", () => {
+  const subject = new ResidentSubject();
+  const { keyspace, shelf } = subject;
+  keyspace.database(0).setString(Buffer.from("two"), Buffer.from("v"));
+  subject.unload();
+  shelf.damaged.add("1:two");
+  const queue = new WaitingQueue(keyspace);
+  const needed = new WritePreloader(keyspace, contextsOf(subject), noSwaps, queue, openScripts());
+  const args = Args.of("one", "element");
+  const load = (): void => needed.load(rpush as CommandSpec, rpush.parse(args), 0, args, 1);
+  load();
+  const spec = blmove as WaitingSpec;
+  const wait = { node: 1n, number: 1, index: 1, ordinal: 0, database: 0, spec };
+  const move = Args.of("one", "two", "LEFT", "LEFT", "0");
+  queue.add({ ...wait, args: move, parsed: spec.parse(move) });
+  expect(load).toThrow("STORE_RECORD_DAMAGED");
+});
+
+test("preload: an entry loads what the group of a waiting consumer needs", () => {
+  const subject = new ResidentSubject();
+  const { keyspace, shelf } = subject;
+  const context = { keyspace, db: keyspace.database(0) };
+  const run = (name: string, ...words: string[]): void => {
+    subject.nextEntry();
+    runCommand(commandNamed(name) as CommandSpec, context, Args.of(...words), discardReply);
+  };
+  for (let n = 0; n < 300; n++) run("xadd", "s", "*", "field", "value");
+  for (const group of ["a", "b", "c", "d"]) {
+    run("xgroup", "create", "s", group, "0");
+    run("xreadgroup", "group", group, "me", "streams", "s", ">");
+  }
+  const queue = new WaitingQueue(keyspace);
+  const spec = commandNamed("xreadgroup")?.blocking?.spec as WaitingSpec;
+  const read = Args.of("group", "b", "me", "block", "0", "streams", "s", ">");
+  const parsed = spec.parse(read);
+  const wait = { node: 1n, number: 1, index: 1, ordinal: 0, database: 0, spec };
+  queue.add({ ...wait, args: read, parsed });
+  subject.unload();
+  const needed = new WritePreloader(keyspace, contextsOf(subject), noSwaps, queue, openScripts());
+  const xadd = commandNamed("xadd") as CommandSpec;
+  const args = Args.of("s", "*", "field", "value");
+  needed.load(xadd, xadd.parse(args), 0, args, keyspace.nowMs);
+  const { loads } = shelf;
+  run("xadd", "s", "*", "field", "value");
+  spec.waits.serve(context, parsed, Buffer.from("s"), discardReply);
+  expect(shelf.loads).toBe(loads);
+});
+
+test("preload: an expired key is deleted without its record, except for one second", () => {
+  const expireAt = 1_700_000_002_500;
+  const key = Buffer.from("a");
+  for (const [nowMs, deleted] of [
+    [1_700_000_001_999, false],
+    [1_700_000_002_000, false],
+    [1_700_000_002_001, null],
+    [1_700_000_002_999, null],
+    [1_700_000_003_000, true],
+  ] as const) {
+    const subjects = [true, false].map((damaged) => {
+      const subject = new ResidentSubject();
+      const database = subject.keyspace.database(0);
+      database.setString(key, Buffer.from("v"), { expireAt });
+      subject.unload();
+      if (damaged) subject.shelf.damaged.add("1:a");
+      subject.nextEntry();
+      subject.keyspace.nowMs = nowMs;
+      return subject;
+    });
+    const expired = subjects.map(
+      ({ keyspace }) =>
+        () =>
+          keyspace.database(0).expire(key, 0, 1),
+    );
+    if (deleted === null) {
+      expect(expired[0]).toThrow(/STORE_RECORD_DAMAGED/);
+      continue;
+    }
+    expect([expired[0]?.(), expired[1]?.()], `${nowMs}`).toEqual([deleted, deleted]);
+    if (!deleted) continue;
+    const [one, other] = subjects.map((subject) => {
+      const watched = subject.keyspace.database(0).modified(key);
+      subject.unload();
+      subject.shelf.damaged.clear();
+      return [watched, subject.keyspace.database(0).getString(key), contents(subject)];
+    });
+    expect(one).toEqual(other);
+    expect(one?.[1]).toBeNull();
+  }
+});
+
+test.each([1, 2, 3])("preload: replicas agree whichever records are damaged, seed %i", (seed) => {
+  const replicas = new Replicas(seed);
+  for (let n = 0; n < writeCount; n++) {
+    const { choices, nowMs } = replicas;
+    const words = choices.once(2) ? deletion(choices, nowMs) : randomCommand(choices);
+    const [name, ...rest] = words.map((word) => Buffer.from(word)) as [Buffer, ...Buffer[]];
+    const spec = commandNamed(name.toString("latin1")) as CommandSpec;
+    if (!isWrite(spec) || !arityFits(spec.arity, rest.length)) continue;
+    replicas.write(spec, Args.of(...rest), `${n}: ${[name, ...rest].join(" ")}`);
+  }
+  replicas.damaged.shelf.damaged.clear();
+  expect(contents(replicas.damaged)).toEqual(contents(replicas.whole));
+  expect(replicas.refused).toBeGreaterThan(100);
+  expect(replicas.past).toBeGreaterThan(100);
+});
+
+test("preload: without a working interpreter, no script reaches the log", () => {
+  const { keyspace } = new ResidentSubject();
+  const scripts = new ScriptRuntime(() => {
+    throw new StrongroomError("SCRIPT_ENGINE_DAMAGED");
+  }, sha1Hex);
+  const permissions = new ScriptPermissions(keyspace);
+  const contexts: CommandContext[] = [];
+  const inner = new ReadCommands(scripts, permissions, contexts, () => 1);
+  contexts.push({ keyspace, db: keyspace.database(0), inner });
+  const needed = new WritePreloader(
+    keyspace,
+    contexts,
+    noSwaps,
+    new WaitingQueue(keyspace),
+    scripts,
+  );
+  for (const [name, source] of [
+    ["eval", "return 1"],
+    ["script|load", "return 1"],
+    ["function|load", "#!lua name=x\n"],
+    ["function|restore", ""],
+  ] as const) {
+    const args = name === "eval" ? Args.of(source, "0") : Args.of(source);
+    const [container = ""] = name.split("|");
+    const outer = commandNamed(container) as CommandSpec;
+    const spec = outer.subcommands?.find((each) => each.name === name) ?? outer;
+    const load = () => needed.load(spec, spec.parse(args), 0, args, 1);
+    expect(load, name).toThrow("SCRIPT_ENGINE_DAMAGED");
+  }
+});

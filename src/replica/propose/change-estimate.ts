@@ -1,0 +1,69 @@
+/**
+ * Estimates how many bytes of values a command will change, beyond the bytes of its arguments. A
+ * SETBIT of twenty bytes can create half a gigabyte, and an EXPIRE causes a whole value to be
+ * written again. The proposer uses this estimate to close and delay batches, so that the unflushed
+ * data stays bounded. The estimate uses only the resident set. The state machine enforces the hard
+ * limit of an entry.
+ * @module
+ */
+import type { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+
+/** Values from this size on count once, however often a batch changes them in place. */
+const singledBytes = 64 * 1024;
+
+export class ChangeEstimate {
+  bytes = 0;
+  /** Bytes counted for each large value, by the hash of its key. */
+  private readonly large = new Map<number, number>();
+
+  add(bytes: number, hash: number): void {
+    if (bytes < singledBytes) {
+      this.bytes += bytes;
+      return;
+    }
+    const counted = this.large.get(hash) ?? 0;
+    if (bytes <= counted) return;
+    this.bytes += bytes - counted;
+    this.large.set(hash, bytes);
+  }
+
+  reset(): void {
+    this.bytes = 0;
+    if (this.large.size > 0) this.large.clear();
+  }
+}
+
+/**
+ * Adds the estimate for one command.
+ * @param parsed - The result of the command's `parse` for `args`.
+ */
+export function estimateChange(
+  growth: ChangeEstimate,
+  databases: Databases,
+  spec: CommandSpec,
+  db: number,
+  args: Args,
+  parsed: unknown,
+): void {
+  if (spec.changes === "replaces") return;
+  const { first, last, step } = spec.keys;
+  if (first === 0) return;
+  const database = databases.database(db);
+  const { entries } = databases.resident;
+  const { buffer, count } = args;
+  // Arguments count from 0, without the names of the command and the subcommand.
+  const names = spec.name.includes("|") ? 2 : 1;
+  const end = last < 0 ? count + last : Math.min(last - names, count - 1);
+  let bytes = spec.resultBytesMin?.(parsed) ?? 0;
+  for (let n = first - names; n <= end; n += step)
+    bytes += database.residentLength(buffer, args.start(n), args.end(n));
+  if (bytes === 0) return;
+  if (spec.changes === "copies" || bytes < singledBytes) {
+    growth.bytes += bytes;
+    return;
+  }
+  const [start, to] = [args.start(first - names), args.end(first - names)];
+  growth.add(bytes, entries.hashOf(database.keyspaceId, buffer, start, to));
+}

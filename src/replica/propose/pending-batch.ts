@@ -1,0 +1,203 @@
+/**
+ * One batch on its way into the log: its plaintext commands, and the clients that wait for replies.
+ * Batches and their buffers are reused, so that nothing is allocated per command.
+ * @module
+ */
+import { detachBuffer } from "../../base/bytes.ts";
+import {
+  BatchEncoder,
+  expireCode,
+  transactionCode,
+  type Watch,
+} from "../../formats/codec/batch.ts";
+import { noLogDigest, opcode } from "../../formats/codec/log-entry.ts";
+import type { Args } from "../../state/commands/args.ts";
+import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import type { Client, QueuedCommand } from "../api/engine-api.ts";
+import { ChangeEstimate } from "./change-estimate.ts";
+
+/** Room for the opcode in front of the batch. */
+const headroom = 1;
+const smallestBytes = 64 * 1024;
+/** The pool does not keep larger buffers. */
+const bytesKept = 4 << 20;
+const batchesKept = 8;
+
+/** A transaction in a batch. It has all commands; the log entry contains only the writes. */
+export interface PendingTransaction {
+  readonly commands: readonly QueuedCommand[];
+  /** Place in `commands` that runs next. */
+  next: number;
+}
+
+/** A control entry before it is applied. Control entries are never sealed. */
+export interface PendingControl {
+  /** Set if the entry opens this session, with sequence number 0. */
+  readonly opens: bigint | null;
+  /** Makes the payload, which authenticates the entry's place in the log. */
+  readonly build: (session: bigint, seq: number, previous: Uint8Array) => Buffer;
+  /** Called when the entry was applied, before anything else is proposed. */
+  readonly applied: () => void;
+  resolve(index: number): void;
+  reject(error: Error): void;
+  payload: Buffer;
+}
+
+/** A write whose command is `audited`. */
+export interface AuditedWrite {
+  readonly spec: CommandSpec;
+  /** The selected database. */
+  readonly db: number;
+}
+
+export class PendingBatch {
+  readonly writer = new BatchEncoder(Buffer.allocUnsafeSlow(smallestBytes), headroom, 0);
+  /** The client of command n; null for commands of the node itself. */
+  readonly clients: (Client | null)[] = [];
+  readonly transactions = new Map<number, PendingTransaction>();
+  /** Commands to measure, in order: place, opcode, name, and the calls for which they stand. */
+  readonly timed: number[] = [];
+  readonly timedCodes: number[] = [];
+  readonly timedNames: string[] = [];
+  readonly timedCalls: number[] = [];
+  /** Commands outside transactions whose outcome the audit log records, by place. */
+  readonly audited = new Map<number, AuditedWrite>();
+  /** Time of the append to the log, on the monotonic clock. */
+  sentMs = 0;
+  /** Set for a control entry, which is a batch of its own. */
+  control: PendingControl | null = null;
+  /** Bytes that the proposer counts for this batch. */
+  counted = 0;
+  /** Estimate of the changed bytes beyond `counted`. */
+  readonly growth = new ChangeEstimate();
+  /** True if no page may be evicted before the batch is applied. */
+  keeps = false;
+  /** True if the batch may contain a SWAPDB, or deletions by active expiry. */
+  swaps = false;
+  expires = false;
+  /** Number of times that the batch was a no-op and had to be proposed again. */
+  returns = 0;
+  keyId = 0;
+  session = 0n;
+  seq = 0;
+  /** Index in the log; set once the entry is durable. */
+  index = 0;
+  /** Digest of the log before this entry, and including it. */
+  previous: Uint8Array = noLogDigest;
+  digest: Uint8Array = noLogDigest;
+
+  get empty(): boolean {
+    return this.writer.count === 0 && this.control === null;
+  }
+
+  get isControl(): boolean {
+    return this.control !== null;
+  }
+
+  /** Makes room for `bytes` more. */
+  need(bytes: number): void {
+    const { writer } = this;
+    if (writer.fits(bytes)) return;
+    const wanted = Math.max(writer.buffer.length * 2, writer.at + bytes);
+    const old = writer.buffer;
+    writer.moveTo(Buffer.allocUnsafeSlow(wanted));
+    detachBuffer(old);
+  }
+
+  /**
+   * Adds the deletion of those of the keys that have expired. The caller counts the command.
+   * @returns its size in bytes.
+   */
+  addExpired(db: number, keys: readonly Buffer[]): number {
+    const bytes = keys.reduce((sum, key) => sum + 4 + key.length, 7);
+    this.need(bytes);
+    this.expires = true;
+    const { writer } = this;
+    writer.head(expireCode, db);
+    writer.u32(keys.length);
+    for (const key of keys) writer.argument(key, 0, key.length);
+    return bytes;
+  }
+
+  /**
+   * Adds the writes of a transaction as one command. The caller counts the command.
+   * @returns its size in bytes.
+   */
+  addTransaction(commands: readonly QueuedCommand[], watches: readonly Watch[]): number {
+    const writes = commands
+      .filter(({ spec }) => isWrite(spec))
+      .map(({ spec, db, args, logged = args }) => ({ spec, db, args: logged }));
+    let bytes = 3 + 8;
+    for (const watch of watches) bytes += 17 + watch.key.length;
+    for (const { args } of writes) bytes += 7 + 4 * args.count + args.buffer.length;
+    this.need(bytes);
+    const { writer } = this;
+    this.transactions.set(writer.count, { commands, next: 0 });
+    writer.head(transactionCode, 0);
+    writer.u32(watches.length);
+    for (const watch of watches) {
+      writer.buffer[writer.at++] = watch.database;
+      writer.safe64(watch.index);
+      writer.u32(watch.ordinal);
+      writer.argument(watch.key, 0, watch.key.length);
+    }
+    writer.u32(writes.length);
+    for (const { spec, db, args } of writes) {
+      writer.head(spec?.code as number, db);
+      writer.u32(args.count);
+      for (let n = 0; n < args.count; n++) writer.argument(args.buffer, args.start(n), args.end(n));
+    }
+    return bytes;
+  }
+
+  /** Measures the command that was written last. */
+  time(code: number, { buffer, starts, ends, first }: Args, calls: number): void {
+    this.timed.push(this.writer.count);
+    this.timedCodes.push(code);
+    const name = first === 0 ? "" : buffer.toString("latin1", starts[first - 1], ends[first - 1]);
+    this.timedNames.push(name);
+    this.timedCalls.push(calls);
+  }
+
+  /** The plaintext payload: opcode, then the body. */
+  payload(): Buffer {
+    if (this.control !== null) return this.control.payload;
+    this.writer.buffer[0] = opcode.batch;
+    return this.writer.buffer.subarray(0, this.writer.at);
+  }
+
+  reset(): void {
+    if (this.writer.buffer.length > bytesKept) {
+      detachBuffer(this.writer.buffer);
+      this.writer.buffer = Buffer.allocUnsafeSlow(smallestBytes);
+    }
+    this.writer.at = headroom + 12;
+    this.writer.count = 0;
+    this.clients.length = 0;
+    this.transactions.clear();
+    this.timed.length = 0;
+    this.timedCodes.length = 0;
+    this.timedNames.length = 0;
+    this.timedCalls.length = 0;
+    this.audited.clear();
+    this.sentMs = 0;
+    this.control = null;
+    this.counted = 0;
+    this.growth.reset();
+    this.swaps = this.expires = this.keeps = false;
+    this.returns = 0;
+  }
+}
+
+export class BatchPool {
+  private readonly free: PendingBatch[] = [];
+
+  take(): PendingBatch {
+    return this.free.pop() ?? new PendingBatch();
+  }
+
+  give(batch: PendingBatch): void {
+    batch.reset();
+    if (this.free.length < batchesKept) this.free.push(batch);
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * The parts of a group that the proposer needs: the sealer of entries, the applier, log and clock.
+ * @module
+ */
+import type { Clock } from "../../base/ports.ts";
+import type { ReplicatedLog } from "../../storage/log/log.ts";
+import type { CommandProbe } from "../counters/latency-probe.ts";
+import type { PendingBatch } from "./pending-batch.ts";
+
+/** Turns a batch into an entry of the node's current session. */
+export interface EntrySealer {
+  /**
+   * Continues after the last applied entry. No entry sealed since may be in the log.
+   * @returns the last applied sequence number of the session.
+   */
+  restart(): number;
+  readonly session: bigint;
+  /** Digest of the log before the next entry. */
+  readonly previous: Uint8Array;
+  /** Sets `keyId` of the batch, and returns its entry. */
+  seal(batch: PendingBatch, log: ReplicatedLog): Buffer;
+}
+
+/** Takes the batches of the proposer once their outcome is known. */
+export interface Applier {
+  /** Takes a batch that is durable. Applies it, then calls `release`. */
+  committed(batch: PendingBatch, index: number): void;
+  /** Answers a batch that is not in the log and never will be. */
+  failed(batch: PendingBatch, error: Error): void;
+  /** True while the effects of a control entry are not durable. `wake` follows. */
+  readonly settling: boolean;
+}
+
+export interface ProposerDeps {
+  readonly log: ReplicatedLog;
+  /** Throws while the clock is implausible. Nothing is proposed then. */
+  readonly clock: Clock;
+  readonly sealer: EntrySealer;
+  readonly applier: Applier;
+  /** `timeMs`: greatest applied timestamp in milliseconds. */
+  readonly machine: { readonly timeMs: number };
+  /**
+   * `backpressure`: true while no more entries may be applied before a flush finishes. `wake`
+   * follows.
+   */
+  readonly flusher: { readonly backpressure: boolean };
+  /** Runs a function at the end of this tick of the event loop. */
+  readonly defer: (run: () => void) => void;
+  readonly probe: CommandProbe;
+}

@@ -1,0 +1,399 @@
+/**
+ * Collects writes into a batch while earlier batches become durable, seals each batch once, and
+ * appends it to the log. All entries pass through it. After a failed append it proposes nothing
+ * until all pending entries have completed: their sequence numbers would follow a gap, which makes
+ * them no-ops.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import type { Admission } from "../../control/admit.ts";
+import type { Watch } from "../../formats/codec/batch.ts";
+import type { EntryTurn } from "../../formats/codec/log-entry.ts";
+import type { Args } from "../../state/commands/args.ts";
+import type { AppendDone } from "../../storage/log/log.ts";
+import type { Client, QueuedCommand } from "../api/engine-api.ts";
+import { Histogram } from "../counters/histogram.ts";
+import type { ChangeEstimate } from "./change-estimate.ts";
+import { EntryTimes } from "./entry-times.ts";
+import {
+  type AuditedWrite,
+  BatchPool,
+  type PendingBatch,
+  type PendingControl,
+} from "./pending-batch.ts";
+import type { ProposerDeps } from "./proposer-ports.ts";
+
+/** Size at which a batch is proposed. The log keeps buffers for entries of 1 MiB. */
+const batchBytesMax = 960 << 10;
+/** Entries on their way to the disk: one is written while the next is sealed. */
+const inFlightMax = 2;
+/** Most bytes on their way to the disk. A larger entry goes alone, so large values wait. */
+const sentBytesMax = 32 << 20;
+/** Estimated change at which a batch is proposed, and limit for all unapplied batches together. */
+const growthMax = 128 << 20;
+/** A batch that comes back more often is answered with an error, because something is wrong. */
+const returnsMax = 8;
+
+export class Proposer {
+  /** Bytes of batches that are not durable yet. */
+  bytes = 0;
+  /** If set, everything not yet proposed is answered with this error, in order. */
+  refusing: Error | null = null;
+  /** If true, only control entries are proposed, and everything else waits. */
+  private holding = false;
+  /** Time from the append until the commands were answered, counted per command. */
+  readonly durations = new Histogram();
+  batches = 0;
+  private readonly deps: ProposerDeps;
+  private readonly pool = new BatchPool();
+  private open: PendingBatch;
+  private readonly queue: PendingBatch[] = [];
+  /** The batches whose append has not ended, in order. */
+  private readonly sent: PendingBatch[] = [];
+  private readonly appended: AppendDone = (error, index) => {
+    const batch = this.sent.shift();
+    // A log that is being closed may still refuse a batch that was given up.
+    if (batch !== undefined) this.completed(batch, error, index);
+  };
+  /** Number of entries that are not durable yet, and that are not released yet. */
+  private inFlight = 0;
+  private held = 0;
+  private sentBytes = 0;
+  /** Number of unreleased batches that may contain a SWAPDB, and that contain expired keys. */
+  swapping = 0;
+  expiring = 0;
+  private keeping = 0;
+  /** Number of commands in unreleased batches. */
+  writes = 0;
+  /** Number of all commands so far. */
+  written = 0;
+  /** Estimated change of all unreleased batches. */
+  private growing = 0;
+  private exclusive = false;
+  private recovering = false;
+  /** A batch that could not be sealed. It is answered after the earlier ones. */
+  private unsealed: { batch: PendingBatch; error: Error } | null = null;
+  /** No-op batches, in order. They are proposed again first, once all batches are released. */
+  private readonly toRetry: PendingBatch[] = [];
+  private scheduled = false;
+  private readonly times = new EntryTimes();
+  private nextSeq = 0;
+  private readonly idleWaiters: (() => void)[] = [];
+  private readonly turn = (): void => {
+    this.scheduled = false;
+    this.pump();
+  };
+
+  constructor(deps: ProposerDeps) {
+    this.deps = deps;
+    this.open = this.pool.take();
+  }
+
+  /** Continues with the next sequence number of the session. */
+  restart(): void {
+    assert(this.inFlight === 0, "the session changed under entries in flight");
+    this.nextSeq = this.deps.sealer.restart() + 1;
+  }
+
+  write(client: Client | null, code: number, db: number, args: Args): void {
+    const { buffer, starts, ends, first, count } = args;
+    let bytes = 7 + 4 * count;
+    for (let n = first; n < first + count; n++)
+      bytes += (ends[n] as number) - (starts[n] as number);
+    const batch = this.open;
+    batch.need(bytes);
+    const { writer } = batch;
+    writer.head(code, db);
+    writer.u32(count);
+    for (let n = first; n < first + count; n++)
+      writer.argument(buffer, starts[n] as number, ends[n] as number);
+    const calls = this.deps.probe.times(code, bytes);
+    if (calls > 0) batch.time(code, args, calls);
+    this.added(batch, client, bytes);
+  }
+
+  /** The estimate of the open batch. Update it before the next command is written. */
+  get changeEstimate(): ChangeEstimate {
+    return this.open.growth;
+  }
+
+  /** Records the outcome of the next command in the audit log. */
+  audits(write: AuditedWrite): void {
+    this.open.audited.set(this.open.writer.count, write);
+  }
+
+  /** Marks the open batch: it may contain a SWAPDB. */
+  swaps(): void {
+    if (!this.open.swaps) this.swapping++;
+    this.open.swaps = true;
+  }
+
+  /** Marks the open batch: no page may be evicted before it is applied. */
+  keeps(): void {
+    if (!this.open.keeps) this.keeping++;
+    this.open.keeps = true;
+  }
+
+  /** True while pending writes rely on pages in memory. */
+  get keepsPages(): boolean {
+    return this.keeping > 0 && this.writes > 0;
+  }
+
+  /** Proposes to delete those of the keys that have expired. */
+  expire(db: number, keys: readonly Buffer[]): void {
+    if (!this.open.expires) this.expiring++;
+    this.added(this.open, null, this.open.addExpired(db, keys));
+  }
+
+  transaction(client: Client, commands: readonly QueuedCommand[], watches: readonly Watch[]): void {
+    this.added(this.open, client, this.open.addTransaction(commands, watches));
+  }
+
+  private added(batch: PendingBatch, client: Client | null, bytes: number): void {
+    batch.clients.push(client);
+    batch.writer.count++;
+    this.writes++;
+    this.written++;
+    batch.counted += bytes;
+    this.bytes += bytes;
+    if (batch.writer.at >= batchBytesMax || batch.growth.bytes >= growthMax) this.close();
+    if (this.scheduled) return;
+    this.scheduled = true;
+    this.deps.defer(this.turn);
+  }
+
+  /**
+   * Proposes a control entry. Resolves with its index once it was applied.
+   * @param applied - Called after the entry was applied and before anything else is proposed.
+   *   Change the session or key for the next entry here.
+   */
+  control(
+    opens: bigint | null,
+    build: PendingControl["build"],
+    applied: () => void,
+  ): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.close();
+      const batch = this.pool.take();
+      batch.control = { opens, build, applied, resolve, reject, payload: Buffer.alloc(0) };
+      this.queue.push(batch);
+      this.pump();
+    });
+  }
+
+  /** Closes the open batch. */
+  private close(): void {
+    if (this.open.empty) return;
+    this.queue.push(this.open);
+    this.open = this.pool.take();
+  }
+
+  private pump(): void {
+    if (this.refusing !== null) {
+      // Answer the batches in the log first, to keep the order of the replies.
+      if (this.held === 0) this.failAll(this.refusing);
+      return;
+    }
+    while (!this.recovering && !this.exclusive && this.inFlight < inFlightMax) {
+      if (this.queue.length === 0 && !this.holding) this.close();
+      if (this.holding) this.preferControl();
+      const batch = this.queue[0];
+      if (batch === undefined) break;
+      // A control entry may change keys and the session. So it waits until all earlier entries are
+      // released, and until the effects of the last control entry are durable.
+      if (batch.control !== null && (this.held > 0 || this.deps.applier.settling)) break;
+      if (this.inFlight > 0 && this.sentBytes + batch.counted > sentBytesMax) break;
+      if (batch.control === null && (this.holding || this.waits(batch))) break;
+      this.queue.shift();
+      this.exclusive = batch.control !== null;
+      this.propose(batch);
+    }
+    if (this.quiet) this.idle();
+  }
+
+  /** Limits the unflushed data, which must fit into one run, also after a restart. */
+  private waits(batch: PendingBatch): boolean {
+    const growing = this.growing + batch.growth.bytes;
+    return this.deps.flusher.backpressure || (this.growing > 0 && growing > growthMax);
+  }
+
+  /** Called after a flush, and when the effects of a control entry are durable. */
+  wake(): void {
+    this.pump();
+  }
+
+  /** True if no batch is open or pending, and all effects are durable. */
+  private get quiet(): boolean {
+    const waiting = this.queue.length > 0 || !this.open.empty;
+    return this.held === 0 && !waiting && !this.deps.applier.settling;
+  }
+
+  private propose(batch: PendingBatch): void {
+    const { clock, log, machine, sealer } = this.deps;
+    const { control } = batch;
+    const opens = control?.opens ?? null;
+    batch.session = opens ?? sealer.session;
+    batch.seq = opens !== null ? 0 : this.nextSeq++;
+    this.inFlight++;
+    this.sentBytes += batch.counted;
+    this.growing += batch.growth.bytes;
+    this.held++;
+    try {
+      if (control !== null)
+        control.payload = control.build(batch.session, batch.seq, sealer.previous);
+      else this.times.stamp(batch.writer, Math.max(clock.nowMs(), machine.timeMs));
+      const entry = sealer.seal(batch, log);
+      batch.sentMs = clock.monotonicMs();
+      log.append(entry, this.appended);
+      this.sent.push(batch);
+    } catch (error) {
+      this.recovering = true;
+      this.unsealed = { batch, error: error as Error };
+      this.failUnsealed();
+    }
+  }
+
+  private failUnsealed(): void {
+    if (this.unsealed === null || this.held > 1) return;
+    const { batch, error } = this.unsealed;
+    this.unsealed = null;
+    this.completed(batch, error, 0);
+  }
+
+  /**
+   * Returns the batch of an entry that the log delivers, if this process proposed it and does not
+   * know its outcome yet. The caller applies it as after `committed`.
+   */
+  take({ session, seq }: EntryTurn): PendingBatch | null {
+    const batch = this.sent[0];
+    if (batch === undefined || batch.session !== session || batch.seq !== seq) return null;
+    this.sent.shift();
+    this.removeBytes(batch);
+    return batch;
+  }
+
+  private removeBytes(batch: PendingBatch): void {
+    this.inFlight--;
+    this.sentBytes -= batch.counted;
+    this.bytes -= batch.counted;
+  }
+
+  private completed(batch: PendingBatch, error: Error | null, index: number): void {
+    this.removeBytes(batch);
+    if (error === null) {
+      const { probe, clock } = this.deps;
+      const [sentMs, count] = [batch.sentMs, batch.writer.count];
+      if (probe.monitoring) probe.sink?.event("aof-fsync-always", clock.monotonicMs() - sentMs);
+      this.deps.applier.committed(batch, index);
+      this.batches++;
+      this.durations.add(clock.monotonicMs() - sentMs, count);
+      return;
+    }
+    this.recovering = true;
+    this.deps.applier.failed(batch, error);
+    this.release(batch);
+  }
+
+  /**
+   * Keeps a no-op batch, to propose it again under a new number. A plaintext batch is a no-op if it
+   * lands behind the log cutover. The batches after it then follow a gap in the numbers. Nothing of
+   * them was applied or answered. `release` must follow.
+   * @returns false if the batch must be answered with an error instead.
+   */
+  retry(batch: PendingBatch, admission: Admission): boolean {
+    const behind = admission === "gap" && this.toRetry.length > 0;
+    if (admission !== "clear-after-cutover" && !behind) return false;
+    if (batch.control !== null || ++batch.returns > returnsMax) return false;
+    this.recovering = true;
+    this.bytes += batch.counted;
+    this.toRetry.push(batch);
+    return true;
+  }
+
+  /** Called when the batch was applied or answered, or will be proposed again. */
+  release(batch: PendingBatch): void {
+    this.held--;
+    this.growing -= batch.growth.bytes;
+    if (batch.control !== null) this.exclusive = false;
+    if (this.toRetry.at(-1) !== batch) this.recycle(batch);
+    this.failUnsealed();
+    if (this.recovering && this.held === 0) {
+      this.recovering = false;
+      this.restart();
+      this.queue.unshift(...this.toRetry.splice(0));
+    }
+    this.pump();
+  }
+
+  /** Answers all later batches with this error, until it is called with null. */
+  refuse(error: Error | null): void {
+    this.refusing = error;
+    this.pump();
+  }
+
+  /** Lets everything except control entries wait, while the node registers as the leader. */
+  hold(on: boolean): void {
+    this.holding = on;
+    this.pump();
+  }
+
+  /** Moves the first control entry before the batches that wait. */
+  private preferControl(): void {
+    const at = this.queue.findIndex(({ control }) => control !== null);
+    if (at > 0) this.queue.unshift(...this.queue.splice(at, 1));
+  }
+
+  /** After a leadership, `take` finds the batches that are in the log; `giveUp` ends the others. */
+  get hasOpenOutcomes(): boolean {
+    return this.sent.length > 0;
+  }
+
+  /** Answers the batches with an open outcome. Call it once they can never be in the log. */
+  giveUp(error: Error): void {
+    for (const batch of this.sent.splice(0)) {
+      this.removeBytes(batch);
+      this.recovering = true;
+      this.deps.applier.failed(batch, error);
+      this.release(batch);
+    }
+  }
+
+  /** Monotonic time of the oldest append with an open outcome; Infinity: none. */
+  get oldestMs(): number {
+    return this.sent[0]?.sentMs ?? Infinity;
+  }
+
+  /** Closes the connections that wait for a write. It may still be executed. */
+  abandon(): void {
+    for (const { clients } of [...this.sent, ...this.queue, this.open])
+      for (const client of clients) if (client?.closed === false) client.abandon?.();
+  }
+
+  private failAll(error: Error): void {
+    this.close();
+    for (const batch of this.queue.splice(0)) {
+      this.bytes -= batch.counted;
+      this.deps.applier.failed(batch, error);
+      this.recycle(batch);
+    }
+    if (this.quiet) this.idle();
+  }
+
+  private recycle(batch: PendingBatch): void {
+    this.writes -= batch.clients.length;
+    if (batch.swaps) this.swapping--;
+    if (batch.expires) this.expiring--;
+    if (batch.keeps) this.keeping--;
+    this.pool.give(batch);
+  }
+
+  private idle(): void {
+    for (const wake of this.idleWaiters.splice(0)) wake();
+  }
+
+  /** Resolves once no batch is open or pending, and all effects are durable. */
+  drained(): Promise<void> {
+    if (this.quiet) return Promise.resolve();
+    return new Promise((resolve) => this.idleWaiters.push(resolve));
+  }
+}

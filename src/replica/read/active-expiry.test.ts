@@ -1,0 +1,38 @@
+// Goal: active expiry keeps up with the keys that expire.
+import { expect, test } from "vitest";
+import { openTestNode, testClient, until } from "../../node/testing/harness.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { RespWriter } from "../../resp/writer.ts";
+import { Args } from "../../state/commands/args.ts";
+import { commandNamed } from "../../state/commands/table.ts";
+
+/** As in production, because the harness flushes after every few commands. */
+const usual = {
+  cacheBytes: 256 << 20,
+  flushBytes: 16 << 20,
+  flushIntervalMs: 2000,
+  segmentBytes: 64 << 20,
+  logFileBytes: 64 << 20,
+};
+
+test("expiry: 100,000 keys that expire at once are deleted within seconds", async () => {
+  let aheadMs = 0;
+  const clock = { ...systemClock, nowMs: () => Date.now() + aheadMs };
+  const { node } = await openTestNode(new MemoryDisk(), usual, clock);
+  const { engine } = node;
+  const reply = new RespWriter();
+  let left = 100_000;
+  const client = testClient(reply, () => void left--);
+  const set = commandNamed("set")!;
+  for (let n = 0; n < 100_000; n++)
+    engine.write(client, set, 0, Args.of(`k${n}`, "v", "EX", "1000"));
+  await until(() => left === 0);
+  aheadMs = 1_100_000;
+  const begin = performance.now();
+  await until(() => engine.counters().expiredKeys === 100_000);
+  // A fixed number of keys per tick would take 10 seconds.
+  expect(performance.now() - begin).toBeLessThan(8000);
+  expect(engine.databases()).toEqual([]);
+  await node.close();
+});

@@ -1,0 +1,143 @@
+/**
+ * Active expiry: finds expired keys, resident or not, and proposes their deletion. It does not
+ * delete them itself. Each replica deletes a key when it applies the entry, if the key's expiry is
+ * still at or before the entry's time. The more expired keys a step finds, the sooner the next step
+ * follows, so that the rate of expiry follows the rate at which keys expire.
+ * @module
+ */
+import { isStrongroomError } from "../../base/errors.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { flag } from "../../state/keyspace/resident/entries.ts";
+import type { Store } from "../../storage/store/store.ts";
+import { Lifetimes } from "./lifetimes.ts";
+import type { RecordLoader } from "./record-loader.ts";
+
+/** Entries and index slots checked in one step. */
+const residentStep = 20_000;
+const storeStep = 500;
+const storeStepsMax = 100;
+/** Keys proposed in one step. Those of the store are read from the disk first. */
+const residentKeysMax = 4000;
+const storeKeysMax = 1000;
+/** A step that finds at least this many keys is followed by another one soon. */
+const manyKeys = 50;
+/** Weight of the newest step in `stalePercent`, as in Redis. */
+const newShare = 0.05;
+
+/** Proposes to delete those of the keys that have expired. */
+export interface ExpiryProposer {
+  expire(db: number, keys: readonly Buffer[]): void;
+}
+
+export class ExpiryCycle {
+  enabled = true;
+  /** True if the last step found so many keys that the next one should follow soon. */
+  busy = false;
+  readonly lifetimes = new Lifetimes();
+  /** Steps that found `storeKeysMax` expired keys, and probably left some. */
+  limited = 0;
+  /** Moving average of the expired part of the visited keys with an expiry, in percent. */
+  stalePercent = 0;
+  private alive = 0;
+  private readonly databases: Databases;
+  private readonly store: Store;
+  private readonly source: RecordLoader;
+  private readonly proposer: ExpiryProposer;
+  private hand = 0;
+
+  constructor(databases: Databases, store: Store, source: RecordLoader, proposer: ExpiryProposer) {
+    this.databases = databases;
+    this.store = store;
+    this.source = source;
+    this.proposer = proposer;
+  }
+
+  /**
+   * Checks the next part of the resident set and of the store.
+   * @returns the number of keys that it proposed to delete.
+   */
+  step(nowMs: number): number {
+    this.busy = false;
+    if (!this.enabled) return 0;
+    const found = new Map<number, Buffer[]>();
+    let count = this.sweepResident(nowMs, found);
+    // The store would mostly find the same keys, and has to read each record to get its name.
+    if (count < manyKeys) count += this.sweepStore(nowMs, found);
+    for (const [keyspace, keys] of found) {
+      const db = this.databases.ids.indexOf(keyspace);
+      if (db >= 0) this.proposer.expire(db, keys);
+    }
+    this.busy = count >= manyKeys;
+    this.measure(count);
+    return count;
+  }
+
+  private measure(expired: number): void {
+    if (expired >= storeKeysMax) this.limited++;
+    const visited = expired + this.alive;
+    const percent = visited === 0 ? 0 : (100 * expired) / visited;
+    this.stalePercent += (percent - this.stalePercent) * newShare;
+    this.alive = 0;
+  }
+
+  private sweepResident(nowMs: number, found: Map<number, Buffer[]>): number {
+    const { entries } = this.databases.resident;
+    let count = 0;
+    const steps = Math.min(residentStep, entries.top);
+    for (let n = 0; n < steps && count < residentKeysMax; n++) {
+      this.hand = this.hand >= entries.top ? 1 : this.hand + 1;
+      const id = this.hand;
+      const expireAt = entries.expireAt(id);
+      const flags = entries.flags(id);
+      if (expireAt === 0 || expireAt > nowMs || flags === 0) continue;
+      if ((flags & flag.deleted) !== 0) continue;
+      const at = entries.keyAt(id);
+      const end = at + entries.keyLength(id);
+      add(found, entries.keyspace(id), entries.buffer(id), at, end);
+      count++;
+    }
+    return count;
+  }
+
+  private sweepStore(nowMs: number, found: Map<number, Buffer[]>): number {
+    const { entries } = this.databases.resident;
+    let count = 0;
+    let read = 0;
+    const visit = (physical: Buffer): void => {
+      read++;
+      try {
+        const root = this.source.loadPhysical(physical, 0);
+        if (root === null || root.expireAt === 0 || root.expireAt > nowMs) return;
+        const { buffer, keyStart, valueStart, keyspace } = root;
+        const hash = entries.hashOf(keyspace, buffer, keyStart, valueStart);
+        // The resident set was checked above.
+        if (entries.find(hash, keyspace, buffer, keyStart, valueStart) !== 0) return;
+        add(found, keyspace, buffer, keyStart, valueStart);
+        count++;
+      } catch (error) {
+        // Skip a damaged record. Its readers get the error.
+        if (!isStrongroomError(error)) throw error;
+      }
+    };
+    const alive = (keyspace: number, leftMs: number): void => {
+      this.alive++;
+      this.lifetimes.add(keyspace, leftMs);
+    };
+    for (let n = 0; n < storeStepsMax && read < storeKeysMax; n++)
+      this.store.expired(nowMs, storeStep, visit, alive);
+    this.lifetimes.keep(this.databases.ids);
+    return count;
+  }
+}
+
+function add(
+  found: Map<number, Buffer[]>,
+  keyspace: number,
+  buffer: Buffer,
+  start: number,
+  end: number,
+): void {
+  const keys = found.get(keyspace) ?? [];
+  if (keys.length === 0) found.set(keyspace, keys);
+  keys.push(Buffer.from(buffer.subarray(start, end)));
+}

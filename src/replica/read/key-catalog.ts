@@ -1,0 +1,215 @@
+/**
+ * Lists the keys of the databases, resident or not, for DBSIZE, SCAN and RANDOMKEY. The store's
+ * index contains only flushed keys. The catalog marks unflushed keys in the index when a command
+ * needs them, so that writes pay nothing for it. Results are local to this node and never part of a
+ * log entry.
+ * @module
+ */
+import { isStrongroomError, type StrongroomError } from "../../base/errors.ts";
+import type { Random } from "../../base/ports.ts";
+import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
+import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { flag } from "../../state/keyspace/resident/entries.ts";
+import type { Store } from "../../storage/store/store.ts";
+import type { RecordLoader } from "./record-loader.ts";
+
+/** RANDOMKEY tries this often to find an unexpired key, as in Redis. */
+const randomAttempts = 100;
+/** Codes for a damaged record, as opposed to a temporary read error. */
+const damageCodes = ["STORE_RECORD_DAMAGED"] as const;
+/** Most damaged records that are reported one by one. */
+const damagedMax = 10_000;
+
+/** `flushing`: ids of the entries in the current flush. */
+export type Flushing = { readonly flushing: Int32Array };
+
+export interface DirectoryDeps {
+  readonly store: Store;
+  readonly source: RecordLoader;
+  readonly keys: PhysicalKeys;
+  readonly random: Random;
+  /** Reports damaged records to the operator. */
+  readonly alarm: (event: string, detail: string) => void;
+}
+
+export class NodeKeyCatalog implements KeyCatalog {
+  private readonly deps: DirectoryDeps;
+  private databases: Databases | null = null;
+  private flusher: Flushing | null = null;
+  /** Unflushed entries that are marked in the index, by physical key. */
+  private readonly marks = new Map<string, number>();
+  /** Physical keys of damaged records that were reported. */
+  private readonly damaged = new Set<string>();
+
+  constructor(deps: DirectoryDeps) {
+    this.deps = deps;
+  }
+
+  /** Called once, because databases, flusher and catalog need each other. */
+  attach(databases: Databases, flusher: Flushing): void {
+    this.databases = databases;
+    this.flusher = flusher;
+  }
+
+  private get data(): Databases {
+    return this.databases as Databases;
+  }
+
+  private get flushing(): Int32Array {
+    return (this.flusher as Flushing).flushing;
+  }
+
+  /** Marks all unflushed entries in the index. */
+  private resolve(): void {
+    for (const id of this.flushing) this.mark(id);
+    for (const id of this.data.resident.dirty.view) this.mark(id);
+  }
+
+  private mark(id: number): void {
+    const { entries } = this.data.resident;
+    const flags = entries.flags(id);
+    const exists = (flags & flag.deleted) === 0;
+    if ((flags & (exists ? flag.countedPresent : flag.countedDeleted)) !== 0) return;
+    if ((flags & (flag.dirty | flag.frozen | flag.flushing)) === 0) return;
+    const keyspace = entries.keyspace(id);
+    if (!this.data.isLive(keyspace)) return;
+    const at = entries.physicalAt(id);
+    const buffer = entries.buffer(id);
+    if ((flags & flag.physical) === 0) {
+      const keyAt = entries.keyAt(id);
+      const end = keyAt + entries.keyLength(id);
+      this.deps.keys.root(keyspace, buffer, keyAt, end, buffer, at);
+    }
+    const others = flags & ~(flag.countedPresent | flag.countedDeleted);
+    entries.setFlags(
+      id,
+      others | flag.physical | (exists ? flag.countedPresent : flag.countedDeleted),
+    );
+    this.deps.store.markPending(buffer, at, keyspace, exists);
+    if (exists) this.marks.set(buffer.toString("latin1", at, at + 16), id);
+  }
+
+  /** Called after a flush: the index now contains the flushed keys, and the marks are obsolete. */
+  flushed(): void {
+    this.marks.clear();
+    const { entries, dirty } = this.data.resident;
+    for (const id of dirty.view)
+      entries.setFlags(id, entries.flags(id) & ~(flag.countedPresent | flag.countedDeleted));
+  }
+
+  count(database: number): number {
+    this.resolve();
+    return this.deps.store.count(this.data.ids[database] as number);
+  }
+
+  expiring(database: number): number {
+    this.resolve();
+    const keyspace = this.data.ids[database] as number;
+    let count = this.deps.store.expiring(keyspace);
+    // Correct the index's count for unflushed entries.
+    const { entries, dirty } = this.data.resident;
+    // An entry that changed after the freeze is in both lists. Count it once.
+    for (const id of this.flushing)
+      if ((entries.flags(id) & flag.dirty) === 0) count += this.expiringMore(keyspace, id);
+    for (const id of dirty.view) count += this.expiringMore(keyspace, id);
+    return count;
+  }
+
+  /** The correction for one unflushed entry: 1, 0 or -1. */
+  private expiringMore(keyspace: number, id: number): number {
+    const { entries } = this.data.resident;
+    if (entries.keyspace(id) !== keyspace) return 0;
+    const flags = entries.flags(id);
+    if ((flags & (flag.dirty | flag.frozen | flag.flushing)) === 0) return 0;
+    const known = this.deps.store.expires(entries.buffer(id), entries.physicalAt(id));
+    const expires = entries.expireAt(id) !== 0 && (flags & flag.deleted) === 0;
+    return Number(expires) - Number(known);
+  }
+
+  scan(database: number, cursor: bigint, count: number, isStrict = false): ScanPage {
+    this.resolve();
+    const keys: Buffer[] = [];
+    const keyspace = this.data.ids[database] as number;
+    const next = this.deps.store.scan(keyspace, cursor, count, (physical) => {
+      const name = isStrict
+        ? this.nameOf(keyspace, physical)
+        : this.readableName(keyspace, physical);
+      if (name !== null) keys.push(name);
+    });
+    return { cursor: next, keys };
+  }
+
+  random(database: number): Buffer | null {
+    this.resolve();
+    const keyspace = this.data.ids[database] as number;
+    // With few keys, each attempt searches much of the index.
+    const attempts = Math.min(randomAttempts, this.deps.store.count(keyspace) * 4);
+    for (let attempt = 0; attempt < attempts; attempt++) {
+      const draw = this.deps.random.bytes(4).readUInt32BE() / 0x1_0000_0000;
+      const physical = this.deps.store.random(keyspace, draw);
+      if (physical === null) return null;
+      const name = this.readableName(keyspace, physical);
+      if (name !== null) return name;
+    }
+    return null;
+  }
+
+  /** Like `nameOf`, but also null for a damaged record, so that a scan finds the other keys. */
+  private readableName(keyspace: number, physical: Buffer): Buffer | null {
+    try {
+      return this.nameOf(keyspace, physical);
+    } catch (error) {
+      if (!isStrongroomError(error, ...damageCodes)) throw error;
+      this.noteDamage(physical, (error as StrongroomError).message);
+      return null;
+    }
+  }
+
+  private noteDamage(physical: Buffer, message: string): void {
+    const key = physical.toString("latin1", 0, 16);
+    if (this.damaged.has(key) || this.damaged.size >= damagedMax) return;
+    this.damaged.add(key);
+    this.deps.alarm("record-damaged", message);
+  }
+
+  /** Number of damaged records found by scans, up to `damagedMax`. */
+  get damagedRecords(): number {
+    return this.damaged.size;
+  }
+
+  /** A copy of the key's name; null if the key was deleted or has expired. */
+  private nameOf(keyspace: number, physical: Buffer): Buffer | null {
+    const { resident, nowMs } = this.data;
+    const { entries } = resident;
+    const marked = this.marks.size === 0 ? 0 : this.marks.get(physical.toString("latin1", 0, 16));
+    if (marked !== undefined && marked !== 0 && this.isStill(marked, physical))
+      return this.liveName(marked, nowMs);
+    const root = this.deps.source.loadPhysical(physical, 0);
+    if (root === null) return null;
+    const { buffer, keyStart, valueStart } = root;
+    const hash = entries.hashOf(keyspace, buffer, keyStart, valueStart);
+    const id = entries.find(hash, keyspace, buffer, keyStart, valueStart);
+    if (id !== 0) return this.liveName(id, nowMs);
+    if (root.expireAt !== 0 && root.expireAt <= nowMs) return null;
+    return Buffer.from(buffer.subarray(keyStart, valueStart));
+  }
+
+  /** False if the entry was flushed and its id is now used for another key. */
+  private isStill(id: number, physical: Buffer): boolean {
+    const { entries } = this.data.resident;
+    if ((entries.flags(id) & flag.physical) === 0) return false;
+    const at = entries.physicalAt(id);
+    return entries.buffer(id).compare(physical, 0, 16, at, at + 16) === 0;
+  }
+
+  private liveName(id: number, nowMs: number): Buffer | null {
+    const { entries } = this.data.resident;
+    const expireAt = entries.expireAt(id);
+    if ((entries.flags(id) & flag.deleted) !== 0) return null;
+    if (expireAt !== 0 && expireAt <= nowMs) return null;
+    const at = entries.keyAt(id);
+    const end = at + entries.keyLength(id);
+    return Buffer.from(entries.buffer(id).subarray(at, end));
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * Loads all records into memory, if they fit. A script can read any key, so each script runs twice
+ * while some records are only on disk (../replication/preload.ts). Each of these scripts also loads
+ * a few records here. After the last one, scripts run once.
+ * @module
+ */
+import { isStrongroomError } from "../../base/errors.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { pageBit } from "../../state/keyspace/resident/entries.ts";
+import { typePage } from "../../state/keyspace/resident/entry-types.ts";
+import type { Store } from "../../storage/store/store.ts";
+import type { RecordLoader } from "./record-loader.ts";
+
+/** Records that one call loads. */
+const stepRecords = 16;
+/** Loading ends above this share of the limit, before it evicts records that are in use. */
+const shareMax = 0.75;
+/** Calls after a failure before the next attempt. */
+const pauseSteps = 100_000;
+
+export interface MemoryLoaderDeps {
+  readonly databases: Databases;
+  readonly store: Store;
+  readonly source: RecordLoader;
+  /** Limit of the resident set in bytes. */
+  readonly bytesMax: () => number;
+}
+
+export class MemoryLoader {
+  private readonly deps: MemoryLoaderDeps;
+  private cursor = 0n;
+  private pause = 0;
+
+  constructor(deps: MemoryLoaderDeps) {
+    this.deps = deps;
+  }
+
+  /** Loads some more records. After the last one, the resident set holds `all`. */
+  step(): void {
+    if (this.pause > 0) {
+      this.pause--;
+      return;
+    }
+    const { store, databases, bytesMax } = this.deps;
+    const { resident } = databases;
+    if (this.cursor === 0n) resident.holds = "loading";
+    const physicals: Buffer[] = [];
+    this.cursor = store.scanRecords(this.cursor, stepRecords, (each) =>
+      physicals.push(Buffer.from(each)),
+    );
+    const isLoaded = physicals.every((physical) => this.load(physical));
+    const hasRoom = resident.holds === "loading" && resident.bytes <= bytesMax() * shareMax;
+    if (!isLoaded || !hasRoom) this.giveUp();
+    else if (this.cursor === 0n) resident.holds = "all";
+  }
+
+  private giveUp(): void {
+    this.cursor = 0n;
+    this.pause = pauseSteps;
+    this.deps.databases.resident.holds = "some";
+  }
+
+  /** @returns false for a record that cannot be read. */
+  private load(physical: Buffer): boolean {
+    const { databases, source } = this.deps;
+    try {
+      const record = source.loadPhysical(physical, 0);
+      if (record === null || !databases.isLive(record.keyspace)) return true;
+      const keyspace = record.type === typePage ? record.keyspace | pageBit : record.keyspace;
+      const name = Buffer.from(record.buffer.subarray(record.keyStart, record.valueStart));
+      // Expired keys are loaded, too: the time of a script may be earlier.
+      databases.resident.lookup(keyspace >>> 0, name, 0, name.length, 0);
+      return true;
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+      return false;
+    }
+  }
+}

@@ -1,0 +1,350 @@
+/**
+ * A running group: log, store, state machine, and the parts between them. `startup/open-group.ts`
+ * creates it. It runs while the node serves, and stops its parts in reverse order.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import { verifierOf } from "../control/macs.ts";
+import { type Proposal, payloadOf } from "../control/start.ts";
+import type { ControlState } from "../control/state.ts";
+import type { PhysicalKeys } from "../crypto/physical-keys.ts";
+import type { SealedPlace } from "../formats/sealed/place.ts";
+import { nativeEntries } from "../platform/native/entries.ts";
+import { afterTick } from "../platform/net/after-tick.ts";
+import { codeToSpec } from "../state/commands/table.ts";
+import { Databases } from "../state/keyspace/databases.ts";
+import { CommandError } from "../state/keyspace/errors.ts";
+import { ResidentSet } from "../state/keyspace/resident/resident.ts";
+import { StateMachine } from "../state/machine/machine.ts";
+import type { ClusterLog } from "../storage/log/cluster-log.ts";
+import type { GroupLog } from "../storage/log/group-log.ts";
+import type { SegmentStore } from "../storage/store/segments/store.ts";
+import { markIncoming } from "./api/data-directory.ts";
+import { ApplyLoop, type ApplyObserver } from "./apply/apply-loop.ts";
+import { ControlExecutor } from "./apply/control-executor.ts";
+import { GroupEngine } from "./engine.ts";
+import type { DiskSpace } from "./flush/disk-space.ts";
+import { Flusher } from "./flush/flusher.ts";
+import { PageReclaimer } from "./flush/page-reclaimer.ts";
+import { GroupFlush } from "./group-flush.ts";
+import { keepTime } from "./keep-time.ts";
+import type { ClearingDeps } from "./keystate/purge.ts";
+import { RequestLog } from "./keystate/request-log.ts";
+import { RewriteJobs } from "./keystate/rewrites.ts";
+import type { StorageKeyProvider } from "./keystate/storage-keys.ts";
+import type { NodeContext } from "./node-context.ts";
+import { endOldWaits } from "./old-waits.ts";
+import { ClockGuard } from "./propose/clock-guard.ts";
+import type { LogSession } from "./propose/log-session.ts";
+import { Proposer } from "./propose/proposer.ts";
+import { ExpiryCycle } from "./read/active-expiry.ts";
+import { NodeKeyCatalog } from "./read/key-catalog.ts";
+import { MemoryLoader } from "./read/memory-loader.ts";
+import { RecordLoader } from "./read/record-loader.ts";
+import { BatchReplies, refusalText } from "./reply/batch-replies.ts";
+import { CommandTimer } from "./reply/command-timer.ts";
+import { saveSpace, watchSpace } from "./space.ts";
+import { statusOf } from "./status.ts";
+
+/** The opened files and keys of a group. */
+export interface GroupDeps {
+  readonly place: SealedPlace;
+  readonly state: ControlState;
+  readonly session: LogSession;
+  readonly port: StorageKeyProvider;
+  readonly keys: PhysicalKeys;
+  readonly store: SegmentStore;
+  readonly log: GroupLog;
+  /** The log as several nodes share it; null for an embedded log. */
+  readonly cluster: ClusterLog | null;
+}
+
+export class GroupRuntime implements ApplyObserver {
+  readonly node: NodeContext;
+  readonly deps: GroupDeps;
+  readonly databases: Databases;
+  readonly catalog: NodeKeyCatalog;
+  readonly executor: ControlExecutor;
+  readonly machine: StateMachine;
+  readonly flusher: Flusher;
+  readonly space: DiskSpace;
+  readonly applier: ApplyLoop;
+  readonly proposer: Proposer;
+  readonly engine: GroupEngine;
+  readonly expiry: ExpiryCycle;
+  readonly memoryLoader: MemoryLoader;
+  readonly rewrites: RewriteJobs;
+  readonly requests = new RequestLog();
+  readonly reclaimer: PageReclaimer;
+  /** True if the store has the row with the node id. */
+  nodeKnown = false;
+  readonly guard: ClockGuard;
+  /** The error for writes while another node leads; null on the leader. */
+  following: StrongroomError | null = null;
+  /** The engine reads it for each write. */
+  readonly role: { refusal: CommandError | null } = { refusal: null };
+  /** True if the leader refused to register this node, which must apply a key change first. */
+  knowsOldKey = false;
+  /** Called after each change of `role`. */
+  onRole: () => void = () => {};
+  /** Closes this group and opens it again, in a cluster. Resolves once the node has joined. */
+  reopen: () => Promise<void> = () => Promise.resolve();
+  /** Registers a new incarnation of the store of a node that follows. */
+  registerStore: () => Promise<void> = () => Promise.resolve();
+  /** Lower limit for the time of new entries, from the log. */
+  clockFloorMs = 0;
+  state: "starting" | "serving" | "stopping" = "starting";
+
+  constructor(node: NodeContext, deps: GroupDeps) {
+    this.node = node;
+    this.deps = deps;
+    const { clock, random, scheduler, alarm, probe, settings } = node;
+    const { state, session, keys, store, log } = deps;
+    const source = new RecordLoader(store, keys);
+    this.catalog = new NodeKeyCatalog({ store, source, keys, random, alarm });
+    const resident = new ResidentSet(source, random.bytes(4).readInt32BE(), nativeEntries);
+    if (store.durable.appliedIndex === 0) resident.holds = "all";
+    this.databases = new Databases(resident, this.catalog, keys.orderSeed());
+    this.reclaimer = new PageReclaimer(this.databases, source, alarm);
+    this.executor = this.makeExecutor();
+    this.machine = new StateMachine(this.databases, codeToSpec, this.executor, node.scripts);
+    const { machine, databases, executor } = this;
+    this.flusher = new Flusher(new GroupFlush(this));
+    this.catalog.attach(databases, this.flusher);
+    const isShared = deps.cluster !== null;
+    const observed = { machine, state, executor, observer: this, isShared };
+    this.applier = new ApplyLoop({ log, opener: session, ...observed });
+    this.guard = new ClockGuard({
+      clock,
+      machineMs: () => Math.max(machine.timeMs, this.clockFloorMs),
+      ceilingMs: () => (deps.cluster?.leads === true ? deps.cluster.clockCeilingMs : Infinity),
+      trusted: () => settings.clock === "trusted",
+      alarm,
+    });
+    this.proposer = new Proposer({
+      log,
+      clock: this.guard,
+      sealer: session,
+      applier: this.applier,
+      machine,
+      flusher: this.flusher,
+      defer: (run) => void setImmediate(run),
+      probe,
+    });
+    const bytesMax = (): number => this.flusher.residentMax;
+    this.memoryLoader = new MemoryLoader({ databases, store, source, bytesMax });
+    this.space = watchSpace(this);
+    this.expiry = new ExpiryCycle(databases, store, source, this.proposer);
+    this.engine = this.makeEngine();
+    const timer = new CommandTimer({ probe, clock });
+    const { keyEvents, blocked } = this.engine;
+    this.applier.attach(this.proposer, new BatchReplies(this.engine, timer, keyEvents, blocked));
+    const flush = (): Promise<void> => this.flusher.flush();
+    const parts = { state, store, log, clock, scheduler, flush, alarm };
+    this.rewrites = new RewriteJobs({ ...parts, ...this.logClearing });
+  }
+
+  private makeExecutor(): ControlExecutor {
+    const { keystore, keeper, kekSet, macs, scheduler, identity, alarm, stopping } = this.node;
+    const { state, session, store, log } = this.deps;
+    return new ControlExecutor({
+      state,
+      keystore,
+      keeper,
+      keks: kekSet.keks,
+      verify: verifierOf(macs),
+      scheduler,
+      nodeId: identity.id,
+      alarm,
+      stopping,
+      retiring: (keyId) => this.checkRetired(keyId),
+      // Other nodes may close the old session of a node that does not lead any more.
+      session: { isOwn: (id) => this.following === null && id === session.session },
+      store,
+      log,
+    });
+  }
+
+  private makeEngine(): GroupEngine {
+    const { settings, scripts, probe, shutdown } = this.node;
+    return new GroupEngine({
+      machine: this.machine,
+      proposer: this.proposer,
+      applier: this.applier,
+      flusher: this.flusher,
+      space: this.space,
+      role: this.role,
+      log: this.deps.log,
+      catalog: this.catalog,
+      memoryLoader: this.memoryLoader,
+      expiry: this.expiry,
+      clock: this.guard.steady,
+      defer: afterTick,
+      settings,
+      firstSlots: this.node.cluster?.groups?.firstSlots ?? null,
+      valueBytesMax: this.node.options.valueBytesMax,
+      scripts,
+      probe,
+      status: () => statusOf(this),
+      shutdown,
+    });
+  }
+
+  /** Starts a due flush first, because a new flush may end the backpressure. */
+  applied(): void {
+    if (this.state === "serving") this.flusher.tick();
+    this.engine.progressed();
+  }
+
+  diskFull(): void {
+    this.space.full();
+  }
+
+  /** Entries of other nodes wait for the flusher, because their memory is limited, too. */
+  room(): Promise<void> | null {
+    return this.mustWait ? this.untilRoom() : null;
+  }
+
+  private get mustWait(): boolean {
+    const { port } = this.deps;
+    if (this.state !== "serving" || !this.flusher.backpressure) return false;
+    return port.mayWrite || this.awaitsRegistration;
+  }
+
+  /** Without a leader, or with an old key, this node must read on before it can register. */
+  private get awaitsRegistration(): boolean {
+    const { cluster } = this.deps;
+    const leader = cluster?.leader ?? null;
+    const isOther = leader?.alive === true && leader.incarnation !== cluster?.self.incarnation;
+    return isOther && !this.knowsOldKey;
+  }
+
+  private async untilRoom(): Promise<void> {
+    while (this.mustWait && this.applier.haltedBy === null) {
+      // The node may have been registered meanwhile.
+      this.flusher.tick();
+      await this.node.scheduler.delay(1);
+    }
+  }
+
+  /**
+   * Called when a key is retired. The leader has checked all live nodes. A node that was away may
+   * still have data under the key, which it can no longer read. It gives up its store, and takes
+   * the state of another node.
+   */
+  private checkRetired(keyId: number): void {
+    const { disk, options } = this.node;
+    const usage = this.deps.store.stats().keys.find((key) => key.keyId === keyId);
+    const isUsed = usage !== undefined && usage.records + usage.bytes > 0;
+    if (this.following === null || !isUsed) return;
+    markIncoming(disk, options.dataDir);
+    throw new StrongroomError("NODE_LEFT_BEHIND", `key ${keyId} is retired`);
+  }
+
+  /** Refuses all writes, because another node leads. */
+  follow(error: StrongroomError): void {
+    this.following = error;
+    this.refuseWrites(error);
+    this.proposer.refuse(error);
+    this.proposer.hold(false);
+  }
+
+  /** Refuses new writes of clients. Those that were submitted before continue. */
+  refuseWrites(error: StrongroomError): void {
+    this.role.refusal = new CommandError(refusalText(error));
+    this.onRole();
+  }
+
+  /**
+   * Accepts writes, which wait until `lead`. Only control entries may be proposed meanwhile.
+   * @returns a promise for the end of old waits, which comes before all writes.
+   */
+  takeOver(): Promise<void> {
+    this.proposer.hold(true);
+    this.proposer.refuse(null);
+    const ended = endOldWaits(this);
+    // A failure is no problem: the next leader tries again.
+    this.engine.slots.claim().catch(() => {});
+    this.role.refusal = null;
+    this.onRole();
+    return ended;
+  }
+
+  /** Called once this node is registered as the leader. */
+  lead(): void {
+    this.following = null;
+    this.proposer.hold(false);
+  }
+
+  /** The reason why a write would be refused now; null if none is known. */
+  get writeRefusal(): Error | null {
+    const { refusing } = this.proposer;
+    const other = refusing === this.following ? null : refusing;
+    return other ?? this.space.refusal ?? this.guard.refusal;
+  }
+
+  halted(error: StrongroomError): void {
+    const { haltedAt, haltReason } = this.applier;
+    const told = haltedAt === 0 ? haltReason : `entry ${haltedAt}: ${error.explain()}`;
+    if (error.code === "NODE_LEFT_BEHIND") this.node.alarm("left-behind", told);
+    else if (error.code !== "NODE_STOPPING") this.node.alarm("halted", told);
+    this.proposer.refuse(error);
+    this.engine.blocked.fail(refusalText(error));
+    this.engine.progressed();
+  }
+
+  /** Periodic work, a few times per second. */
+  tick(): void {
+    if (this.state !== "serving") return;
+    const { store } = this.deps;
+    if (this.applier.haltedBy === null) {
+      if (!this.machine.midEntry) this.reclaimer.step();
+      this.flusher.tick();
+      this.rewrites.tick();
+      store.warmer.tick(this.node.clock.monotonicMs());
+      store.reader.trimBuffers();
+      saveSpace(this.space, store);
+      keepTime(this);
+    }
+    // Clients that wait for room continue now, or get an error after a halt.
+    this.engine.progressed();
+  }
+
+  /** For operations that remove old entries from the log. */
+  readonly logClearing: Pick<ClearingDeps, "follows" | "lengthen"> = {
+    follows: () => this.following !== null,
+    lengthen: () => {
+      if (this.deps.cluster !== null) this.proposer.expire(0, []);
+    },
+  };
+
+  /** Resolves when the entry's effects are durable. Calls `applied` before the next proposal. */
+  propose(
+    proposal: Proposal,
+    opens: bigint | null,
+    applied: () => void = () => {},
+  ): Promise<number> {
+    const { macs, keeper } = this.node;
+    const { state, place } = this.deps;
+    const build = (session: bigint, seq: number, previous: Uint8Array): Buffer => {
+      const at = { cluster: keeper.document.cluster, group: place.group, session, seq, previous };
+      return payloadOf(proposal, at, state, macs);
+    };
+    return this.proposer.control(opens, build, applied);
+  }
+
+  /** Stops serving. When it resolves, every acknowledged write is in the store or in the log. */
+  async stop(): Promise<void> {
+    if (this.state === "stopping") return;
+    const wasServing = this.state === "serving";
+    this.state = "stopping";
+    this.proposer.refuse(new StrongroomError("NODE_STOPPING"));
+    this.executor.stop();
+    await this.space.close();
+    await this.proposer.drained();
+    this.engine.blocked.fail(refusalText(this.proposer.refusing));
+    const flushes = wasServing && this.applier.haltedBy === null && this.deps.port.mayWrite;
+    if (flushes) await this.flusher.flush().catch(() => {});
+    await this.flusher.stop();
+  }
+}

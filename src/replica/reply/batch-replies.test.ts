@@ -1,0 +1,90 @@
+// Goal: SETs applied in bulk are answered like single ones. Each client gets its OKs in order. A
+// client with deferred reads is never part of a bulk.
+import { expect, test } from "vitest";
+import { RespWriter } from "../../resp/writer.ts";
+import { set } from "../../state/commands/strings/set.ts";
+import type { Client } from "../api/engine-api.ts";
+import { CommandProbe } from "../counters/latency-probe.ts";
+import { PendingBatch } from "../propose/pending-batch.ts";
+import { BatchReplies } from "./batch-replies.ts";
+import { BlockedClients } from "./blocked-clients.ts";
+import { CommandTimer } from "./command-timer.ts";
+
+class Listener implements Client {
+  readonly reply = new RespWriter();
+  closed = false;
+  hasDeferredReads = false;
+  readonly told: number[] = [];
+
+  completed(count: number): void {
+    this.told.push(count);
+  }
+  readReady(): void {}
+
+  text(): string {
+    return this.reply.take().toString("latin1");
+  }
+}
+
+function sinkFor(clients: readonly (Client | null)[], timed: readonly number[] = []): BatchReplies {
+  const probe = new CommandProbe();
+  probe.sink = { event: () => {}, ran: () => {} };
+  const sink = new BatchReplies(
+    { read: () => {} },
+    new CommandTimer({ probe, clock: { monotonicMs: () => 0 } }),
+    { held: false, publish: () => {}, scripts: null, deliver: () => {} },
+    new BlockedClients({ write: () => {} }),
+  );
+  const batch = new PendingBatch();
+  batch.clients.push(...clients);
+  batch.timed.push(...timed);
+  batch.timedCodes.push(...timed.map(() => set.code));
+  sink.begin(batch);
+  return sink;
+}
+
+test("sink: each client gets its OKs, and one notice for its consecutive writes", () => {
+  const [one, other, gone] = [new Listener(), new Listener(), new Listener()];
+  gone.closed = true;
+  const sink = sinkFor([one, one, null, other, gone, gone, one]);
+  expect(sink.plainSetsMax(0, 7)).toBe(7);
+  sink.replyOk(0, 7);
+  sink.end();
+  expect(one.text()).toBe("+OK\r\n".repeat(3));
+  expect(one.told).toEqual([2, 1]);
+  expect(other.text()).toBe("+OK\r\n");
+  expect(other.told).toEqual([1]);
+  expect(gone.text()).toBe("");
+  expect(gone.told).toEqual([2]);
+});
+
+test("sink: a client with deferred reads and a timed command end the bulk", () => {
+  const [one, waiting] = [new Listener(), new Listener()];
+  waiting.hasDeferredReads = true;
+  const sink = sinkFor([one, one, waiting, one, one, one, one], [5]);
+  expect(sink.plainSetsMax(0, 7)).toBe(2);
+  sink.replyOk(0, 2);
+  expect(sink.plainSetsMax(2, 5)).toBe(0);
+  sink.replyFor(2).ok();
+  expect(waiting.told).toEqual([]);
+  // The client of the last command is notified before the next commands are applied.
+  expect(sink.plainSetsMax(3, 4)).toBe(2);
+  expect(waiting.told).toEqual([1]);
+  sink.replyOk(3, 2);
+  expect(sink.plainSetsMax(5, 2)).toBe(0);
+  sink.replyFor(5).ok();
+  expect(sink.plainSetsMax(6, 1)).toBe(1);
+  sink.replyOk(6, 1);
+  sink.end();
+  expect(one.text()).toBe("+OK\r\n".repeat(6));
+  expect(one.told).toEqual([2, 2, 1, 1]);
+});
+
+test("sink: after a bulk, a command that could not be applied has no reply yet", () => {
+  const one = new Listener();
+  const sink = sinkFor([one, one, one, one]);
+  sink.replyOk(0, 3);
+  expect(sink.abort(3, "ERR no")).toBe(3);
+  expect(one.text()).toBe("+OK\r\n".repeat(3));
+  expect(one.told).toEqual([3]);
+});

@@ -1,0 +1,285 @@
+/**
+ * Sends the replies of a batch to its clients, in order. Each client is notified of its completed
+ * write before the next command runs, so that its reads see exactly that state.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { BatchDecoder } from "../../formats/codec/batch.ts";
+import type { Reply } from "../../resp/reply.ts";
+import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import { codeToSpec } from "../../state/commands/table.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import { discardReply, discardSink } from "../../state/machine/discard.ts";
+import type { BatchSink } from "../../state/machine/ports.ts";
+import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
+import type { Waiter } from "../../state/machine/waiting/waiter.ts";
+import type { Client, Engine, QueuedCommand } from "../api/engine-api.ts";
+import type { AuditedWrite, PendingBatch, PendingTransaction } from "../propose/pending-batch.ts";
+import { auditedAt, isAudited, recordOf, withAuditedOutcome } from "./audited.ts";
+import type { BlockedClients } from "./blocked-clients.ts";
+import type { CommandTimer } from "./command-timer.ts";
+import type { KeyEventQueue } from "./key-events.ts";
+
+/** Runs the reads of a transaction in their place. */
+export type Reader = Pick<Engine, "read">;
+
+type Delivery = Pick<KeyEventQueue, "held" | "deliver" | "publish" | "scripts">;
+
+export class BatchReplies implements BatchSink {
+  /** The sink for batches of other nodes, which may serve blocked clients of this one. */
+  readonly others: BatchSink = {
+    ...discardSink,
+    replyToWaiter: (waiter) => this.blocked.replyTo(waiter),
+    waiterServed: (waiter) => this.blocked.served(waiter),
+    waitEnded: (waiter) => this.blocked.ended(waiter),
+    published: (channel, message, isShard) => this.published(channel, message, isShard),
+  };
+  private readonly reader: Reader;
+  private readonly watch: CommandTimer;
+  private readonly blocked: BlockedClients;
+  private readonly events: Delivery;
+  private batch: PendingBatch | null = null;
+  private last: Client | null = null;
+  /** Place of the current command in the batch. */
+  private place = -1;
+  private transaction: PendingTransaction | null = null;
+  private kept = false;
+
+  constructor(reader: Reader, watch: CommandTimer, events: Delivery, blocked: BlockedClients) {
+    this.reader = reader;
+    this.blocked = blocked;
+    this.watch = watch;
+    this.events = events;
+  }
+
+  begin(batch: PendingBatch): void {
+    this.batch = batch;
+    this.last = null;
+    this.place = -1;
+    this.transaction = null;
+    this.watch.begin(batch);
+  }
+
+  /** Called when the whole batch was applied. */
+  end(): void {
+    this.watch.end();
+    this.endCommand();
+    this.batch = null;
+  }
+
+  /**
+   * Called when command `ordinal` could not be applied. Completes the commands before it. If it is
+   * a transaction that had begun, fills the rest of its array with the error `text`.
+   * @returns the first command without a reply.
+   */
+  abort(ordinal: number, text: string): number {
+    this.events.held = false;
+    this.watch.end();
+    this.batch = null;
+    if (this.place < ordinal) {
+      this.endCommand();
+      return ordinal;
+    }
+    const { transaction } = this;
+    if (transaction === null) {
+      this.last = null;
+      return ordinal;
+    }
+    for (let n = transaction.next - 1; n < transaction.commands.length; n++) this.reply.error(text);
+    this.transaction = null;
+    this.endCommand();
+    return ordinal + 1;
+  }
+
+  /** Called when a batch of another node was applied. */
+  endOthers(): void {
+    this.events.deliver(null);
+  }
+
+  private endCommand(): void {
+    const { last } = this;
+    this.events.deliver(last);
+    this.last = null;
+    last?.completed(1);
+  }
+
+  plainSetsMax(ordinal: number, max: number): number {
+    this.watch.stop();
+    this.endCommand();
+    const { clients } = this.batch as PendingBatch;
+    const end = Math.min(max, this.watch.untilNext(ordinal));
+    for (let n = 0; n < end; n++) if (clients[ordinal + n]?.hasDeferredReads === true) return n;
+    return end;
+  }
+
+  replyOk(ordinal: number, count: number): void {
+    const { clients } = this.batch as PendingBatch;
+    const end = ordinal + count;
+    this.place = end - 1;
+    for (let n = ordinal; n < end; ) {
+      const client = clients[n] as Client | null;
+      let own = 1;
+      while (n + own < end && clients[n + own] === client) own++;
+      n += own;
+      if (client === null) continue;
+      if (!client.closed) for (let left = own; left > 0; left--) client.reply.ok();
+      client.completed(own);
+    }
+  }
+
+  replyFor(ordinal: number): Reply {
+    this.watch.stop();
+    this.endCommand();
+    const client = (this.batch as PendingBatch).clients[ordinal] as Client | null;
+    this.last = client;
+    this.place = ordinal;
+    this.watch.start(ordinal, client);
+    const { audited } = this.batch as PendingBatch;
+    return audited.size === 0 ? this.reply : this.replyTo(audited.get(ordinal) ?? null);
+  }
+
+  beginTransaction(ordinal: number, kept: boolean): void {
+    const reply = this.replyFor(ordinal);
+    this.events.held = true;
+    this.kept = kept;
+    this.transaction = (this.batch as PendingBatch).transactions.get(ordinal) ?? null;
+    if (this.transaction === null) return;
+    if (kept) reply.array(this.transaction.commands.length);
+    else reply.nilArray();
+  }
+
+  failed(spec: CommandSpec, text: string): void {
+    this.last?.failed?.(spec, text);
+  }
+
+  ranInner(spec: CommandSpec, error: string | null): void {
+    this.events.scripts?.called(spec, error);
+  }
+
+  denied(denial: ScriptDenial): void {
+    this.last?.denied?.(denial);
+  }
+
+  published(channel: Buffer, message: Buffer, isShard: boolean): void {
+    this.events.publish({ channel, message, isShard });
+  }
+
+  private get reply(): Reply {
+    return this.last === null || this.last.closed ? discardReply : this.last.reply;
+  }
+
+  replyInTransaction(): Reply {
+    this.watch.stop();
+    this.runUntilWrite();
+    if (this.transaction !== null) {
+      const write = this.transaction.commands[this.transaction.next++] as QueuedCommand;
+      this.watch.startInner(this.last, write.spec, write.args);
+      if (write.isNoted) this.last?.noted?.(write);
+      return this.replyTo(write);
+    }
+    return this.reply;
+  }
+
+  endTransaction(): void {
+    this.watch.stop();
+    if (this.kept) this.runUntilWrite();
+    this.transaction = null;
+    this.events.held = false;
+  }
+
+  parked(waiter: Waiter): void {
+    this.blocked.park(this.last as Client, waiter);
+    this.last = null;
+  }
+
+  replyToWaiter(waiter: Waiter): Reply {
+    this.watch.stop();
+    return this.blocked.replyTo(waiter);
+  }
+
+  waiterServed(waiter: Waiter): void {
+    this.blocked.served(waiter);
+  }
+
+  waitEnded(waiter: Waiter): void {
+    this.blocked.ended(waiter);
+  }
+
+  /** The reply for this write. For an audited write it also records the outcome. */
+  private replyTo(write: QueuedCommand | AuditedWrite | null): Reply {
+    const { last, reply } = this;
+    const recorded = write !== null && last !== null && isAudited(write);
+    return recorded ? withAuditedOutcome(last, write, reply) : reply;
+  }
+
+  /** Runs the commands that are not in the log entry: reads and commands of the server. */
+  private runUntilWrite(): void {
+    const { transaction, reply } = this;
+    if (transaction === null) return;
+    for (; transaction.next < transaction.commands.length; transaction.next++) {
+      const command = transaction.commands[transaction.next] as QueuedCommand;
+      if (isWrite(command.spec)) return;
+      // Skip them for a closed client, which for example must not subscribe any more.
+      if (this.last?.closed !== false) continue;
+      this.watch.startInner(this.last, command.spec, command.args);
+      runUnreplicated(command, reply, this.reader, this.last);
+      this.watch.stop();
+    }
+  }
+}
+
+/**
+ * The error reply for a write that was not executed. If another node leads, it begins with a word
+ * after which cluster clients look for the new leader and try again.
+ */
+export function refusalText(error: unknown): string {
+  if (isStrongroomError(error, "NODE_NOT_LEADER"))
+    return `CLUSTERDOWN ${(error as Error).message}; the command was not executed, try again`;
+  const text = error instanceof StrongroomError ? error.message : "[NODE_HALTED] a bug";
+  return `ERR ${text}`;
+}
+
+/** Answers every client of a batch, from command `from` on, with the error. */
+export function failAll(batch: PendingBatch, error: Error, from = 0): void {
+  batch.control?.reject(error);
+  const text = refusalText(error);
+  const specs = batch.clients.length === 0 ? [] : specsOf(batch);
+  for (let n = from; n < batch.clients.length; n++) {
+    const client = batch.clients[n] as Client | null;
+    if (client === null) continue;
+    client.failed?.(specs[n] ?? null, text);
+    for (const write of auditedAt(batch, n)) client.audited?.(recordOf(write, text));
+    if (!client.closed) client.reply.error(text);
+    client.completed(1);
+  }
+}
+
+/** The commands of a batch; null for a transaction. */
+function specsOf(batch: PendingBatch): (CommandSpec | null)[] {
+  const reader = new BatchDecoder();
+  const payload = batch.payload();
+  reader.begin(payload, 1, payload.length);
+  return batch.clients.map((_, ordinal) => {
+    reader.anyCommand();
+    return batch.transactions.has(ordinal) ? null : (codeToSpec(reader.code) ?? null);
+  });
+}
+
+/** Writes exactly one reply, also after an error. */
+export function runUnreplicated(
+  command: QueuedCommand,
+  reply: Reply,
+  reader: Reader,
+  client: Client | null,
+): void {
+  try {
+    const { spec, db, args, user } = command;
+    if (command.isNoted) client?.noted?.(command);
+    if (spec === null) command.local?.(reply);
+    else reader.read(spec, db, args, reply, client, user);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    reply.error(error.message);
+    client?.failed?.(command.spec, error.message);
+  }
+}

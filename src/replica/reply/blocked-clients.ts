@@ -1,0 +1,221 @@
+/**
+ * The clients of this node that wait in blocking commands. The waiting queue is replicated state,
+ * so a wait ends only with a log entry: a push serves the client, or this module proposes the end
+ * of the wait after a timeout, CLIENT UNBLOCK or a disconnect. Whichever comes first in the log
+ * decides the reply. Hazard: a node that answered a timeout at once would lose the element that a
+ * concurrent push gives to the client.
+ * @module
+ */
+import { putSafe64 } from "../../base/bytes.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { endWaitCode } from "../../formats/codec/batch.ts";
+import type { Reply } from "../../resp/reply.ts";
+import { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import { discardReply } from "../../state/machine/discard.ts";
+import { fieldOf, type Waiter } from "../../state/machine/waiting/waiter.ts";
+import { waitNumberBytes } from "../../state/machine/waiting/waiting.ts";
+import type { BlockedClientsApi, Client, WaitEnd, WaitingCommand } from "../api/engine-api.ts";
+
+/** Time until a refused end of a wait is proposed again. */
+const retryMs = 1000;
+/** Longest delay of a timer in Node.js. */
+const timerMsMax = 2 ** 31 - 1;
+
+const forbidden =
+  "NOPERM ACL rules changed while the client was waiting. The command is no longer allowed";
+
+/** The reply if another node ended the wait, in the words of Redis. */
+const ofOldLeader =
+  "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
+
+interface Wait {
+  readonly number: number;
+  /** Full id of this node, once the wait is in the queue. */
+  node: bigint;
+  readonly client: Client;
+  readonly timeoutMs: number;
+  /** Null if the client does not wait. */
+  command: WaitingCommand | null;
+  /** Why the end of the wait was proposed; null if it was not. */
+  end: WaitEnd | null;
+  timer: NodeJS.Timeout | null;
+  /** True if the wait has ended without an element. */
+  hasEnded: boolean;
+}
+
+/** Takes commands for the log. */
+interface Proposes {
+  write(client: Client, code: number, db: number, args: Args): void;
+}
+
+export class BlockedClients implements BlockedClientsApi {
+  private readonly proposer: Proposes;
+  /** The last blocking command of each client. */
+  private readonly last = new WeakMap<Client, Wait>();
+  /** Waits in the queue, by number. */
+  private readonly parked = new Map<number, Wait>();
+  private lastNumber = 0;
+
+  constructor(proposer: Proposes) {
+    this.proposer = proposer;
+  }
+
+  get count(): number {
+    return this.parked.size;
+  }
+
+  has(client: Client): boolean {
+    const wait = this.last.get(client);
+    return wait !== undefined && this.parked.has(wait.number);
+  }
+
+  /** Proposes a blocking command, with the number of its wait as the last argument. */
+  submit(client: Client, spec: CommandSpec, db: number, args: Args): void {
+    const number = ++this.lastNumber;
+    const timeoutMs = spec.waits?.timeoutMs(spec.parse(args)) ?? 0;
+    const state = { node: 0n, command: null, end: null, timer: null, hasEnded: false };
+    this.last.set(client, { number, client, timeoutMs, ...state });
+    const parts = Array.from({ length: args.count }, (_, n) => args.bytes(n));
+    this.proposer.write(client, spec.code, db, Args.from([...parts, bytesOf(number)]));
+  }
+
+  /** The blocking command of the client was applied, and found nothing. */
+  park(client: Client, waiter: Waiter): void {
+    const wait = this.last.get(client) as Wait;
+    wait.node = waiter.node;
+    wait.command = waiter;
+    this.parked.set(wait.number, wait);
+    if (wait.timeoutMs > 0 && wait.end === null) this.startTimer(wait, wait.timeoutMs);
+    client.parked?.();
+  }
+
+  commandOf(client: Client): WaitingCommand | null {
+    return this.last.get(client)?.command ?? null;
+  }
+
+  private startTimer(wait: Wait, ms: number): void {
+    const now = Math.min(ms, timerMsMax);
+    wait.timer = setTimeout(() => {
+      if (ms > now) this.startTimer(wait, ms - now);
+      else this.end(wait.client, "timeout");
+    }, now).unref();
+  }
+
+  /** With `closed`, the blocking command may still be on its way into the log. */
+  end(client: Client, end: WaitEnd, told: (ended: boolean) => void = () => {}): boolean {
+    const wait = this.last.get(client);
+    if (wait === undefined || wait.end !== null) return false;
+    if (end !== "closed" && !this.parked.has(wait.number)) return false;
+    wait.end = end;
+    this.proposeEnd(wait, told);
+    return true;
+  }
+
+  private proposeEnd(wait: Wait, told: (ended: boolean) => void): void {
+    const again = (): void => {
+      if (this.parked.has(wait.number)) this.proposeEnd(wait, () => {});
+    };
+    const done = (refusal: string | null): void => {
+      if (refusal !== null) wait.timer = setTimeout(again, retryMs).unref();
+      told(wait.hasEnded);
+    };
+    this.proposer.write(new Ending(done), endWaitCode, 0, Args.of(bytesOf(wait.number)));
+  }
+
+  /**
+   * Ends waits whose clients are gone, or connected to a node that does not lead any more. Later
+   * waits get greater numbers.
+   * @param node - Full id of this node.
+   * @throws StrongroomError if the log refuses the entry.
+   */
+  endOld(node: bigint, waiters: readonly Pick<Waiter, "node" | "number">[]): Promise<void> {
+    for (const { number } of waiters) this.lastNumber = Math.max(this.lastNumber, number);
+    const named = waiters.map((waiter) =>
+      waiter.node === node ? bytesOf(waiter.number) : fieldOf(waiter.node, waiter.number),
+    );
+    return new Promise((resolve, reject) => {
+      const done = (refusal: string | null): void => {
+        if (refusal === null) resolve();
+        else reject(new StrongroomError("NODE_ENTRY_REFUSED", refusal));
+      };
+      this.proposer.write(new Ending(done), endWaitCode, 0, Args.from(named));
+    });
+  }
+
+  /** The wait of a client of this node. Other nodes use the same numbers. */
+  private find({ node, number }: Waiter): Wait | undefined {
+    const wait = this.parked.get(number);
+    return wait?.node === node ? wait : undefined;
+  }
+
+  replyTo(waiter: Waiter): Reply {
+    const client = this.find(waiter)?.client;
+    return client === undefined || client.closed ? discardReply : client.reply;
+  }
+
+  /** The client was served, and its reply is complete. */
+  served(waiter: Waiter): void {
+    const wait = this.find(waiter);
+    if (wait === undefined) return;
+    this.forget(wait);
+    wait.client.completed(1);
+  }
+
+  /** The wait has ended without an element. */
+  ended(waiter: Waiter): void {
+    const wait = this.find(waiter);
+    if (wait === undefined) return;
+    wait.hasEnded = true;
+    const reply = this.replyTo(waiter);
+    if (wait.end === null) reply.error(ofOldLeader);
+    else if (typeof wait.end === "object") reply.error(wait.end.error);
+    else if (wait.end === "error") reply.error("UNBLOCKED client unblocked via CLIENT UNBLOCK");
+    else if (wait.end === "forbidden") reply.error(forbidden);
+    else reply.nilArray();
+    this.served(waiter);
+  }
+
+  /** Answers all waiting clients with an error, after a halt or at the end of the process. */
+  fail(text: string): void {
+    for (const wait of [...this.parked.values()]) {
+      const { client } = wait;
+      this.forget(wait);
+      if (!client.closed) client.reply.error(text);
+      client.completed(1);
+    }
+  }
+
+  private forget(wait: Wait): void {
+    if (wait.timer !== null) clearTimeout(wait.timer);
+    wait.command = null;
+    this.parked.delete(wait.number);
+  }
+}
+
+function bytesOf(number: number): Buffer {
+  const bytes = Buffer.alloc(waitNumberBytes);
+  putSafe64(bytes, number, 0);
+  return bytes;
+}
+
+/** Stands for the node as the client of a proposed end. */
+class Ending implements Client {
+  readonly closed = false;
+  readonly hasDeferredReads = false;
+  readonly reply: Reply;
+  private refusal: string | null = null;
+  private readonly done: (refusal: string | null) => void;
+
+  constructor(done: (refusal: string | null) => void) {
+    this.done = done;
+    const error = (text: string): void => {
+      this.refusal = text;
+    };
+    this.reply = { ...discardReply, error };
+  }
+  completed(): void {
+    this.done(this.refusal);
+  }
+  readReady(): void {}
+}

@@ -1,0 +1,127 @@
+/**
+ * Measures the writes of a batch that the probe selected. It reads the clock only for these, and
+ * decodes their arguments only on request.
+ * @module
+ */
+
+import type { Clock } from "../../base/ports.ts";
+import { BatchDecoder } from "../../formats/codec/batch.ts";
+import { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import { codeToSpec } from "../../state/commands/table.ts";
+import type { Client } from "../api/engine-api.ts";
+import type { CommandProbe } from "../counters/latency-probe.ts";
+import type { PendingBatch } from "../propose/pending-batch.ts";
+
+export interface StopwatchDeps {
+  readonly probe: CommandProbe;
+  readonly clock: Pick<Clock, "monotonicMs">;
+}
+
+/** The arguments of command `ordinal`, as views into the batch. */
+function argumentsAt(batch: PendingBatch, ordinal: number, spec: CommandSpec, name: string): Args {
+  const reader = new BatchDecoder();
+  const payload = batch.payload();
+  reader.begin(payload, 1, payload.length);
+  for (let n = 0; n <= ordinal; n++) reader.anyCommand();
+  const args = new Args();
+  args.buffer = reader.buffer;
+  args.starts = reader.starts;
+  args.ends = reader.ends;
+  // The number of a wait, and the limits of a script, are not from the client.
+  const isExtended = spec.waits !== undefined || spec.runsScripts === true;
+  args.count = reader.argc - (isExtended ? 1 : 0);
+  args.name = name;
+  return args;
+}
+
+/** A command of a transaction. */
+interface InnerCommand {
+  readonly spec: CommandSpec;
+  readonly args: Args;
+  readonly calls: number;
+}
+
+export class CommandTimer {
+  private readonly deps: StopwatchDeps;
+  private batch: PendingBatch | null = null;
+  private at = 0;
+  /** Place of the next command to measure; -1 if there is none. */
+  private next = -1;
+  private running = false;
+  private client: Client | null = null;
+  private beganMs = 0;
+  /** The running command of a transaction, or null. */
+  private inner: InnerCommand | null = null;
+
+  constructor(deps: StopwatchDeps) {
+    this.deps = deps;
+  }
+
+  begin(batch: PendingBatch): void {
+    this.batch = batch;
+    this.at = 0;
+    this.next = this.deps.probe.sink === null ? -1 : (batch.timed[0] ?? -1);
+    this.running = false;
+  }
+
+  /** Number of commands from `ordinal` on that are not measured. */
+  untilNext(ordinal: number): number {
+    return this.next < ordinal ? Number.POSITIVE_INFINITY : this.next - ordinal;
+  }
+
+  /** Called when command `ordinal` starts. */
+  start(ordinal: number, client: Client | null): void {
+    if (ordinal !== this.next) return;
+    this.run(client, null);
+  }
+
+  /** Called when a command of a transaction starts. */
+  startInner(client: Client | null, spec: CommandSpec | null, args: Args): void {
+    const calls = spec === null ? 0 : this.deps.probe.timesSpec(spec);
+    if (spec !== null && calls > 0) this.run(client, { spec, args, calls });
+  }
+
+  private run(client: Client | null, inner: InnerCommand | null): void {
+    this.running = true;
+    this.client = client;
+    this.inner = inner;
+    this.beganMs = this.deps.clock.monotonicMs();
+  }
+
+  /** Called when the running command ends. */
+  stop(): void {
+    if (!this.running) return;
+    this.running = false;
+    const { probe, clock } = this.deps;
+    const ms = clock.monotonicMs() - this.beganMs;
+    const { client, inner, batch } = this;
+    this.client = null;
+    this.inner = null;
+    if (inner !== null) {
+      if (client !== null) probe.sink?.ran(client, inner.spec, ms, () => inner.args, inner.calls);
+      return;
+    }
+    const { timed, timedCodes, timedNames, timedCalls } = batch as PendingBatch;
+    const ordinal = this.next;
+    const spec = codeToSpec(timedCodes[this.at] as number);
+    const name = timedNames[this.at] as string;
+    const calls = timedCalls[this.at] as number;
+    this.next = timed[++this.at] ?? -1;
+    if (client !== null && spec !== undefined)
+      probe.sink?.ran(
+        client,
+        spec,
+        ms,
+        () => argumentsAt(batch as PendingBatch, ordinal, spec, name),
+        calls,
+      );
+  }
+
+  /** Called at the end of a batch, also after a failure. */
+  end(): void {
+    this.stop();
+    this.batch = null;
+    this.next = -1;
+  }
+}

@@ -1,0 +1,18 @@
+// Goal: after a restart, no script waits for the interpreter. Nodes without scripts create none.
+import { expect, test, vi } from "vitest";
+import { openTestNode, until } from "../node/testing/harness.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { ScriptRuntime } from "../state/lua/runtime.ts";
+
+test("scripts: a node that has some creates the interpreter after its start", async () => {
+  const disk = new MemoryDisk();
+  const first = await openTestNode(disk);
+  await first.run("script", "load", "return 1");
+  await first.node.close();
+  const prepare = vi.spyOn(ScriptRuntime.prototype, "prepare");
+  const [second, empty] = [await openTestNode(disk), await openTestNode(new MemoryDisk())];
+  await until(() => prepare.mock.calls.length > 0);
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  expect(prepare).toHaveBeenCalledOnce();
+  await Promise.all([second.node.close(), empty.node.close()]);
+});

@@ -1,0 +1,42 @@
+/**
+ * Creates the Lua interpreter of a node: soon after the start if the database contains scripts,
+ * otherwise when the first script needs it.
+ * @module
+ */
+import { isStrongroomError } from "../base/errors.ts";
+import { readLuaFile, sha1Hex, sha256Hex } from "../platform/process/lua-file.ts";
+import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
+import { LuaEngine } from "../state/lua/engine.ts";
+import { luaModule } from "../state/lua/module.ts";
+import { ScriptRuntime } from "../state/lua/runtime.ts";
+import type { WasmModule } from "../state/lua/webassembly.ts";
+import type { GroupRuntime } from "./replica.ts";
+
+/** Compiled once for all nodes of a process. */
+let compiled: WasmModule | null = null;
+
+/** Milliseconds after the start, in which clients get their first replies. */
+const preparationMs = 200;
+
+/** Creates the interpreter if the database contains scripts, so that none of them waits for it. */
+export async function prepareScripts(runtime: GroupRuntime): Promise<void> {
+  const { machine, node } = runtime;
+  await node.scheduler.delay(preparationMs);
+  if (runtime.state !== "serving" || machine.midEntry) return;
+  machine.databases.beginCommand(true);
+  try {
+    const { scripts, functions } = countScripts(machine.databases);
+    if (scripts + functions > 0) node.scripts.prepare();
+  } catch (error) {
+    // The first script reports it.
+    if (!isStrongroomError(error)) throw error;
+  }
+}
+
+export function openScripts(): ScriptRuntime {
+  const open = (): LuaEngine => {
+    compiled ??= luaModule(readLuaFile(), sha256Hex);
+    return new LuaEngine(compiled, sha1Hex);
+  };
+  return new ScriptRuntime(open, sha1Hex);
+}

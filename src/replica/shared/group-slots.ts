@@ -1,0 +1,76 @@
+/**
+ * The hash slots that this group owns. They are replicated: a change is a write in the log.
+ *
+ * Hazard: a client's write must never follow the entry that gives its slot away. So a slot that a
+ * change takes away is closed before the change is proposed, and the proposer keeps the order.
+ * @module
+ */
+import { allSlots, formatSlots, parseSlots } from "../../base/slots.ts";
+import { slotRows } from "../../state/commands/server/slot-rows.ts";
+import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
+import type { SlotOwnership } from "../api/engine-api.ts";
+import { writeRows } from "../propose/own-write.ts";
+import type { Proposer } from "../propose/proposer.ts";
+
+export class GroupSlots implements SlotOwnership {
+  onChange: () => void = () => {};
+  private readonly stored: StoredRows;
+  private readonly proposer: Proposer;
+  private readonly first: string | null;
+  /** The slots that remain after each change that is under way. */
+  private readonly remaining = new Set<Uint8Array>();
+  private current: Uint8Array | null = null;
+  private isRead = false;
+
+  /** @param first - The slots before the first change; null: all, and clients need not know. */
+  constructor(stored: StoredRows, proposer: Proposer, first: string | null) {
+    this.stored = stored;
+    this.proposer = proposer;
+    this.first = first;
+    stored.changed = () => this.update();
+  }
+
+  get table(): Uint8Array | null {
+    if (!this.isRead) this.update();
+    return this.current;
+  }
+
+  get rows(): ReadonlyMap<string, string> {
+    return this.stored.all;
+  }
+
+  get text(): string {
+    return this.table === null ? allSlots : formatSlots(this.table);
+  }
+
+  private update(): void {
+    this.isRead = true;
+    const owned = this.stored.all.get("owned") ?? this.first;
+    const isDivided = owned !== null || this.remaining.size > 0;
+    this.current = isDivided ? parseSlots(owned ?? allSlots) : null;
+    for (const left of this.remaining)
+      left.forEach((stays, slot) => {
+        if (stays === 0) (this.current as Uint8Array)[slot] = 0;
+      });
+    this.onChange();
+  }
+
+  /** Records the first slots in the log, if they are not there yet. */
+  async claim(): Promise<void> {
+    if (this.first === null || this.rows.has("owned")) return;
+    await this.change([{ name: "owned", from: "", to: this.first }]);
+  }
+
+  async change(changes: readonly RowChange[]): Promise<boolean> {
+    const owned = changes.find(({ name }) => name === "owned");
+    const left = owned === undefined ? null : parseSlots(owned.to);
+    if (left !== null) this.remaining.add(left);
+    this.update();
+    try {
+      return await writeRows(this.proposer, slotRows, changes);
+    } finally {
+      if (left !== null) this.remaining.delete(left);
+      this.update();
+    }
+  }
+}

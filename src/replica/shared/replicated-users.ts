@@ -1,0 +1,32 @@
+/**
+ * The ACL users, which all replicas share. A change is a write in the log. Its sender waits until
+ * it is applied.
+ * @module
+ */
+import { userRules } from "../../state/commands/server/user-rules.ts";
+import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
+import type { SharedUsers } from "../api/engine-api.ts";
+import { writeRows } from "../propose/own-write.ts";
+import type { Proposer } from "../propose/proposer.ts";
+
+export class ReplicatedUsers implements SharedUsers {
+  private readonly stored: StoredRows;
+  private readonly proposer: Proposer;
+
+  constructor(stored: StoredRows, proposer: Proposer) {
+    this.stored = stored;
+    this.proposer = proposer;
+  }
+
+  get all(): ReadonlyMap<string, string> {
+    return this.stored.all;
+  }
+
+  set onChange(changed: (name: string) => void) {
+    this.stored.changed = changed;
+  }
+
+  change(changes: readonly RowChange[]): Promise<boolean> {
+    return writeRows(this.proposer, userRules, changes);
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * The settings that all replicas share: the thresholds of the compact encodings. A change is a
+ * write in the log. Its sender waits until it is applied.
+ * @module
+ */
+import { Args } from "../../state/commands/args.ts";
+import { encodingLimits } from "../../state/commands/server/encoding-limits.ts";
+import type { Databases } from "../../state/keyspace/databases.ts";
+import { type LimitName, limitNames } from "../../state/keyspace/encoding-limits.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import type { SharedSettings } from "../api/engine-api.ts";
+import { writeOwn } from "../propose/own-write.ts";
+import type { Proposer } from "../propose/proposer.ts";
+
+export class ReplicatedSettings implements SharedSettings {
+  readonly names: readonly string[] = limitNames;
+  private readonly databases: Databases;
+  private readonly proposer: Proposer;
+
+  constructor(databases: Databases, proposer: Proposer) {
+    this.databases = databases;
+    this.proposer = proposer;
+  }
+
+  get(name: string): string {
+    return String(this.databases.limits.values[name as LimitName]);
+  }
+
+  async set(changes: ReadonlyMap<string, string>): Promise<void> {
+    const differing = [...changes].filter(([name, value]) => this.get(name) !== value);
+    if (differing.length === 0) return;
+    const args = Args.of(...differing.flat());
+    const refusal = await writeOwn(this.proposer, encodingLimits, args);
+    if (refusal !== null) throw new CommandError(refusal);
+  }
+}

@@ -1,0 +1,47 @@
+// Goal: the status names the reason while writes are refused, and notices by itself when they work
+// again, so that a load balancer that sent no more clients sends them again.
+import { expect, test } from "vitest";
+import type { Clock } from "../base/ports.ts";
+import { openTestNode, type TestNode, until } from "../node/testing/harness.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+
+const refused = ({ node }: TestNode): string => node.status().writesRefused ?? "";
+
+test("status: a full disk is reported until there is room, without another write", async () => {
+  const disk = new MemoryDisk();
+  const subject = await openTestNode(disk, { logFileBytes: 1 << 20 });
+  expect(await subject.run("set", "k", "v")).toBe("+OK\r\n");
+  expect(refused(subject)).toBe("");
+  disk.capacityBytes = 0;
+  let reply = "+OK\r\n";
+  for (let at = 0; reply === "+OK\r\n" && at < 4000; at++)
+    reply = await subject.run("set", `k${at}`, "x".repeat(9000));
+  expect(reply).toMatch(/DISK_FULL/);
+  expect(refused(subject)).toMatch(/^\[(LOG|NODE|STORE)_DISK_FULL\] .*free/);
+  await new Promise((resolve) => setTimeout(resolve, 500));
+  expect(refused(subject)).toMatch(/DISK_FULL/);
+  disk.capacityBytes = Number.POSITIVE_INFINITY;
+  await until(() => refused(subject) === "");
+  expect(await subject.run("set", "k", "w")).toBe("+OK\r\n");
+  await subject.node.close();
+});
+
+test("status: an old copy of the data is reported until the clock is trusted", async () => {
+  const disk = new MemoryDisk();
+  const clock: Clock & { wall: number } = {
+    wall: 1_800_000_000_000,
+    nowMs: () => clock.wall,
+    monotonicMs: () => performance.now(),
+    sinceBootMs: () => performance.now(),
+  };
+  const first = await openTestNode(disk, {}, clock);
+  await first.run("set", "k", "v");
+  await first.node.close();
+  clock.wall += 72 * 3_600_000;
+  const second = await openTestNode(disk, {}, clock);
+  // Nobody has tried to write yet.
+  expect(refused(second)).toMatch(/^\[NODE_CLOCK_AHEAD\] .*72.0 hours.* CONFIG SET clock trusted$/);
+  expect(second.node.engine.settings.set("clock", "trusted")).toBeNull();
+  expect(refused(second)).toBe("");
+  await second.node.close();
+});

@@ -1,0 +1,114 @@
+/**
+ * Makes the status report of a node. It contains no key names and no values.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import type { ControlState } from "../control/state.ts";
+import type { Databases } from "../state/keyspace/databases.ts";
+import type { StateMachine } from "../state/machine/machine.ts";
+import type { ClusterLog } from "../storage/log/cluster-log.ts";
+import type { GroupLog } from "../storage/log/group-log.ts";
+import type { SegmentStore } from "../storage/store/segments/store.ts";
+import type { ClusterStatus, KeyStatus, NodeStatus } from "./api/api.ts";
+import type { SaveStatus } from "./api/engine-api.ts";
+import type { ApplyLoop } from "./apply/apply-loop.ts";
+import type { DiskSpace } from "./flush/disk-space.ts";
+import type { Flusher } from "./flush/flusher.ts";
+import type { NodeContext } from "./node-context.ts";
+import type { Proposer } from "./propose/proposer.ts";
+
+/** The parts of a group that the status needs. */
+export interface StatusSource {
+  readonly node: Pick<NodeContext, "keeper" | "primitives" | "keystore" | "kekSet">;
+  readonly executor: { readonly waiting: boolean };
+  readonly machine: StateMachine;
+  readonly applier: ApplyLoop;
+  readonly databases: Databases;
+  readonly flusher: Flusher;
+  readonly state: "starting" | "serving" | "stopping";
+  readonly writeRefusal: Error | null;
+  readonly deps: {
+    readonly state: ControlState;
+    readonly store: SegmentStore;
+    readonly log: GroupLog;
+    readonly cluster: ClusterLog | null;
+  };
+  readonly following: Error | null;
+}
+
+/** Errors of the clock already say what to do. */
+function refusalText(error: Error): string {
+  return error instanceof StrongroomError && !error.code.startsWith("NODE_CLOCK_")
+    ? error.explain()
+    : error.message;
+}
+
+/** @param group - The group whose log holds the keyring. */
+export function statusOf(group: StatusSource): NodeStatus {
+  const { node, deps, machine, applier, databases, flusher, writeRefusal } = group;
+  const { state, store, log } = deps;
+  const { document } = node.keeper;
+  const stats = store.stats();
+  const usage = new Map(stats.keys.map((key) => [key.keyId, key]));
+  const keys: KeyStatus[] = [...state.keys.values()].map(({ id, purpose, state: of }) => ({
+    id,
+    purpose,
+    state: of,
+    bytes: usage.get(id)?.bytes ?? 0,
+    records: usage.get(id)?.records ?? 0,
+  }));
+  const active = (purpose: "storage" | "log" | "index"): number => state.active(purpose)?.id ?? 0;
+  const { haltedBy } = applier;
+  return {
+    nodeId: document.nodeId,
+    clusterId: document.cluster.toString("hex"),
+    encryption: state.storageCutover > 0 && state.logCutover > 0,
+    state: haltedBy !== null ? "halted" : group.state === "stopping" ? "stopping" : "serving",
+    ...(haltedBy === null ? {} : { haltReason: applier.haltReason }),
+    ...(writeRefusal === null ? {} : { writesRefused: refusalText(writeRefusal) }),
+    appliedIndex: machine.appliedIndex,
+    durableIndex: store.durable.appliedIndex,
+    log: { first: log.first, last: log.last, bytes: log.bytes },
+    store: { bytes: stats.bytes, deadBytes: stats.deadBytes, segments: stats.segments },
+    resident: {
+      bytes: databases.resident.bytes,
+      limit: flusher.residentMax,
+      dirtyBytes: databases.resident.dirtyBytes + flusher.flushingBytes,
+    },
+    active: { storage: active("storage"), log: active("log"), index: active("index") },
+    keys,
+    primitives: node.primitives.kind,
+    ...(deps.cluster === null ? {} : { cluster: roleOf(group, deps.cluster) }),
+  };
+}
+
+/** The reason why the node cannot encrypt its data; null if it can. */
+export function incapacityOf({ node, executor }: Pick<StatusSource, "node" | "executor">) {
+  if (node.kekSet.keks.length === 0) return "no KEK is configured";
+  return executor.waiting ? "it waits for a KEK, or for disk space" : null;
+}
+
+function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
+  const { node, following } = group;
+  return {
+    role: log.leads && following === null ? "leader" : "follower",
+    leader: log.leader?.nodeId ?? null,
+    incapable: incapacityOf(group),
+    kekIds: node.kekSet.keks.map(({ id }) => id),
+    heldKeys: node.keystore.list().map(({ keyId }) => keyId),
+  };
+}
+
+interface Writers {
+  readonly role: { readonly refusal: unknown };
+  readonly flusher: Flusher;
+  readonly proposer: Proposer;
+  readonly space: DiskSpace;
+}
+
+/** The state of the disk writes, for INFO persistence. */
+export function saveStatus({ flusher, proposer, space, role }: Writers): SaveStatus {
+  const { flushes, lastTookMs, failing } = flusher;
+  const logFails = (proposer.refusing !== null && role.refusal === null) || space.isShort;
+  return { flushes, lastTookMs, storeFails: failing, logFails };
+}

@@ -1,0 +1,80 @@
+/**
+ * Records requests on the admin port in the audit log: changes, failures, and requests without
+ * valid credentials. Only numbers, switches and the purpose of a key are recorded. Text fields may
+ * contain addresses and credentials of KEKs.
+ * @module
+ */
+import type { TLSSocket } from "node:tls";
+import { ConnectError, createContextKey, type Interceptor } from "@connectrpc/connect";
+import { type Audit, type AuditDetail, type AuditEvent, codeOf } from "../../audit/event.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { groupHeader } from "./find.ts";
+import type { HttpRequest } from "./http-server.ts";
+
+export type Caller = Pick<AuditEvent, "who" | "from" | "port">;
+export type Credential = "certificate" | "token" | "read token";
+
+export const callerKey = createContextKey<Caller>({});
+
+const subjectMax = 200;
+
+/** @param credential - Null if the client sent none. */
+export function callerOf({ socket }: HttpRequest, credential: Credential | null): Caller {
+  const { remoteAddress = "", remotePort = 0 } = socket;
+  const from = { from: remoteAddress, port: remotePort };
+  if (credential === null) return from;
+  if (credential !== "certificate") return { who: credential, ...from };
+  const { subject } = (socket as TLSSocket).getPeerX509Certificate() ?? { subject: "" };
+  return { who: `certificate ${subject.replaceAll("\n", ", ").slice(0, subjectMax)}`, ...from };
+}
+
+/**
+ * Records a request that was refused before its body was read.
+ * @param what - Method of the service or path of the page; null if there is neither.
+ */
+export function noteRefusal(
+  audit: Audit,
+  caller: Caller,
+  what: string | null,
+  code: ErrorCode,
+): void {
+  audit.note({ event: "admin", what: what ?? "unknown", code, ...caller });
+}
+
+function detailOf(request: object): { readonly detail?: AuditDetail } {
+  const told = Object.entries(request).flatMap(([name, value]) => {
+    if (typeof value === "bigint") return [[name, Number(value)]];
+    if (typeof value === "number" || typeof value === "boolean") return [[name, value]];
+    return name === "purpose" && (value === "storage" || value === "log") ? [[name, value]] : [];
+  });
+  return told.length === 0 ? {} : { detail: Object.fromEntries(told) };
+}
+
+type Changed = { readonly applied?: { readonly requestId: string } };
+
+/** Records each change with its result, and read-only calls that fail. */
+export function auditInterceptor(audit: Audit): Interceptor {
+  return (next) => async (request) => {
+    const caller = request.contextValues.get(callerKey);
+    const group = request.header.get(groupHeader);
+    const named = { ...request.message, group: group === null ? null : Number(group) };
+    const detail = request.stream ? {} : detailOf(named);
+    const event = { event: "admin", what: request.method.name, ...caller, ...detail } as const;
+    try {
+      const response = await next(request);
+      const { applied } = (response.stream ? {} : response.message) as Changed;
+      if (applied !== undefined) audit.note({ ...event, request: applied.requestId });
+      return response;
+    } catch (error) {
+      audit.note({ ...event, ...failureOf(error) });
+      throw error;
+    }
+  };
+}
+
+function failureOf(error: unknown): Pick<AuditEvent, "code" | "request"> {
+  const [refusal] = ConnectError.from(error).findDetails(RefusalSchema);
+  const request = refusal?.requestId ?? "";
+  return { code: refusal?.code ?? codeOf(error), ...(request === "" ? {} : { request }) };
+}

@@ -1,0 +1,27 @@
+/**
+ * The methods of a node that the admin service uses.
+ * @module
+ */
+
+import type { VerifyProgress } from "../../key-management/verify-node.ts";
+import type { NodeStatus } from "../../replica/api/api.ts";
+import type { KeyOperations } from "../../replica/api/key-api.ts";
+import type { ClusterMembership } from "../../replica/api/peer-api.ts";
+import type { NodeMetrics } from "../../replica/metrics.ts";
+
+export interface AdminBackend {
+  readonly keys: KeyOperations;
+  status(): NodeStatus | Promise<NodeStatus>;
+  /** Flushes all applied changes to the store. */
+  checkpoint(): Promise<unknown>;
+  /**
+   * Decrypts all data while the node serves. The last progress has the phase `done`.
+   * @param bytesPerSecond - 0: the node's default.
+   */
+  verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
+  /** The values for metrics. */
+  metrics(): NodeMetrics;
+  /** Null if the node is not a member of a cluster. */
+  readonly cluster: ClusterMembership | null;
+  readonly engine: { shutdown(): Promise<void> };
+}

@@ -1,0 +1,78 @@
+// Goal: one node describes the whole cluster, also if some nodes do not answer, and can stop them.
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { StrongroomError } from "../../base/errors.ts";
+import type { ClusterMembership } from "../../replica/api/peer-api.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
+import { type AdminClient, connectAdmin, findNode } from "./client.ts";
+import { nodeStatus } from "./testing/double.ts";
+import { disk, openTestPort, type TestPort } from "./testing/port.ts";
+
+let port: TestPort;
+let client: AdminClient;
+
+beforeEach(async () => {
+  port = await openTestPort();
+  client = connectAdmin(findNode(disk, port.stateDir, port.directory));
+});
+afterEach(() => port.close());
+
+function member(nodeId: string): Member {
+  const address = `${nodeId}:1`;
+  const rest = { synced: 3 as Member["synced"], alive: true };
+  return { incarnation: nodeId, nodeId, peerAddress: address, clientAddress: address, ...rest };
+}
+
+const members = ["a", "b", "c"].map(member);
+const removed: string[] = [];
+const cluster: ClusterMembership = {
+  self: members[0] as Member,
+  members,
+  leader: members[1] as Member,
+  leads: false,
+  groups: null,
+  administer: async (_, request) => request,
+  onAdmin: async (request) => request,
+  slotsOf: () => {
+    throw new StrongroomError("CLUSTER_NONE");
+  },
+  mayReadLocally: true,
+  onChange: () => {},
+  resign: async () => {},
+  statusOf: async ({ nodeId }) => {
+    if (nodeId === "c") throw new StrongroomError("PEER_UNREACHABLE");
+    return { ...nodeStatus, state: "halted", haltReason: "why", appliedIndex: 9 };
+  },
+  stopped: async () => [{ nodeId: "d", clientAddress: "d:1" }],
+  remove: async (nodeId) => {
+    if (nodeId === "x") throw new StrongroomError("CLUSTER_NODE_UNKNOWN");
+    removed.push(nodeId);
+  },
+};
+
+test("admin: a node without a cluster has no members to show or to stop", async () => {
+  await expect(client.cluster()).rejects.toMatchObject({ code: "CLUSTER_NONE" });
+  await expect(client.leaveCluster("")).rejects.toMatchObject({ code: "CLUSTER_NONE" });
+});
+
+test("admin: a node shows the state of all members", async () => {
+  port.node.cluster = cluster;
+  const found = await client.cluster();
+  const shown = found.map(({ nodeId, leads, self, state, appliedIndex, problem }) => {
+    return [nodeId, leads, self, state, appliedIndex, problem];
+  });
+  expect(shown).toEqual([
+    ["a", false, true, nodeStatus.state, nodeStatus.appliedIndex, ""],
+    ["b", true, false, "halted", 9, "why"],
+    ["c", false, false, "unreachable", 0, ""],
+    ["d", false, false, "stopped", 0, ""],
+  ]);
+});
+
+test("admin: a node removes itself or another member, also one that does not run", async () => {
+  port.node.cluster = cluster;
+  await client.leaveCluster("b");
+  expect([removed, port.node.calls]).toEqual([["b"], []]);
+  await client.leaveCluster("");
+  expect([removed, port.node.calls]).toEqual([["b", "a"], [["shutdown"]]]);
+  await expect(client.leaveCluster("x")).rejects.toMatchObject({ code: "CLUSTER_NODE_UNKNOWN" });
+});

@@ -1,0 +1,105 @@
+/**
+ * Describes the nodes of the cluster, with the answers of the other nodes.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { StrongroomError } from "../../base/errors.ts";
+import { allSlots, formatSlots } from "../../base/slots.ts";
+import type { ClusterMemberSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import type { NodeStatus } from "../../replica/api/api.ts";
+import type { ClusterMembership } from "../../replica/api/peer-api.ts";
+import type { GroupSummary } from "../../storage/log/cluster-groups.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
+import type { AdminBackend } from "./backend.ts";
+
+type MemberInit = MessageInitShape<typeof ClusterMemberSchema>;
+
+const answerMsMax = 2000;
+
+/** @throws CLUSTER_NONE. */
+function clusterOf({ cluster }: AdminBackend): ClusterMembership {
+  if (cluster === null) throw new StrongroomError("CLUSTER_NONE");
+  return cluster;
+}
+
+/** A node of any group. */
+interface FoundMember {
+  readonly member: Member;
+  /** Undefined: the group of the node that answers. */
+  readonly otherGroup?: number;
+  readonly shown: Pick<MemberInit, "group" | "slots" | "leads">;
+}
+
+/** Number and slots of the group to which this node belongs. */
+function ownGroup({ groups }: ClusterMembership): { group: number; slots: string } {
+  const found = groups?.all.find(({ group }) => group === groups.own);
+  const slots = found === undefined ? allSlots : formatSlots(found.slots);
+  return { group: groups?.own ?? 0, slots };
+}
+
+/** The members of all groups that run, or that died moments ago. */
+function membersOf(cluster: ClusterMembership): FoundMember[] {
+  const own = ownGroup(cluster);
+  const listed = (group: number, slots: string, seen: Pick<GroupSummary, "members" | "leader">) =>
+    seen.members.map((member): FoundMember => {
+      const shown = { group, slots, leads: member.incarnation === seen.leader?.incarnation };
+      return { member, shown, ...(group === own.group ? {} : { otherGroup: group }) };
+    });
+  const others = (cluster.groups?.all ?? []).filter(({ group }) => group !== own.group);
+  return [
+    ...listed(own.group, own.slots, cluster),
+    ...others.flatMap((one) => listed(one.group, formatSlots(one.slots), one)),
+  ];
+}
+
+/** Null if the node does not answer in time. */
+async function statusOf(
+  backend: AdminBackend,
+  cluster: ClusterMembership,
+  { member, otherGroup }: FoundMember,
+): Promise<NodeStatus | null> {
+  if (member.incarnation === cluster.self.incarnation) return backend.status();
+  const status = cluster.statusOf(member, otherGroup).catch(() => null);
+  return Promise.race([status, delay(answerMsMax, null, { ref: false })]);
+}
+
+function problemOf({ haltReason, writesRefused, encryption, cluster }: NodeStatus): string {
+  const waits = encryption ? cluster?.incapable : null;
+  return haltReason ?? writesRefused ?? waits ?? "";
+}
+
+/** @throws CLUSTER_NONE. */
+export async function clusterMembers(backend: AdminBackend): Promise<MemberInit[]> {
+  const cluster = clusterOf(backend);
+  const running = membersOf(cluster).map(async (found) => {
+    const status = await statusOf(backend, cluster, found);
+    const { nodeId, incarnation, clientAddress, peerAddress, synced, alive } = found.member;
+    return {
+      ...{ nodeId, incarnation, clientAddress, peerAddress, alive, ...found.shown },
+      durableIndex: BigInt(status?.durableIndex ?? synced),
+      self: incarnation === cluster.self.incarnation,
+      state: status?.state ?? "unreachable",
+      appliedIndex: BigInt(status?.appliedIndex ?? 0),
+      problem: status === null ? "" : problemOf(status),
+    };
+  });
+  const { group, slots } = ownGroup(cluster);
+  const stopped = (await cluster.stopped()).map(({ nodeId, clientAddress }) => ({
+    ...{ nodeId, clientAddress, alive: false, state: "stopped", group, slots },
+  }));
+  return [...(await Promise.all(running)), ...stopped];
+}
+
+/**
+ * Removes a node from the cluster, and stops it. Returns once it has begun to stop.
+ * @param nodeId - Empty: this node.
+ * @throws CLUSTER_NONE, CLUSTER_NODE_UNKNOWN, PEER_UNREACHABLE.
+ */
+export async function removeNode(backend: AdminBackend, nodeId: string): Promise<void> {
+  const cluster = clusterOf(backend);
+  const own = nodeId === "" || nodeId === cluster.self.nodeId;
+  await cluster.remove(own ? cluster.self.nodeId : nodeId);
+  // The promise of `shutdown` resolves only when the process ends.
+  if (own) void backend.engine.shutdown();
+}

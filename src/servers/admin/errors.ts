@@ -1,0 +1,75 @@
+/**
+ * Converts errors to and from the wire format. A StrongroomError is sent as a `Refusal` detail next
+ * to the protocol's own status, and the client throws it again. For any other error, only its kind
+ * is sent, because its text may quote data.
+ * @module
+ */
+import { Code, ConnectError } from "@connectrpc/connect";
+import { type ErrorCode, errorTable, StrongroomError } from "../../base/errors.ts";
+import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+
+const words: Partial<Record<ErrorCode, Code>> = {
+  ADMIN_UNAUTHENTICATED: Code.Unauthenticated,
+  ADMIN_READ_ONLY: Code.PermissionDenied,
+  ADMIN_HOST_REFUSED: Code.PermissionDenied,
+  ADMIN_REQUEST_INVALID: Code.InvalidArgument,
+  ADMIN_REQUEST_ID_REUSED: Code.InvalidArgument,
+  ADMIN_INTERNAL: Code.Internal,
+  ADMIN_BUSY: Code.ResourceExhausted,
+  ADMIN_OUTCOME_UNKNOWN: Code.DeadlineExceeded,
+  ADMIN_GATE_SIDECAR_UNUSABLE: Code.FailedPrecondition,
+};
+
+/** The detail of an error: its message without the code. */
+function detailOf(error: StrongroomError): string {
+  const detail = error.message.slice(error.code.length + 3);
+  return detail === errorTable[error.code].what ? "" : detail;
+}
+
+/** Converts any error to a StrongroomError. For a bug, it contains only the kind of the error. */
+function codedError(error: unknown): StrongroomError {
+  if (error instanceof StrongroomError) return error;
+  return new StrongroomError("ADMIN_INTERNAL", error instanceof Error ? error.name : "unknown");
+}
+
+/**
+ * Converts an error to the wire format.
+ * @param requestId - Id of the change that failed.
+ */
+export function wireError(error: unknown, requestId = ""): ConnectError {
+  if (error instanceof ConnectError) return error;
+  const coded = codedError(error);
+  const { code, retryable } = coded;
+  const { what, kept, todo } = errorTable[code];
+  const word = words[code] ?? (retryable ? Code.Unavailable : Code.FailedPrecondition);
+  const value = { code, detail: detailOf(coded), what, kept, todo, retryable, requestId };
+  return new ConnectError(coded.explain(), word, undefined, [{ desc: RefusalSchema, value }]);
+}
+
+function isCode(code: string): code is ErrorCode {
+  return Object.hasOwn(errorTable, code);
+}
+
+/** The error if no node, or another program, listens at the address. */
+function absent(error: ConnectError): StrongroomError {
+  const cause = (error.cause ?? {}) as NodeJS.ErrnoException;
+  const detail = cause.code ?? `another program uses its address: ${Code[error.code]}`;
+  return new StrongroomError("ADMIN_NOT_RUNNING", detail, { cause: error });
+}
+
+/** Converts an error of a call: to the node's own error, if it sent one. */
+export function errorFromWire(thrown: unknown): StrongroomError {
+  if (thrown instanceof StrongroomError) return thrown;
+  const error = ConnectError.from(thrown);
+  const [refusal] = error.findDetails(RefusalSchema);
+  if (refusal !== undefined && isCode(refusal.code))
+    return new StrongroomError(refusal.code, refusal.detail, { cause: error });
+  if (refusal !== undefined)
+    return new StrongroomError("ADMIN_INTERNAL", `${refusal.code}: ${refusal.what}`);
+  if (error.code === Code.Unauthenticated) return new StrongroomError("ADMIN_UNAUTHENTICATED");
+  if (error.code === Code.DeadlineExceeded)
+    return new StrongroomError("ADMIN_OUTCOME_UNKNOWN", "the node did not respond in time");
+  if (error.code === Code.InvalidArgument || error.code === Code.ResourceExhausted)
+    return new StrongroomError("ADMIN_REQUEST_INVALID", error.rawMessage.slice(0, 200));
+  return absent(error);
+}

@@ -1,0 +1,80 @@
+/**
+ * Finds the node that uses a data directory, through the files that the node wrote to the state
+ * directory. A manipulated file could send the admin token to another host. So nothing in the data
+ * directory is used, and without TLS only loopback addresses are accepted. The client is a separate
+ * module, because loading it takes half a second of CPU time.
+ * @module
+ */
+import { isLoopback } from "../../base/address.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
+import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
+import { whereUsable } from "../../platform/disk/path-errors.ts";
+import { type FoundRunFile, identityOf, readRunFile, tokenFile } from "./run-file.ts";
+
+/** Certificates and keys are PEM text. */
+export interface AdminTarget {
+  /** `http://127.0.0.1:PORT`, `https://HOST:PORT`. */
+  readonly url: string;
+  readonly token?: string;
+  /** CA certificates for the node's certificate. Default: those of the system. */
+  readonly ca?: string;
+  /** Client certificate, used instead of a token. */
+  readonly cert?: string;
+  readonly key?: string;
+  /** The node's own certificate. Any other certificate is rejected, whatever its name. */
+  readonly pinned?: string;
+  /** The node passes all calls on to this group of its cluster. */
+  readonly group?: number;
+}
+
+/** The request header for `AdminTarget.group`. */
+export const groupHeader = "strongroom-group";
+
+/** Finds the node's folder in the state directory, and reads its run file. */
+function runningIn(
+  disk: Disk,
+  stateDir: string,
+  dataDir: string,
+): { readonly folder: string; readonly run: FoundRunFile } | null {
+  const own = stateFolderOf(stateDir, dataDir);
+  const found = readRunFile(disk, own);
+  if (found !== null) return { folder: own, run: found };
+  // The node may use another path of the directory, through a link or a bind mount.
+  const directory = identityOf(dataDir);
+  const folders = whereStateUsable(stateDir, () => stateFolders(disk, stateDir));
+  for (const folder of directory === null ? [] : folders) {
+    const run = readRunFile(disk, folder);
+    if (run?.directory === directory) return { folder, run };
+  }
+  return null;
+}
+
+/**
+ * @throws ADMIN_NOT_RUNNING, STATE_DIR_UNUSABLE, DATA_DIR_UNUSABLE; ADMIN_UNAUTHENTICATED if the
+ *   token cannot be read.
+ */
+export function findNode(disk: Disk, stateDir: string, dataDir: string): AdminTarget {
+  const running = whereUsable(dataDir, () => runningIn(disk, stateDir, dataDir));
+  if (running === null)
+    throw new StrongroomError("ADMIN_NOT_RUNNING", `${dataDir}, state directory ${stateDir}`);
+  const { url, certificate: pinned } = running.run;
+  const host = /^(https?):\/\/(\[[0-9a-f:.]+\]|[\w.-]+):\d{1,5}$/.exec(url);
+  const clear = host?.[1] === "http";
+  const near = isLoopback(host?.[2] ?? "");
+  if (host === null || (clear ? !near : pinned === undefined))
+    throw new StrongroomError(
+      "ADMIN_NOT_RUNNING",
+      `${dataDir}: node.json contains an invalid address`,
+    );
+  let token: string;
+  try {
+    token = disk.readFile(tokenFile(running.folder)).toString("latin1").trim();
+  } catch (cause) {
+    throw new StrongroomError("ADMIN_UNAUTHENTICATED", "the token file cannot be read", { cause });
+  }
+  // A node that started meanwhile has the token, and maybe another address.
+  if (readRunFile(disk, running.folder)?.url !== url)
+    throw new StrongroomError("ADMIN_NOT_RUNNING", `${dataDir}: the node is starting`);
+  return { url, token, ...(pinned === undefined ? {} : { pinned }) };
+}

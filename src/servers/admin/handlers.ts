@@ -1,0 +1,347 @@
+/**
+ * Implements the methods of the admin service. It checks the request, runs changes once and after
+ * their preconditions, and converts the result to a message. Authentication happens before.
+ * @module
+ */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Random } from "../../base/ports.ts";
+import {
+  type AdminService,
+  type AppliedSchema,
+  GetCapabilityResponseSchema,
+  GetProofResponseSchema,
+  KekSchema,
+  KeyEventSchema,
+  KeyringSchema,
+  NodeStatusSchema,
+  RewriteSchema,
+  VerifyResponseSchema,
+} from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import type { NodeStatus } from "../../replica/api/api.ts";
+import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
+import type { AdminBackend } from "./backend.ts";
+import { clusterMembers, removeNode } from "./cluster.ts";
+import { toMessage } from "./convert.ts";
+import { wireError } from "./errors.ts";
+import { OtherGroups } from "./groups.ts";
+import { type MutationLimits, Mutations } from "./mutations.ts";
+import { checkPreconditions, type GateKind, type SidecarProbe } from "./preconditions.ts";
+import { beginMove, slotGroups } from "./slots.ts";
+import { Streams, watchRewrite } from "./streams.ts";
+
+export interface HandlerDeps {
+  readonly backend: AdminBackend;
+  readonly random: Random;
+  readonly probe: SidecarProbe;
+  readonly limits?: MutationLimits;
+  /** Where the log of the cluster is. */
+  readonly etcd?: { readonly etcdEndpoints: string[]; readonly etcdRoot: string };
+}
+
+type Implementation = ServiceImpl<typeof AdminService>;
+type AppliedInit = MessageInitShape<typeof AppliedSchema>;
+
+const reasonBytesMax = 500;
+const textBytesMax = 4096;
+
+function invalid(text: string): StrongroomError {
+  return new StrongroomError("ADMIN_REQUEST_INVALID", text);
+}
+
+function bounded(name: string, text: string, bytesMax = textBytesMax): string {
+  const bytes = Buffer.byteLength(text);
+  if (bytes >= 1 && bytes <= bytesMax) return text;
+  throw invalid(`${name} must have 1 to ${bytesMax} bytes`);
+}
+
+function count(name: string, value: bigint): number {
+  if (value <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(value);
+  throw invalid(`${name} is too large`);
+}
+
+function purposeOf(text: string): "storage" | "log" {
+  if (text === "storage" || text === "log") return text;
+  throw invalid("purpose must be storage or log");
+}
+
+function statusMessage(status: NodeStatus): MessageInitShape<typeof NodeStatusSchema> {
+  const { log, store, resident, keys: _keys, active: _active, ...same } = status;
+  return toMessage(NodeStatusSchema, {
+    ...same,
+    haltReason: status.haltReason ?? "",
+    writesRefused: status.writesRefused ?? "",
+    logFirst: log.first,
+    logLast: log.last,
+    logBytes: log.bytes,
+    storeBytes: store.bytes,
+    storeDeadBytes: store.deadBytes,
+    storeSegments: store.segments,
+    residentBytes: resident.bytes,
+    residentLimitBytes: resident.limit,
+    residentDirtyBytes: resident.dirtyBytes,
+  });
+}
+
+/** A request without protobuf's own fields. */
+interface Mutating {
+  readonly $typeName: string;
+  readonly requestId: string;
+}
+
+/** Method and content of a request as text, without its id. An id is valid for one such text. */
+function askedBy(request: Mutating): string {
+  const { requestId: _, ...rest } = request;
+  return JSON.stringify(rest, (_key, value) =>
+    typeof value === "bigint" ? value.toString() : value,
+  );
+}
+
+/** Runs the methods that change something. */
+class Changes {
+  readonly #deps: HandlerDeps;
+  readonly #mutations: Mutations;
+
+  constructor(deps: HandlerDeps) {
+    this.#deps = deps;
+    this.#mutations = new Mutations(deps.random, deps.limits);
+  }
+
+  /** Runs one change. `work` receives the request id. */
+  async run<T extends Applied>(
+    request: Mutating,
+    kind: GateKind | "free",
+    work: (requestId: string) => Promise<T>,
+  ): Promise<{ readonly applied: AppliedInit; readonly result: T }> {
+    let id = "";
+    try {
+      id = this.#mutations.idOf(request.requestId);
+      const result = await this.#mutations.run(id, askedBy(request), async () => {
+        const { backend, probe } = this.#deps;
+        if (kind !== "free") await checkPreconditions(backend.keys, probe, kind);
+        return work(id);
+      });
+      const { appliedIndex, changed } = result;
+      return { result, applied: { appliedIndex: BigInt(appliedIndex), changed, requestId: id } };
+    } catch (error) {
+      throw wireError(error, id);
+    }
+  }
+
+  /** Runs a change that only affects this node. The response has the applied index at that time. */
+  async local<T>(request: Mutating, kind: GateKind | "free", work: () => Promise<T>) {
+    const { applied, result } = await this.run(request, kind, async () => {
+      const value = await work();
+      const { appliedIndex } = this.#deps.backend.keys.keyring();
+      return { value, appliedIndex, changed: true };
+    });
+    return { applied, value: result.value };
+  }
+}
+
+type Reading = Pick<
+  Implementation,
+  | "getCapability"
+  | "getStatus"
+  | "getCluster"
+  | "getSlots"
+  | "getKeyHistory"
+  | "probeKeks"
+  | "getProof"
+>;
+
+/** Converts the errors of a method to the wire format. */
+function answering<Request, Response>(work: (request: Request) => Response | Promise<Response>) {
+  return async (request: Request): Promise<Response> => {
+    try {
+      return await work(request);
+    } catch (error) {
+      throw wireError(error);
+    }
+  };
+}
+
+function reading({ backend, probe, etcd }: HandlerDeps): Reading {
+  const { keys } = backend;
+  const sidecarUsable = (): Promise<boolean> =>
+    probe().then(
+      () => true,
+      () => false,
+    );
+  return {
+    getCapability: answering(async () => {
+      const capability = keys.capability();
+      const usable = capability.sidecarUsable && (await sidecarUsable());
+      return toMessage(GetCapabilityResponseSchema, { ...capability, sidecarUsable: usable });
+    }),
+    getStatus: answering(async () => ({
+      node: statusMessage(await backend.status()),
+      keyring: toMessage(KeyringSchema, keys.keyring()),
+      groups: backend.cluster?.groups?.all.map(({ group }) => group) ?? [],
+    })),
+    getCluster: answering(async () => ({ members: await clusterMembers(backend), ...etcd })),
+    getSlots: answering(async () => ({ groups: await slotGroups(backend) })),
+    getKeyHistory: answering(() => ({
+      events: keys.history().map((event) => toMessage(KeyEventSchema, event)),
+    })),
+    probeKeks: answering(async () => ({
+      keks: (await keys.probeKeks()).map((kek) => toMessage(KekSchema, kek)),
+    })),
+    getProof: answering(async ({ keyId }) =>
+      toMessage(GetProofResponseSchema, { proof: await keys.proof(keyId) }),
+    ),
+  };
+}
+
+type KeyChanges = Pick<
+  Implementation,
+  | "bootstrap"
+  | "enableStorageEnvelope"
+  | "enableLogEnvelope"
+  | "rotateKey"
+  | "registerWriter"
+  | "fenceKey"
+  | "retireKey"
+  | "skipEntry"
+>;
+
+function keyChanges({ backend: { keys } }: HandlerDeps, changes: Changes): KeyChanges {
+  return {
+    bootstrap: (request) => changes.run(request, "first", (id) => keys.bootstrap(id)),
+    enableStorageEnvelope: (request) =>
+      changes.run(request, "first", (id) => keys.enableStorage(id)),
+    enableLogEnvelope: (request) => changes.run(request, "first", (id) => keys.enableLog(id)),
+    rotateKey: async (request) => {
+      const { applied, result } = await changes.run(request, "keys", async (id) =>
+        keys.rotate(id, purposeOf(request.purpose), request.ifActive, request.withoutKekIds),
+      );
+      return { applied, keyId: result.keyId };
+    },
+    registerWriter: (request) => changes.run(request, "keys", (id) => keys.registerWriter(id)),
+    fenceKey: (request) => changes.run(request, "keys", (id) => keys.fence(id, request.keyId)),
+    retireKey: (request) => changes.run(request, "keys", (id) => keys.retire(id, request.keyId)),
+    skipEntry: (request) =>
+      changes.run(request, "keys", async (id) => {
+        const reason = bounded("reason", request.reason, reasonBytesMax);
+        return keys.skip(id, count("index", request.index), reason);
+      }),
+  };
+}
+
+type KekChanges = Pick<Implementation, "addKek" | "removeKek" | "replaceKek">;
+
+function kekChanges({ backend: { keys } }: HandlerDeps, changes: Changes): KekChanges {
+  return {
+    addKek: async (request) => {
+      const { applied, result } = await changes.run(request, "keys", async (id) =>
+        keys.addKek(id, bounded("spec", request.spec)),
+      );
+      return { applied, kekId: result.kekId };
+    },
+    removeKek: (request) =>
+      changes.run(request, "keys", async (id) =>
+        keys.removeKek(id, bounded("kek_id", request.kekId)),
+      ),
+    replaceKek: async (request) => {
+      const { applied, result } = await changes.run(request, "keys", async (id) =>
+        keys.replaceKek(id, bounded("kek_id", request.kekId), bounded("spec", request.spec)),
+      );
+      return { applied, kekId: result.kekId };
+    },
+  };
+}
+
+type Rewriting = Pick<
+  Implementation,
+  "startRewrite" | "pauseRewrite" | "resumeRewrite" | "throttleRewrite" | "cancelRewrite"
+>;
+
+/** Default speed of a rewrite, which leaves most of the disk's bandwidth to clients. */
+const rewriteBytesPerSecondDefault = 16 * 2 ** 20;
+
+function rewriting({ backend: { keys } }: HandlerDeps, changes: Changes): Rewriting {
+  const run = async (request: Mutating, work: (id: string) => Promise<RewriteChanged>) => {
+    const { applied, result } = await changes.run(request, "keys", work);
+    return { applied, rewrite: toMessage(RewriteSchema, result) };
+  };
+  return {
+    startRewrite: (request) =>
+      run(request, async (id) => {
+        const given = request.bytesPerSecond;
+        const speed =
+          given === undefined ? rewriteBytesPerSecondDefault : count("bytes_per_second", given);
+        return keys.startRewrite(id, request.keyId, speed);
+      }),
+    pauseRewrite: (request) => run(request, (id) => keys.pauseRewrite(id, request.keyId)),
+    resumeRewrite: (request) => run(request, (id) => keys.resumeRewrite(id, request.keyId)),
+    throttleRewrite: (request) =>
+      run(request, async (id) =>
+        keys.throttleRewrite(id, request.keyId, count("bytes_per_second", request.bytesPerSecond)),
+      ),
+    cancelRewrite: (request) => run(request, (id) => keys.cancelRewrite(id, request.keyId)),
+  };
+}
+
+type Streaming = Pick<Implementation, "verify" | "watchRewrite">;
+
+function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
+  const streams = new Streams();
+  return {
+    async *verify(request, context: HandlerContext) {
+      const speed = count("bytes_per_second", request.bytesPerSecond);
+      yield* streams.run("verify", context.signal, async function* () {
+        if (groups.named(context) !== null) throw invalid("ask the node itself to verify its data");
+        for await (const progress of backend.verify(speed))
+          yield toMessage(VerifyResponseSchema, progress);
+      });
+    },
+    async *watchRewrite({ keyId }, context: HandlerContext) {
+      const { signal } = context;
+      yield* streams.run("watch", signal, async function* () {
+        const group = groups.named(context);
+        const read = () =>
+          group === null ? backend.keys.rewrite(keyId) : groups.rewrite(group, keyId);
+        for await (const rewrite of watchRewrite(read, signal))
+          yield { rewrite: toMessage(RewriteSchema, rewrite) };
+      });
+    },
+  };
+}
+
+/** The service for one node. */
+export function adminHandlers(deps: HandlerDeps): Implementation {
+  const changes = new Changes(deps);
+  const { backend } = deps;
+  const groups = new OtherGroups(backend.cluster);
+  return groups.route({
+    ...reading(deps),
+    ...keyChanges(deps, changes),
+    ...kekChanges(deps, changes),
+    ...rewriting(deps, changes),
+    ...streaming(deps, groups),
+    resyncSidecar: async (request) => {
+      const kind = request.apply ? "keys" : "free";
+      const { applied, result } = await changes.run(request, kind, (id) =>
+        backend.keys.resync(id, request.apply),
+      );
+      return { applied, steps: [...result.steps], done: result.done };
+    },
+    leaveCluster: async (request) => {
+      const { applied } = await changes.local(request, "free", async () => {
+        await removeNode(backend, request.nodeId);
+      });
+      return { applied };
+    },
+    moveSlots: async (request) => {
+      const { applied, value } = await changes.local(request, "free", () =>
+        beginMove(backend, request),
+      );
+      return { applied, number: BigInt(value) };
+    },
+    checkpoint: async (request) => {
+      const { applied } = await changes.local(request, "free", () => backend.checkpoint());
+      return { applied };
+    },
+  });
+}

@@ -1,0 +1,77 @@
+/**
+ * Health checks for process managers and monitoring. `/healthz` responds while the process works at
+ * all. `/readyz` returns 200 while reads and writes are served, else 503 with the reasons.
+ * @module
+ */
+import type { NodeStatus } from "../../replica/api/api.ts";
+import type { KeyOperations, KeyringInfo } from "../../replica/api/key-api.ts";
+import type { Page, Pages } from "./pages.ts";
+
+export interface HealthSource {
+  readonly keys: Pick<KeyOperations, "keyring" | "capability">;
+  status(): NodeStatus | Promise<NodeStatus>;
+}
+
+function json(status: number, body: unknown): Page {
+  return { status, type: "application/json", text: `${JSON.stringify(body)}\n` };
+}
+
+/** Reasons why clients are not served, or why writes are refused; empty if there are none. */
+async function unready(source: HealthSource, listens: () => boolean): Promise<string[]> {
+  const { state, haltReason, writesRefused } = await source.status();
+  if (state === "halted") return [`halted: ${haltReason ?? "unknown"}`];
+  if (state === "stopping") return ["stopping"];
+  if (!listens()) return ["starting"];
+  return writesRefused === undefined ? [] : [writesRefused];
+}
+
+/**
+ * Warnings about KEKs that fail or do not wrap all keys. While the node runs, it has the keys in
+ * memory and the data can still be saved; after a restart it cannot.
+ */
+function kekWarnings({ keks, keys }: KeyringInfo): string[] {
+  const told = keks
+    .filter(({ healthy }) => !healthy)
+    .map(({ id, reason }) => `KEK ${id} fails: ${reason}`);
+  const sealing = keys.filter(({ kekIds }) => kekIds.length > 0);
+  const wrapping = new Set(sealing.flatMap(({ kekIds }) => kekIds));
+  for (const id of wrapping)
+    if (!keks.some((kek) => kek.id === id))
+      told.push(`KEK ${id} wraps keys but is not configured: key rotations fail without it`);
+  const working = keks.filter(({ healthy }) => healthy);
+  for (const { id } of working) {
+    const closed = sealing.filter(({ kekIds }) => !kekIds.includes(id)).map((key) => key.id);
+    if (closed.length > 0)
+      told.push(`KEK ${id} does not wrap key ${closed.join(", ")}: run keys rewrap --add ${id}`);
+  }
+  const opensAll = working.some(({ id }) => sealing.every(({ kekIds }) => kekIds.includes(id)));
+  if (sealing.length > 0 && !opensAll)
+    told.push(
+      "no KEK can open all data after a restart: do not stop the node; run keys rewrap --add",
+    );
+  return told;
+}
+
+/** Problems that need attention but do not stop the node from serving. */
+function warnings({ keys }: HealthSource): string[] {
+  const keyring = keys.keyring();
+  const { bootstrapped } = keyring;
+  const { encryption, sidecarUsable } = keys.capability();
+  const told = kekWarnings(keyring);
+  if (encryption === "off" && !bootstrapped) told.push("encryption is off");
+  if (!sidecarUsable) told.push("the keyring file is not up to date");
+  return told;
+}
+
+/** @param listens - True once clients can connect. */
+export function healthPages(source: HealthSource, listens: () => boolean): Pages {
+  return {
+    "/healthz": async () => json(200, { status: "ok" }),
+    "/readyz": async () => {
+      const reasons = await unready(source, listens);
+      const ready = reasons.length === 0;
+      const status = ready ? "ready" : "unready";
+      return json(ready ? 200 : 503, { status, reasons, warnings: warnings(source) });
+    },
+  };
+}

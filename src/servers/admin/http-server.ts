@@ -1,0 +1,308 @@
+/**
+ * Serves HTTP/1.1 and HTTP/2 on one port, with and without TLS. Without TLS there is no protocol
+ * negotiation, so the first bytes of a connection decide: an HTTP/2 client begins with a fixed
+ * preface (RFC 9113, section 3.4). Every local user can connect to the port. So a client that is
+ * not authenticated can only use a connection for seconds, and little memory.
+ * @module
+ */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import {
+  createServer as createHttp2,
+  type Http2Server,
+  type Http2ServerRequest,
+  type Http2ServerResponse,
+  type ServerHttp2Session,
+} from "node:http2";
+import { createServer as createHttps, type Server as HttpsServer } from "node:https";
+import type { AddressInfo, Socket } from "node:net";
+import { createSecureContext } from "node:tls";
+import { StrongroomError } from "../../base/errors.ts";
+
+/** RFC 9113, section 3.4. */
+const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
+
+export interface HttpLimits {
+  readonly connectionsMax: number;
+  /** Time limit for the first request to be complete, and for the body of each request. */
+  readonly requestMsMax: number;
+  readonly headerBytesMax: number;
+  /** An authenticated connection without a request is closed after this time. */
+  readonly idleMsMax: number;
+  /** Maximum number of concurrent requests on one HTTP/2 connection. */
+  readonly streamsMax: number;
+}
+
+export const doorLimits: HttpLimits = {
+  connectionsMax: 64,
+  requestMsMax: 10_000,
+  headerBytesMax: 8 * 1024,
+  idleMsMax: 600_000,
+  streamsMax: 32,
+};
+
+const minVersion = "TLSv1.2";
+
+export interface HttpTls {
+  readonly cert: Buffer;
+  readonly key: Buffer;
+  /** CA certificates; clients with a certificate from them need no token. */
+  readonly ca?: Buffer;
+}
+
+export type HttpRequest = IncomingMessage | Http2ServerRequest;
+export type DoorResponse = ServerResponse | Http2ServerResponse;
+/** `stranger`: no valid credential. `reader`: the read token. `operator`: full access. */
+export type Access = "stranger" | "reader" | "operator";
+/** @returns the access of the client. The connection of a stranger ends with the answer. */
+export type HttpListener = (request: HttpRequest, response: DoorResponse) => Access;
+
+export interface HttpServer {
+  readonly port: number;
+  /** The same as `AdminServer.prepareTls`. */
+  prepareTls(tls: HttpTls): () => void;
+  close(): Promise<void>;
+}
+
+/** An HTTP/2 server for sockets that were accepted elsewhere. All its queues are bounded. */
+function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server {
+  const server = createHttp2({
+    maxSessionMemory: 2,
+    maxHeaderListPairs: 64,
+    maxOutstandingPings: 2,
+    maxSettings: 16,
+    maxSessionRejectedStreams: 16,
+    maxSessionInvalidFrames: 16,
+    streamResetBurst: 100,
+    streamResetRate: 20,
+    settings: { maxConcurrentStreams: limits.streamsMax, maxHeaderListSize: limits.headerBytesMax },
+  });
+  const strangers = new WeakMap<object, NodeJS.Timeout>();
+  server.on("session", (session: ServerHttp2Session) => {
+    // Only an authenticated request stops the timer, not a ping.
+    const late = setTimeout(() => session.destroy(), limits.requestMsMax);
+    strangers.set(session, late);
+    session.once("close", () => clearTimeout(late));
+    session.setTimeout(limits.idleMsMax, () => session.close());
+    session.on("error", () => session.destroy());
+  });
+  server.on("sessionError", () => {});
+  server.on("request", (request, response) => {
+    const { session } = request.stream;
+    const access = bounded(request, limits, () => listener(request, response));
+    if (session === undefined) return;
+    if (access !== "stranger") clearTimeout(strangers.get(session));
+    else session.close();
+  });
+  return server;
+}
+
+/** Ends a request whose body does not arrive in time. */
+function bounded(request: HttpRequest, limits: HttpLimits, work: () => Access): Access {
+  const late = setTimeout(() => request.destroy(), limits.requestMsMax);
+  const arrived = (): void => clearTimeout(late);
+  request.once("end", arrived);
+  request.once("close", arrived);
+  request.on("error", arrived);
+  return work();
+}
+
+function firstVersion(
+  listener: HttpListener,
+  limits: HttpLimits,
+  tls: HttpTls | undefined,
+): Server {
+  const answer = (request: IncomingMessage, response: ServerResponse): Access => {
+    const access = bounded(request, limits, () => listener(request, response));
+    if (access === "stranger") endAfter(response);
+    return access;
+  };
+  const options = {
+    maxHeaderSize: limits.headerBytesMax,
+    connectionsCheckingInterval: Math.ceil(limits.requestMsMax / 4),
+  };
+  const server =
+    tls === undefined
+      ? createServer(options, answer)
+      : createHttps(
+          {
+            ...options,
+            ...tls,
+            ALPNProtocols: ["h2", "http/1.1"],
+            minVersion,
+            handshakeTimeout: limits.requestMsMax,
+            // Clients without a certificate can use the token instead.
+            requestCert: tls.ca !== undefined,
+            rejectUnauthorized: false,
+          },
+          answer,
+        );
+  server.requestTimeout = limits.requestMsMax;
+  server.headersTimeout = limits.requestMsMax;
+  server.on("checkContinue", (request: IncomingMessage, response: ServerResponse) => {
+    if (answer(request, response) !== "stranger") response.writeContinue();
+  });
+  server.on("connect", (_request, socket) => socket.destroy());
+  return server;
+}
+
+/** Closes the connection after the response to a client that is not authenticated. */
+function endAfter(response: ServerResponse): void {
+  const { socket } = response;
+  response.shouldKeepAlive = false;
+  response.once("finish", () => socket?.destroySoon());
+}
+
+/** Waits for the first bytes to detect the protocol, then passes the socket on with them. */
+function sniff(socket: Socket, limits: HttpLimits, take: (second: boolean) => void): void {
+  const late = setTimeout(() => socket.destroy(), limits.requestMsMax);
+  let seen = Buffer.alloc(0);
+  const onError = (): void => {
+    socket.destroy();
+  };
+  const look = (): void => {
+    const chunk: Buffer | null = socket.read();
+    if (chunk === null) return;
+    seen = Buffer.concat([seen, chunk]);
+    const compared = Math.min(seen.length, preface.length);
+    const second = seen.subarray(0, compared).equals(preface.subarray(0, compared));
+    if (second && compared < preface.length) return;
+    done();
+    socket.unshift(seen);
+    take(second);
+  };
+  const done = (): void => {
+    clearTimeout(late);
+    socket.off("readable", look);
+    socket.off("error", onError);
+    socket.off("close", done);
+  };
+  socket.on("readable", look);
+  socket.on("error", onError);
+  socket.on("close", done);
+}
+
+/**
+ * Limits the number of connections. If there are too many, the oldest one without credentials is
+ * closed, or else the oldest one with the read token. So idle connections cannot block a health
+ * check or an operator.
+ */
+class Guests {
+  readonly #max: number;
+  /**
+   * Connections that are not authenticated, by client address, oldest first. (With TLS, a request
+   * has another socket object.)
+   */
+  readonly #strangers = new Map<string, Socket>();
+  readonly #readers = new Map<string, Socket>();
+  #count = 0;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  readonly take = (socket: Socket): void => {
+    const peer = peerOf(socket);
+    this.#count++;
+    if (this.#count > this.#max) this.#closeOldest(socket);
+    if (!socket.destroyed) this.#strangers.set(peer, socket);
+    socket.once("close", () => {
+      this.#count--;
+      for (const guests of [this.#strangers, this.#readers])
+        if (guests.get(peer) === socket) guests.delete(peer);
+    });
+  };
+
+  /** @param newcomer - Closed if all others are operators. */
+  #closeOldest(newcomer: Socket): void {
+    for (const guests of [this.#strangers, this.#readers])
+      for (const [peer, oldest] of guests) {
+        guests.delete(peer);
+        oldest.destroy();
+        return;
+      }
+    newcomer.destroy();
+  }
+
+  /** Records the access level of a connection after a request. */
+  admit(from: Pick<Socket, "remoteAddress" | "remotePort">, access: Access): void {
+    const peer = peerOf(from);
+    const socket = this.#strangers.get(peer) ?? this.#readers.get(peer);
+    if (socket === undefined || access === "stranger") return;
+    this.#strangers.delete(peer);
+    if (access === "reader") this.#readers.set(peer, socket);
+    else this.#readers.delete(peer);
+  }
+}
+
+function peerOf({ remoteAddress, remotePort }: Pick<Socket, "remoteAddress" | "remotePort">) {
+  return `${remoteAddress} ${remotePort}`;
+}
+
+/** @throws ADMIN_TLS_INVALID. */
+function whereTlsValid<T>(work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    const { code, name } = cause as NodeJS.ErrnoException;
+    throw new StrongroomError("ADMIN_TLS_INVALID", code ?? name, { cause });
+  }
+}
+
+/**
+ * Starts the server.
+ * @param port - 0: any free port.
+ * @throws SERVER_LISTEN_FAILED, ADMIN_TLS_INVALID.
+ */
+export async function openHttpServer(
+  listener: HttpListener,
+  address: { readonly host: string; readonly port: number; readonly tls?: HttpTls | undefined },
+  limits: HttpLimits = doorLimits,
+): Promise<HttpServer> {
+  const guests = new Guests(limits.connectionsMax);
+  const judged: HttpListener = (request, response) => {
+    const access = listener(request, response);
+    guests.admit(request.socket, access);
+    return access;
+  };
+  const first = whereTlsValid(() => firstVersion(judged, limits, address.tls));
+  const second = secondVersion(judged, limits);
+  const sockets = new Set<Socket>();
+  const event = address.tls === undefined ? "connection" : "secureConnection";
+  // The handler of HTTP/1.1 connections. The server also listens itself, because otherwise its time
+  // limits do not work.
+  const [takeFirst] = first.listeners(event) as ((socket: Socket) => void)[];
+  first.removeAllListeners(event);
+  first.on("connection", guests.take);
+  first.on(event, (socket: Socket) => {
+    sockets.add(socket);
+    socket.once("close", () => sockets.delete(socket));
+    sniff(socket, limits, (isSecond) => {
+      if (isSecond) second.emit("connection", socket);
+      else takeFirst?.call(first, socket);
+    });
+  });
+  await listen(first, address.host, address.port);
+  return {
+    port: (first.address() as AddressInfo).port,
+    prepareTls: (tls) => {
+      const options = { ...tls, minVersion } as const;
+      whereTlsValid(() => createSecureContext(options));
+      return () => (first as HttpsServer).setSecureContext(options);
+    },
+    close: () =>
+      new Promise((resolve) => {
+        first.close(() => resolve());
+        for (const socket of sockets) socket.destroy();
+      }),
+  };
+}
+
+function listen(server: Server, host: string, port: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    server.once("error", (error: NodeJS.ErrnoException) => {
+      const detail = `admin port ${port}: ${error.code ?? error.name}`;
+      reject(new StrongroomError("SERVER_LISTEN_FAILED", detail, { cause: error }));
+    });
+    server.listen({ host, port }, resolve);
+  });
+}

@@ -1,0 +1,129 @@
+// Goal: every alert fires for its problem, also for the first event after a start, and for nothing
+// else.
+// Method: promtool evaluates the rules on a series for each alert. scripts/promtool.sh installs it.
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+const rules = join(root, "ops/alerts/strongroom.rules.yml");
+const own = join(root, ".promtool/promtool");
+const promtool = existsSync(own) ? own : "promtool";
+
+/** A sample per minute. The first event happens after 5 minutes. */
+const event = "0x5 1x2000";
+const always = (value: number): string => `${value}x2000`;
+
+type Case = readonly [alert: string, atMinutes: number, series: Readonly<Record<string, string>>];
+
+const kek = 'strongroom_encryption_kek_healthy{kek="a"}';
+const other = 'strongroom_encryption_kek_healthy{kek="b"}';
+const dirty = {
+  strongroom_resident_dirty_bytes: always(40),
+  strongroom_resident_limit_bytes: always(100),
+};
+const slow = (le: string): string =>
+  `strongroom_command_duration_seconds_bucket{kind="write",le="${le}"}`;
+
+const cases: readonly Case[] = [
+  ["Halted", 6, { 'strongroom_state{state="halted"}': event }],
+  [
+    "DiskAlmostFull",
+    11,
+    { strongroom_disk_free_bytes: always(300), strongroom_disk_reserve_bytes: always(100) },
+  ],
+  ["WritesRefused", 7, { 'strongroom_writes_refused{code="NODE_DISK_FULL"}': event }],
+  ["RecordsDoNotOpen", 6, { 'strongroom_encryption_failures_total{code="STORE_DAMAGED"}': event }],
+  ["StoreDamaged", 6, { strongroom_store_damaged_segments: event }],
+  ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],
+  [
+    "EnvelopeMissing",
+    361,
+    {
+      strongroom_encryption_enabled: always(1),
+      'strongroom_encryption_envelope_enabled{surface="log"}': always(0),
+    },
+  ],
+  [
+    "ClearDataLeft",
+    1441,
+    {
+      strongroom_encryption_enabled: always(1),
+      'strongroom_encryption_key_bytes{key_id="0"}': always(5),
+    },
+  ],
+  ["KekUnhealthy", 11, { [kek]: always(0), [other]: always(1) }],
+  ["NoKekHealthy", 11, { [kek]: always(0) }],
+  ["KekLost", 7, { strongroom_encryption_kek_lost: event }],
+  ["RotationFailed", 6, { 'strongroom_alarms_total{event="rotation-failed"}': event }],
+  ["SidecarUnsettled", 6, { strongroom_encryption_sidecar_usable: always(0) }],
+  [
+    "RotationDue",
+    16,
+    { 'strongroom_encryption_key_writes_left{state="active",purpose="log"}': always(5) },
+  ],
+  [
+    "RewriteStalled",
+    61,
+    {
+      'strongroom_encryption_rewrite_running{key_id="1"}': always(1),
+      'strongroom_encryption_rewrite_done_bytes{key_id="1"}': always(7),
+    },
+  ],
+  ["StoreBehind", 11, dirty],
+  ["SlowWrites", 16, { [slow("0.1")]: always(0), [slow("1")]: "0+9x90", [slow("+Inf")]: "0+9x90" }],
+  ["EventLoopSlow", 11, { nodejs_eventloop_lag_p99_seconds: always(0.2) }],
+  ["ConnectionsRefused", 12, { strongroom_connections_rejected_total: "0+1x90" }],
+  ["ClockRefused", 6, { 'strongroom_alarm_codes_total{code="NODE_CLOCK_AHEAD"}': event }],
+  ["AuditLogFails", 7, { strongroom_audit_failing: event }],
+  ["NoLeader", 6, { strongroom_cluster_leader_known: always(0) }],
+  ["NodeMissing", 6, { strongroom_cluster_nodes: always(1) }],
+  ["NodeBehind", 6, { strongroom_cluster_behind_entries: always(20_000) }],
+  ["SnapshotsRepeat", 6, { 'strongroom_alarms_total{event="snapshot-received"}': "0+1x90" }],
+  ["EtcdAlmostFull", 6, { strongroom_cluster_etcd_used_ratio: always(0.45) }],
+];
+
+/** Alerts that a problem of another one also causes. */
+const along: Readonly<Record<string, readonly string[]>> = { NoKekHealthy: ["KekUnhealthy"] };
+
+function testOf([alert, minutes, series]: Case) {
+  const healthy = alert === "Missing" ? {} : { strongroom_info: always(1) };
+  const names = [alert, ...(along[alert] ?? [])].map((name) => `Strongroom${name}`);
+  return {
+    interval: "1m",
+    input_series: Object.entries({ ...healthy, ...series }).map(([name, values]) => {
+      const labels = name.includes("{")
+        ? name.replace("{", '{instance="n",')
+        : `${name}{instance="n"}`;
+      return { series: labels, values };
+    }),
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: `${minutes}m`,
+        exp_samples: names.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
+      },
+    ],
+  };
+}
+
+test("alerts: each rule has a test", () => {
+  const named = [...readFileSync(rules, "utf8").matchAll(/- alert: Strongroom(\w+)/g)];
+  const tested = [...cases.map(([alert]) => alert), "Missing"];
+  expect(tested.sort()).toEqual(named.map(([, name]) => name).sort());
+});
+
+if (spawnSync(promtool, ["--version"]).status === 0)
+  test("alerts: each rule fires for its problem, and only for that", () => {
+    const folder = mkdtempSync(join(tmpdir(), "strongroom-alerts-"));
+    const file = join(folder, "tests.json");
+    const missing: Case = ["Missing", 3, {}];
+    const tests = [...cases, missing].map(testOf);
+    writeFileSync(file, JSON.stringify({ rule_files: [rules], evaluation_interval: "1m", tests }));
+    const { status, stdout, stderr } = spawnSync(promtool, ["test", "rules", file]);
+    rmSync(folder, { recursive: true });
+    expect([status, `${stdout}${stderr}`]).toEqual([0, expect.stringContaining("SUCCESS")]);
+  });

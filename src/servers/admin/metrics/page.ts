@@ -1,0 +1,100 @@
+/**
+ * Renders `/metrics` for Prometheus: the node's own metrics and prom-client's process metrics. A
+ * scrape may start a health check of the KEKs in the background, so neither a scrape nor a client
+ * waits for a KMS.
+ * @module
+ */
+import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
+import type { AuditMetrics } from "../../../audit/log.ts";
+import type { KeyOperations } from "../../../replica/api/key-api.ts";
+import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import type { Page } from "../pages.ts";
+import { clusterFamilies } from "./cluster.ts";
+import { encryptionFamilies } from "./encryption.ts";
+import type { Family, Snapshot } from "./family.ts";
+import { nodeFamilies } from "./node.ts";
+
+/** A scrape starts a new health check if the last one is older than this. */
+const kekAgeMsMax = 300_000;
+
+/**
+ * prom-client gauges with the suffix of counters. The same values exist by type without the suffix.
+ */
+const misnamed = [
+  "nodejs_active_handles_total",
+  "nodejs_active_requests_total",
+  "nodejs_active_resources_total",
+] as const;
+
+export interface MetricsSource {
+  readonly keys: Pick<KeyOperations, "keyring" | "capability" | "probeKeks">;
+  metrics(): NodeMetrics;
+}
+
+export const families: readonly Family[] = [
+  ...nodeFamilies,
+  ...clusterFamilies,
+  ...encryptionFamilies,
+];
+
+class Probes {
+  readonly failures = new Map<string, number>();
+  private lastMs = Number.NEGATIVE_INFINITY;
+  private readonly keys: MetricsSource["keys"];
+
+  constructor(keys: MetricsSource["keys"]) {
+    this.keys = keys;
+  }
+
+  /** Starts a health check if the last one is too old. */
+  refresh(): void {
+    const now = performance.now();
+    if (now - this.lastMs < kekAgeMsMax) return;
+    this.lastMs = now;
+    this.keys.probeKeks().then(
+      (told) => {
+        for (const { id, healthy } of told)
+          this.failures.set(id, (this.failures.get(id) ?? 0) + (healthy ? 0 : 1));
+      },
+      // The node has no KEKs or is stopping: keep the last known health.
+      () => {},
+    );
+  }
+}
+
+/**
+ * @param commands - Metrics of the Redis server; null before it listens.
+ * @param audit - Metrics of the audit log; null without one.
+ */
+export function metricsPage(
+  source: MetricsSource,
+  commands: () => CommandMetrics | null,
+  audit: AuditMetrics | null = null,
+): () => Promise<Page> {
+  const all = new Registry();
+  collectDefaultMetrics({ register: all });
+  for (const name of misnamed) all.removeSingleMetric(name);
+  const probes = new Probes(source.keys);
+  let snapshot: Snapshot | null = null;
+  for (const family of families) {
+    const { name, help, type } = family;
+    const get = async () => {
+      const values = snapshot === null ? [] : family.collect(snapshot);
+      return { name, help, type, values, aggregator: "sum" };
+    };
+    // prom-client only needs the name and `get` of a metric.
+    all.registerMetric({ name, get } as unknown as Metric);
+  }
+  return async () => {
+    probes.refresh();
+    snapshot = {
+      node: source.metrics(),
+      keyring: source.keys.keyring(),
+      capability: source.keys.capability(),
+      commands: commands(),
+      audit,
+      kekFailures: probes.failures,
+    };
+    return { status: 200, type: all.contentType, text: await all.metrics() };
+  };
+}

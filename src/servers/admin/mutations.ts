@@ -1,0 +1,107 @@
+/**
+ * Runs each change once. Without this, a client that lost the response could repeat the request and
+ * rotate a key twice. While a change runs, and for a while after it, a request with the same id
+ * gets the same result; after a restart, the log itself recognizes old ids. A client waits for a
+ * limited time. Then it is told how to get the result later, and the change continues. Failures are
+ * forgotten, so that the same id can be tried again.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Random } from "../../base/ports.ts";
+
+const idBytes = 16;
+const idPattern = /^[0-9a-f]{32}$/;
+
+export interface MutationLimits {
+  /** Maximum time a client waits. */
+  readonly waitMsMax: number;
+  /** Maximum number of concurrent changes. */
+  readonly runningMax: number;
+  /** Number of remembered results. */
+  readonly rememberedMax: number;
+}
+
+export const mutationLimits: MutationLimits = {
+  waitMsMax: 30_000,
+  runningMax: 16,
+  rememberedMax: 256,
+};
+
+interface Known {
+  /** Method and content of the request: an id stands for only one change. */
+  readonly asked: string;
+  readonly outcome: Promise<unknown>;
+}
+
+export class Mutations {
+  readonly #random: Random;
+  readonly #limits: MutationLimits;
+  readonly #known = new Map<string, Known>();
+  #running = 0;
+
+  constructor(random: Random, limits: MutationLimits = mutationLimits) {
+    this.#random = random;
+    this.#limits = limits;
+  }
+
+  /** The id of a request, or a new one if it has none. */
+  idOf(given: string): string {
+    if (given === "") return this.#random.bytes(idBytes).toString("hex");
+    if (idPattern.test(given)) return given;
+    throw new StrongroomError(
+      "ADMIN_REQUEST_INVALID",
+      "request_id must be 32 lower-case hex digits",
+    );
+  }
+
+  /**
+   * @param asked - Method and content of the request, as text.
+   * @throws errors of `work`; ADMIN_OUTCOME_UNKNOWN, ADMIN_REQUEST_ID_REUSED, ADMIN_BUSY.
+   */
+  run<T>(id: string, asked: string, work: () => Promise<T>): Promise<T> {
+    const known = this.#known.get(id);
+    if (known === undefined) return this.#wait(id, this.#start(id, asked, work));
+    if (known.asked !== asked)
+      return Promise.reject(new StrongroomError("ADMIN_REQUEST_ID_REUSED", id));
+    return this.#wait(id, known.outcome as Promise<T>);
+  }
+
+  #start<T>(id: string, asked: string, work: () => Promise<T>): Promise<T> {
+    if (this.#running >= this.#limits.runningMax)
+      return Promise.reject(new StrongroomError("ADMIN_BUSY"));
+    this.#running++;
+    const outcome = (async () => {
+      try {
+        return await work();
+      } catch (error) {
+        this.#known.delete(id);
+        throw error;
+      } finally {
+        this.#running--;
+      }
+    })();
+    this.#known.set(id, { asked, outcome });
+    outcome.then(
+      () => this.#forgetOldest(),
+      () => {},
+    );
+    return outcome;
+  }
+
+  #forgetOldest(): void {
+    const oldest = this.#known.keys();
+    // The oldest results belong to completed changes. If a very slow change is still running, the
+    // log recognizes its id.
+    while (this.#known.size > this.#limits.rememberedMax)
+      this.#known.delete(oldest.next().value as string);
+  }
+
+  #wait<T>(id: string, outcome: Promise<T>): Promise<T> {
+    return new Promise<T>((resolve, reject) => {
+      const late = setTimeout(() => {
+        reject(new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${id}`));
+      }, this.#limits.waitMsMax);
+      outcome.then(resolve, reject).finally(() => clearTimeout(late));
+    });
+  }
+}

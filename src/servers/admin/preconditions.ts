@@ -1,0 +1,58 @@
+/**
+ * Checks the preconditions of key changes. A change that could not be saved, or not be opened again
+ * after a restart, is refused before it is proposed, with the first condition that is not met.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
+import type { KeyOperations } from "../../replica/api/key-api.ts";
+
+/**
+ * `keys`: the database must have keys. `first`: a step of the migration to encryption, which can
+ * run before there are keys.
+ */
+export type GateKind = "keys" | "first";
+
+/** Rejects if the directory of the keyring file cannot be written. */
+export type SidecarProbe = () => Promise<void>;
+
+const probeBytes = 4096;
+
+/**
+ * Returns a probe that writes a file of the keyring file's maximum size next to it, syncs it and
+ * deletes it.
+ * @param directory - Directory of the keyring file.
+ */
+export function sidecarProbe(disk: Disk, directory: string): SidecarProbe {
+  const path = `${directory}/probe`;
+  let turn = Promise.resolve();
+  const probe = async (): Promise<void> => {
+    await disk.replaceFileAsync(path, Buffer.alloc(probeBytes));
+    disk.unlink(path);
+  };
+  return () => {
+    const probed = turn.then(probe);
+    turn = probed.catch(() => {});
+    return probed;
+  };
+}
+
+/**
+ * @throws ADMIN_GATE_KEK_MISSING, ADMIN_GATE_ENCRYPTION_OFF, ADMIN_GATE_SIDECAR_UNUSABLE: the first
+ *   condition that is not met, in this order.
+ */
+export async function checkPreconditions(
+  operations: Pick<KeyOperations, "capability" | "keyring">,
+  probe: SidecarProbe,
+  kind: GateKind,
+): Promise<void> {
+  if (!operations.capability().kekConfigured) throw new StrongroomError("ADMIN_GATE_KEK_MISSING");
+  if (kind === "keys" && !operations.keyring().bootstrapped)
+    throw new StrongroomError("ADMIN_GATE_ENCRYPTION_OFF");
+  try {
+    await probe();
+  } catch (cause) {
+    const detail = (cause as NodeJS.ErrnoException).code ?? "unknown";
+    throw new StrongroomError("ADMIN_GATE_SIDECAR_UNUSABLE", detail, { cause });
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Files that let other commands find the running node. They are in the folder of the data directory
+ * in the state directory. `node.json` has the process id and address; `admin.token` and
+ * `read.token` give access. A killed node leaves its files behind, and another program may then use
+ * its address, so each start creates a new admin token. No file in the data directory is used for
+ * this.
+ * @module
+ */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import type { Disk } from "../../base/ports.ts";
+
+export interface RunFile {
+  readonly pid: number;
+  readonly url: string;
+  /** Certificate of the admin port, PEM, if it uses TLS. Commands accept no other. */
+  readonly certificate?: string;
+}
+
+const runFileVersion = 1;
+
+/**
+ * File of the token that permits all methods.
+ * @param folder - Folder of the data directory in the state directory.
+ */
+export function tokenFile(folder: string): string {
+  return join(folder, "admin.token");
+}
+
+/** File of the token for read-only methods. */
+export function readTokenFile(folder: string): string {
+  return join(folder, "read.token");
+}
+
+function nodeFile(folder: string): string {
+  return join(folder, "node.json");
+}
+
+/** Identifies a directory independent of its path, also on a bind mount. */
+export function identityOf(directory: string): string | null {
+  const found = statSync(directory, { bigint: true, throwIfNoEntry: false });
+  return found === undefined ? null : `${found.dev}:${found.ino}`;
+}
+
+/** Writes the run file. Only the holder of the folder's lock may call it. */
+export function writeRunFile(disk: Disk, folder: string, dataDir: string, run: RunFile): void {
+  const content = { version: runFileVersion, directory: identityOf(dataDir), ...run };
+  disk.replaceFile(nodeFile(folder), Buffer.from(`${JSON.stringify(content, null, 2)}\n`));
+}
+
+/** Deletes the address and the admin token when the node stops. */
+export function removeRunFile(disk: Disk, folder: string): void {
+  for (const path of [nodeFile(folder), tokenFile(folder)])
+    if (disk.status(path) !== null) disk.unlink(path);
+}
+
+export interface FoundRunFile extends RunFile {
+  /** `identityOf` the node's data directory. */
+  readonly directory: string;
+}
+
+function isRunFile(value: unknown): value is FoundRunFile {
+  if (typeof value !== "object" || value === null) return false;
+  const { version, pid, url, directory, certificate } = value as Record<string, unknown>;
+  return (
+    version === runFileVersion &&
+    Number.isSafeInteger(pid) &&
+    [url, directory].every((text) => typeof text === "string") &&
+    (certificate === undefined || typeof certificate === "string")
+  );
+}
+
+/** Reads the run file; null if it is missing or invalid. */
+export function readRunFile(disk: Disk, folder: string): FoundRunFile | null {
+  try {
+    const value: unknown = JSON.parse(disk.readFile(nodeFile(folder)).toString("utf8"));
+    return isRunFile(value) ? value : null;
+  } catch {
+    return null;
+  }
+}

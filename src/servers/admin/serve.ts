@@ -1,0 +1,252 @@
+/**
+ * Serves the admin port. The host name and the credentials are checked from the headers alone,
+ * before the body is read. The admin token or a client certificate permits all methods; the read
+ * token permits those that change nothing.
+ * @module
+ */
+import type { TLSSocket } from "node:tls";
+import {
+  Code,
+  type ConnectRouter,
+  createConnectRouter,
+  createContextKey,
+  createContextValues,
+} from "@connectrpc/connect";
+import {
+  universalRequestFromNodeRequest,
+  universalResponseToNodeResponse,
+} from "@connectrpc/connect-node";
+import { type Audit, noAudit } from "../../audit/event.ts";
+import { isLoopback } from "../../base/address.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import {
+  auditInterceptor,
+  type Caller,
+  type Credential,
+  callerKey,
+  callerOf,
+  noteRefusal,
+} from "./auditing.ts";
+import { wireError } from "./errors.ts";
+import { adminHandlers, type HandlerDeps } from "./handlers.ts";
+import { hostCheck } from "./host.ts";
+import {
+  type Access,
+  type DoorResponse,
+  doorLimits,
+  type HttpLimits,
+  type HttpRequest,
+  type HttpServer,
+  type HttpTls,
+  openHttpServer,
+} from "./http-server.ts";
+import { type Page, type Pages, pageOf } from "./pages.ts";
+import { tokenCheck } from "./token.ts";
+
+const requestBytesMax = 64 * 1024;
+/** Maximum timeout that a client can request. */
+const waitMsMax = 24 * 3600 * 1000;
+
+export interface AdminOptions extends HandlerDeps {
+  readonly token: string;
+  /** Permits metrics, health and read-only methods. */
+  readonly readToken: string;
+  readonly host: string;
+  /** 0: any free one. */
+  readonly port: number;
+  readonly tls?: HttpTls | undefined;
+  /** Metrics and health. */
+  readonly pages: Pages;
+  readonly doorLimits?: HttpLimits;
+  readonly audit?: Audit;
+}
+
+export interface AdminServer {
+  /** `http://127.0.0.1:PORT` or https. For a wildcard address, the loopback address. */
+  readonly url: string;
+  /**
+   * Checks other certificates for a server with TLS. New connections use them once the returned
+   * function was called.
+   * @throws ADMIN_TLS_INVALID.
+   */
+  prepareTls(tls: HttpTls): () => void;
+  /** Stops listening and closes all connections. */
+  close(): Promise<void>;
+}
+
+/**
+ * True if the client has a certificate from the CA. Node also calls a resumed TLS 1.3 session
+ * without a certificate authorized, so this checks that there is a certificate.
+ */
+function hasCertificate({ socket }: HttpRequest): boolean {
+  const { authorized, getPeerX509Certificate } = socket as Partial<TLSSocket>;
+  if (authorized !== true || getPeerX509Certificate === undefined) return false;
+  return getPeerX509Certificate.call(socket as TLSSocket) !== undefined;
+}
+
+function accessOf(credential: Credential | null): Access {
+  if (credential === null) return "stranger";
+  return credential === "read token" ? "reader" : "operator";
+}
+
+/** Methods that the read token permits. They write nothing and call no other service. */
+const readMethods: readonly string[] = [
+  AdminService.method.getStatus,
+  AdminService.method.getKeyHistory,
+  AdminService.method.getProof,
+  AdminService.method.verify,
+  AdminService.method.watchRewrite,
+].map(({ name }) => `/${AdminService.typeName}/${name}`);
+
+/** The reason to refuse a call; null if it is permitted. */
+function refusalOf(credential: Credential | null, path: string): StrongroomError | null {
+  if (credential === null) return new StrongroomError("ADMIN_UNAUTHENTICATED");
+  if (credential !== "read token" || readMethods.includes(path)) return null;
+  return new StrongroomError("ADMIN_READ_ONLY");
+}
+
+const refusalKey = createContextKey<StrongroomError | null>(refusalOf(null, ""));
+
+type Route = ConnectRouter["handlers"][number];
+
+function routesOf(deps: HandlerDeps, audit: Audit): Map<string, Route> {
+  const router = createConnectRouter({
+    acceptCompression: [],
+    interceptors: [auditInterceptor(audit)],
+    readMaxBytes: requestBytesMax,
+    maxTimeoutMs: waitMsMax,
+    jsonOptions: { alwaysEmitImplicit: true, ignoreUnknownFields: false },
+    requestGate: ({ values }) => {
+      const refusal = values.get(refusalKey);
+      if (refusal !== null) throw wireError(refusal);
+    },
+  });
+  router.service(AdminService, adminHandlers(deps));
+  return new Map(router.handlers.map((handler) => [handler.requestPath, handler]));
+}
+
+async function callRoute(
+  route: Route,
+  request: HttpRequest,
+  response: DoorResponse,
+  refusal: StrongroomError | null,
+  caller: Caller,
+): Promise<void> {
+  const values = createContextValues().set(refusalKey, refusal).set(callerKey, caller);
+  // Connect's types require one of the two kinds, but it accepts either.
+  const [req, res] = [request as never, response as never];
+  const universal = universalRequestFromNodeRequest(req, res, undefined, values);
+  await universalResponseToNodeResponse(await route(universal), res);
+}
+
+function sendPage(response: DoorResponse, { status, type, text }: Page): void {
+  const length = Buffer.byteLength(text);
+  const headers = { "content-type": type, "content-length": length, "cache-control": "no-store" };
+  (response as import("node:http").ServerResponse).writeHead(status, headers);
+  response.end(text);
+}
+
+function sendError(response: DoorResponse, status: number, error: StrongroomError): void {
+  const { code, rawMessage } = wireError(error);
+  const word = Code[code].replace(/(?<=[a-z])(?=[A-Z])/g, "_").toLowerCase();
+  const body = { code: word, message: rawMessage };
+  sendPage(response, { status, type: "application/json", text: `${JSON.stringify(body)}\n` });
+}
+
+class Desk {
+  readonly #routes: Map<string, Route>;
+  readonly #isAdmin: (header: string | undefined) => boolean;
+  readonly #isReader: (header: string | undefined) => boolean;
+  #isOwnName: (host: string | undefined) => boolean;
+  readonly #pages: Pages;
+  readonly #audit: Audit;
+
+  constructor(options: AdminOptions) {
+    this.#audit = options.audit ?? noAudit;
+    this.#routes = routesOf(options, this.#audit);
+    this.#isAdmin = tokenCheck(options.token);
+    this.#isReader = tokenCheck(options.readToken);
+    this.#isOwnName = hostCheck({ host: options.host, certificate: options.tls?.cert });
+    this.#pages = options.pages;
+  }
+
+  /** @param own - Names of this server from now on. */
+  rename(own: ReturnType<typeof hostCheck>): void {
+    this.#isOwnName = own;
+  }
+
+  #credentialOf(request: HttpRequest): Credential | null {
+    const { authorization } = request.headers;
+    if (hasCertificate(request)) return "certificate";
+    if (this.#isAdmin(authorization)) return "token";
+    return this.#isReader(authorization) ? "read token" : null;
+  }
+
+  /** Answers one request. Never throws. @returns the access of the client. */
+  readonly answer = (request: HttpRequest, response: DoorResponse): Access => {
+    response.on("error", () => {});
+    const { host, ":authority": authority } = request.headers;
+    if (!this.#isOwnName(host) || !this.#isOwnName(authority as string | undefined)) {
+      noteRefusal(this.#audit, callerOf(request, null), null, "ADMIN_HOST_REFUSED");
+      sendError(response, 403, new StrongroomError("ADMIN_HOST_REFUSED"));
+      return "stranger";
+    }
+    const credential = this.#credentialOf(request);
+    const admitted = credential !== null;
+    const path = (request.url ?? "").split("?", 1)[0] as string;
+    const page = pageOf(this.#pages, path);
+    if (page !== null && (admitted || isLoopback(request.socket.remoteAddress ?? ""))) {
+      page(request.method ?? "").then(
+        (told) => sendPage(response, told),
+        () => sendError(response, 500, new StrongroomError("ADMIN_INTERNAL")),
+      );
+      return accessOf(credential);
+    }
+    const route = this.#routes.get(path);
+    const caller = callerOf(request, credential);
+    const refusal = refusalOf(credential, path);
+    if (refusal !== null) {
+      const known = page === null ? route?.method.name : path;
+      noteRefusal(this.#audit, caller, known ?? null, refusal.code);
+    }
+    if (route !== undefined) {
+      callRoute(route, request, response, refusal, caller).catch(() => request.destroy());
+    } else if (admitted) {
+      sendError(response, 404, new StrongroomError("ADMIN_REQUEST_INVALID", "no such method"));
+    } else {
+      sendError(response, 401, new StrongroomError("ADMIN_UNAUTHENTICATED"));
+    }
+    return accessOf(credential);
+  };
+}
+
+/** The address at which clients on this machine reach the server. */
+function reachable(host: string): string {
+  if (host === "0.0.0.0") return "127.0.0.1";
+  if (host === "::") return "[::1]";
+  return host.includes(":") ? `[${host}]` : host;
+}
+
+/** @throws ADMIN_TLS_REQUIRED, ADMIN_TLS_INVALID, SERVER_LISTEN_FAILED. */
+export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
+  const { host, port, tls } = options;
+  if (tls === undefined && !isLoopback(host))
+    throw new StrongroomError("ADMIN_TLS_REQUIRED", `--admin-bind ${host}`);
+  const desk = new Desk(options);
+  const limits = options.doorLimits ?? doorLimits;
+  const door: HttpServer = await openHttpServer(desk.answer, { host, port, tls }, limits);
+  const scheme = tls === undefined ? "http" : "https";
+  return {
+    url: `${scheme}://${reachable(host)}:${door.port}`,
+    prepareTls: (next) => {
+      const own = hostCheck({ host, certificate: next.cert });
+      const renew = door.prepareTls(next);
+      return () => {
+        desk.rename(own);
+        renew();
+      };
+    },
+    close: () => door.close(),
+  };
+}

@@ -1,0 +1,66 @@
+/**
+ * Describes the groups of a cluster, and moves slots between them.
+ * @module
+ */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { StrongroomError } from "../../base/errors.ts";
+import { formatSlots, parseSlots } from "../../base/slots.ts";
+import type {
+  MoveSlotsRequest,
+  SlotGroupSchema,
+} from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import type { Outgoing } from "../../state/keyspace/slots/state.ts";
+import type { AdminBackend } from "./backend.ts";
+
+/** @throws CLUSTER_NONE. */
+export async function slotGroups({
+  cluster,
+}: AdminBackend): Promise<MessageInitShape<typeof SlotGroupSchema>[]> {
+  const groups = cluster?.groups ?? null;
+  if (cluster === null || groups === null) throw new StrongroomError("CLUSTER_NONE");
+  await groups.refresh();
+  return Promise.all(
+    groups.all.map(async ({ group, slots, leader }) => {
+      const state = await cluster
+        .slotsOf(group)
+        .state()
+        .catch(() => null);
+      const move = state?.outgoing ?? null;
+      return {
+        group,
+        slots: formatSlots(state?.owned ?? slots),
+        leader: leader?.clientAddress ?? "",
+        ...(move === null ? {} : { move: messageOf(move) }),
+      };
+    }),
+  );
+}
+
+function messageOf({ number, state, target, slots, problem }: Outgoing) {
+  return { number: BigInt(number), state, target, slots: formatSlots(slots), problem };
+}
+
+/**
+ * @returns the number of the move.
+ * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, and as `GroupSlots.begin`.
+ */
+export async function beginMove(
+  { cluster }: AdminBackend,
+  { source, target, slots }: Pick<MoveSlotsRequest, "source" | "target" | "slots">,
+): Promise<number> {
+  if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
+  const isKnown = cluster.groups.all.some(({ group }) => group === target);
+  if (!isKnown || target === source)
+    throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${target}`);
+  return cluster.slotsOf(source).begin(target, tableOf(slots));
+}
+
+function tableOf(text: string): Uint8Array {
+  try {
+    return parseSlots(text);
+  } catch (error) {
+    throw new StrongroomError("ADMIN_REQUEST_INVALID", "slots: use a list such as 0-99,200", {
+      cause: error,
+    });
+  }
+}

@@ -1,0 +1,156 @@
+// Goal: with TLS, a client certificate from the CA replaces the token, and no other certificate
+// does. The token is only sent to the right server.
+import { readFileSync } from "node:fs";
+import { request } from "node:https";
+import { connect } from "node:net";
+import { connect as connectTls, type TLSSocket } from "node:tls";
+import { Code, ConnectError, createClient } from "@connectrpc/connect";
+import { createGrpcTransport } from "@connectrpc/connect-node";
+import { afterEach, expect, test } from "vitest";
+import type { StrongroomError } from "../../base/errors.ts";
+import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { type AdminTarget, connectAdmin, findNode } from "./client.ts";
+import { doorLimits } from "./http-server.ts";
+import { readRunFile, writeRunFile } from "./run-file.ts";
+import { disk, openTestPort, type TestPort } from "./testing/port.ts";
+
+const pem = (name: string) =>
+  readFileSync(new URL(`testdata/${name}.pem`, import.meta.url), "latin1");
+const tls = { cert: Buffer.from(pem("server")), key: Buffer.from(pem("server.key")) };
+const mutual = { ...tls, ca: Buffer.from(pem("ca")) };
+const operator = { cert: pem("client"), key: pem("client.key") };
+const stranger = { cert: pem("stranger"), key: pem("stranger.key") };
+const ca = pem("ca");
+
+let port: TestPort;
+
+afterEach(() => port?.close());
+
+const codeOf = (target: AdminTarget) =>
+  connectAdmin(target)
+    .capability()
+    .then(
+      () => "answered",
+      (error) => (error as StrongroomError).code,
+    );
+
+test("tls: other addresses than loopback need TLS", async () => {
+  for (const host of ["0.0.0.0", "::", "10.1.2.3", "node.example"])
+    await expect(openTestPort({ host })).rejects.toMatchObject({ code: "ADMIN_TLS_REQUIRED" });
+  port = await openTestPort({ host: "0.0.0.0", tls });
+  expect(port.url).toMatch(/^https:\/\/127\.0\.0\.1:\d+$/);
+  expect(await codeOf({ url: port.url, token: port.token, ca })).toBe("answered");
+});
+
+test("tls: invalid certificate files are refused", async () => {
+  const bad = { cert: Buffer.from("x"), key: tls.key };
+  await expect(openTestPort({ tls: bad })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
+  const other = { cert: tls.cert, key: Buffer.from(stranger.key) };
+  await expect(openTestPort({ tls: other })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
+});
+
+test("tls: a certificate from the CA replaces the token; another does not", async () => {
+  port = await openTestPort({ tls: mutual });
+  const { url, token } = port;
+  expect(await codeOf({ url, ca, ...operator })).toBe("answered");
+  expect(await codeOf({ url, ca, token })).toBe("answered");
+  expect(await codeOf({ url, ca, ...stranger })).toBe("ADMIN_UNAUTHENTICATED");
+  expect(await codeOf({ url, ca, ...stranger, token })).toBe("answered");
+  expect(await codeOf({ url, ca })).toBe("ADMIN_UNAUTHENTICATED");
+  // The server's certificate is from the same CA, but it is not a client certificate.
+  const server = { cert: pem("server"), key: pem("server.key") };
+  expect(await codeOf({ url, ca, ...server })).toBe("ADMIN_UNAUTHENTICATED");
+});
+
+test("tls: without a client CA, certificates are ignored", async () => {
+  port = await openTestPort({ tls });
+  expect(await codeOf({ url: port.url, ca, ...operator })).toBe("ADMIN_UNAUTHENTICATED");
+});
+
+test("tls: gRPC with a certificate, over HTTP/2", async () => {
+  port = await openTestPort({ tls: mutual });
+  const call = (nodeOptions: object) => {
+    const transport = createGrpcTransport({
+      baseUrl: port.url,
+      nodeOptions: { ca, ...nodeOptions },
+    });
+    return createClient(AdminService, transport).getCapability({});
+  };
+  expect((await call(operator)).nodeId).toBe("n1");
+  const refused = await call(stranger).catch((error: unknown) => ConnectError.from(error).code);
+  expect(refused).toBe(Code.Unauthenticated);
+});
+
+test("tls: a session resumed without a certificate is not authenticated", async () => {
+  port = await openTestPort({ tls: mutual });
+  const { hostname, port: number } = new URL(port.url);
+  const options = { host: hostname, port: Number(number), ca, servername: "localhost" };
+  const ask = (socket: TLSSocket) =>
+    new Promise<string>((resolve, reject) => {
+      let all = "";
+      socket.on("data", (data) => {
+        all += data.toString("latin1");
+        if (all.includes("\r\n\r\n")) resolve(all.slice(0, 12));
+      });
+      socket.on("error", reject);
+      const path = "/strongroom.admin.v1.AdminService/GetCapability";
+      const head = `POST ${path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json`;
+      socket.write(`${head}\r\ncontent-length: 2\r\n\r\n{}`);
+    });
+  const first = connectTls(options);
+  const session = new Promise<Buffer>((resolve) => first.once("session", resolve));
+  expect(await ask(first)).toBe("HTTP/1.1 401");
+  const second = connectTls({ ...options, session: await session });
+  expect(await ask(second)).toBe("HTTP/1.1 401");
+  expect(second.isSessionReused()).toBe(true);
+  for (const socket of [first, second]) socket.destroy();
+});
+
+test("tls: a node found by its directory must have exactly the saved certificate", async () => {
+  port = await openTestPort({ tls, host: "127.0.0.1" });
+  const target = findNode(disk, port.stateDir, port.directory);
+  expect(await codeOf(target)).toBe("answered");
+
+  // Another server at the address, with a valid certificate for the name, does not receive the
+  // token.
+  const run = readRunFile(disk, port.folder);
+  if (run === null) throw new Error("no run file");
+  writeRunFile(disk, port.folder, port.directory, { ...run, certificate: pem("client") });
+  expect(await codeOf(findNode(disk, port.stateDir, port.directory))).toBe("ADMIN_NOT_RUNNING");
+  expect(port.node.calls).toEqual([]);
+});
+
+test("tls: health of a node on another address needs the token or a certificate", async () => {
+  port = await openTestPort({ tls: mutual });
+  const get = (options: object) =>
+    new Promise<number>((resolve, reject) => {
+      request(`${port.url}/healthz`, { ca, agent: false, ...options }, (response) => {
+        response.resume();
+        resolve(response.statusCode ?? 0);
+      })
+        .on("error", reject)
+        .end();
+    });
+  // Loopback clients need no credentials; this test cannot connect from another machine.
+  expect(await get({})).toBe(200);
+  expect(await get(operator)).toBe(200);
+});
+
+test("tls: connections without a handshake or a request do not block others", async () => {
+  port = await openTestPort({ tls, doorLimits: { ...doorLimits, connectionsMax: 8 } });
+  const { hostname: host, port: number } = new URL(port.url);
+  const at = { host, port: Number(number) };
+  const held = [
+    ...Array.from({ length: 12 }, () => connect(at)),
+    ...Array.from({ length: 12 }, () => connectTls({ ...at, ca, servername: "localhost" })),
+  ];
+  for (const socket of held) socket.on("error", () => {});
+  await Promise.all(
+    held.map((socket) => new Promise((resolve) => socket.once("connect", resolve))),
+  );
+  const begun = performance.now();
+  expect(await codeOf({ url: port.url, ca, token: port.token })).toBe("answered");
+  expect(performance.now() - begun).toBeLessThan(doorLimits.requestMsMax / 2);
+  await expect.poll(() => held.filter(({ destroyed }) => !destroyed).length).toBeLessThan(8);
+  for (const socket of held) socket.destroy();
+});

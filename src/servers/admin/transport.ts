@@ -1,0 +1,63 @@
+/**
+ * Connects to a node, and ensures that the token is only sent to the right one. Without TLS, only
+ * to a loopback address. With TLS, only to a server whose certificate a CA has signed or, for a
+ * node found by its data directory, whose certificate is exactly the one that the node saved.
+ * @module
+ */
+import { X509Certificate } from "node:crypto";
+import type { RequestOptions } from "node:https";
+import type { Interceptor, Transport } from "@connectrpc/connect";
+import { createConnectTransport } from "@connectrpc/connect-node";
+import { isLoopback } from "../../base/address.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { type AdminTarget, groupHeader } from "./find.ts";
+
+const answerMsMax = 120_000;
+const answerBytesMax = 64 * 2 ** 20;
+
+function tlsOptions({ ca, cert, key, pinned }: AdminTarget): RequestOptions {
+  const own = cert === undefined || key === undefined ? {} : { cert, key };
+  if (pinned === undefined) return ca === undefined ? own : { ...own, ca };
+  const { fingerprint256 } = new X509Certificate(pinned);
+  return {
+    ...own,
+    ca: pinned,
+    allowPartialTrustChain: true,
+    checkServerIdentity: (_host, shown) =>
+      shown.fingerprint256 === fingerprint256 ? undefined : new Error("another certificate"),
+  };
+}
+
+/**
+ * @throws CONFIG_INVALID for an invalid address, or one to which the token would be sent
+ *   unencrypted.
+ */
+export function transportTo(target: AdminTarget): Transport {
+  const { url, token, group } = target;
+  let at: URL;
+  try {
+    at = new URL(url);
+  } catch {
+    throw new StrongroomError("CONFIG_INVALID", "the admin url must be http(s)://HOST:PORT");
+  }
+  if (at.protocol === "http:" && !isLoopback(at.hostname))
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "the admin url must be https, except for loopback addresses",
+    );
+  const show: Interceptor = (next) => (request) => {
+    if (token !== undefined) request.header.set("authorization", `Bearer ${token}`);
+    if (group !== undefined) request.header.set(groupHeader, String(group));
+    return next(request);
+  };
+  return createConnectTransport({
+    baseUrl: at.origin,
+    httpVersion: "1.1",
+    // Each call uses a new connection, so that none keeps the process alive.
+    nodeOptions: { agent: false, ...(at.protocol === "https:" ? tlsOptions(target) : {}) },
+    interceptors: [show],
+    acceptCompression: [],
+    readMaxBytes: answerBytesMax,
+    defaultTimeoutMs: answerMsMax,
+  });
+}

@@ -1,0 +1,245 @@
+/**
+ * The listening sockets of the Redis port: TCP, TLS and Unix socket.
+ * @module
+ */
+import { lookup } from "node:dns/promises";
+import { createServer, isIP, type Server, type ListenOptions as SocketAddress } from "node:net";
+import type { TlsOptions } from "node:tls";
+import type { Audit } from "../../audit/event.ts";
+import { type BindAddress, parseBind } from "../../base/address.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { type NativeSocket, nativeSockets } from "../../platform/net/sockets.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import type { ClusterAccess } from "../redis/cluster-api.ts";
+import type { ServerOptions, TlsPaths } from "../redis/config/options.ts";
+import type { Engine } from "../redis/engine-api.ts";
+import { RedisServer } from "../redis/server/server.ts";
+import { type AcceptOptions, Acceptor } from "./accept.ts";
+import { nodeHost } from "./host.ts";
+import { handshakeMsDefault, type TlsFiles, TlsListener, tlsOptions } from "./tls-listener.ts";
+import { UnixPath } from "./unix-path.ts";
+
+/** Options from flags of `serve`. Port 0: the system chooses one. No port: do not listen. */
+export interface ListenOptions extends TlsFiles {
+  readonly port?: number;
+  /** Addresses to listen on, as in redis.conf. */
+  readonly bind?: readonly string[];
+  readonly unixSocket?: string;
+  readonly tlsPort?: number;
+  /** Use Node's sockets for plain TCP, even if the addon is available. */
+  readonly nodeSockets?: boolean;
+  readonly settings?: Omit<ServerOptions, "port" | "bind" | "unixsocket">;
+  readonly engine: Engine;
+  readonly cluster?: ClusterAccess | null;
+  readonly commands: readonly CommandSpec[];
+  /** Receives unexpected errors of commands, which are bugs. */
+  readonly report: (error: unknown) => void;
+  /** Called when the server closes a connection because of a limit. */
+  readonly disconnected?: (address: string, reason: string) => void;
+  readonly audit?: Audit | undefined;
+  /** Records successful logins, too. */
+  readonly auditLogins?: boolean;
+}
+
+export interface Listening {
+  readonly redis: RedisServer;
+  /** Addresses for clients, such as "127.0.0.1:6380". */
+  readonly addresses: readonly string[];
+  /** Port of the first TCP listener; 0 if there is none. */
+  readonly port: number;
+  /**
+   * Reads the TLS files again, or other ones. New connections use them, and CONFIG GET shows them,
+   * once the returned function was called.
+   * @throws StrongroomError SERVER_TLS_INVALID.
+   */
+  prepareTls(paths: TlsPaths): () => void;
+  /** Stops listening and closes all connections. */
+  close(): Promise<void>;
+}
+
+const backlog = 511;
+
+async function listen(server: Server, where: SocketAddress): Promise<void> {
+  await new Promise<void>((resolve, reject) => {
+    server.once("error", reject);
+    server.listen({ ...where, backlog }, resolve);
+  }).catch((error: Error) => {
+    throw new StrongroomError("SERVER_LISTEN_FAILED", error.message, { cause: error });
+  });
+  // A failed accept, for example without free descriptors, affects only that connection.
+  server.on("error", () => {});
+}
+
+async function addressOf({ host, family }: BindAddress): Promise<string> {
+  if (isIP(host) !== 0) return host;
+  if (host === "") throw new StrongroomError("SERVER_LISTEN_FAILED", "an address is empty");
+  const found = await lookup(host, { family }).catch((error: Error) => {
+    throw new StrongroomError("SERVER_LISTEN_FAILED", error.message, { cause: error });
+  });
+  return found.address;
+}
+
+/** True if Redis also continues without the address. */
+function isSkipped({ optional }: BindAddress, error: unknown): boolean {
+  const { code } = (error as Error).cause as NodeJS.ErrnoException;
+  return code === "EAFNOSUPPORT" || (optional && code === "EADDRNOTAVAIL");
+}
+
+class Listeners {
+  readonly servers: Server[] = [];
+  /** Listening sockets of the addon. */
+  private readonly native: NativeSocket[] = [];
+  private readonly secure: TlsListener[] = [];
+  private readonly files: UnixPath[] = [];
+  readonly addresses: string[] = [];
+  port = 0;
+  private readonly redis: RedisServer;
+  private readonly acceptor: Acceptor;
+
+  constructor(redis: RedisServer, acceptor: Acceptor) {
+    this.redis = redis;
+    this.acceptor = acceptor;
+  }
+
+  /** @param unixPath - "" for TCP. */
+  private accepting(unixPath: string): AcceptOptions {
+    return { unixPath, keepAliveSeconds: () => Number(this.redis.settings.get("tcp-keepalive")) };
+  }
+
+  async tcp(where: BindAddress, port: number): Promise<void> {
+    const options = this.accepting("");
+    const server = this.plain(options);
+    if (await this.listens(server, where, port)) this.takeOver(server, options);
+  }
+
+  async tls(where: BindAddress, port: number, tls: TlsOptions): Promise<void> {
+    const options = this.accepting("");
+    const secure = new TlsListener(this.redis, tls, (socket) =>
+      this.acceptor.accept(socket, options),
+    );
+    if (await this.listens(secure.server, where, port)) this.secure.push(secure);
+  }
+
+  /** @returns false if the machine does not have the address, and need not have it. */
+  private async listens(server: Server, where: BindAddress, port: number): Promise<boolean> {
+    const host = await addressOf(where);
+    try {
+      await listen(server, { host, port, ipv6Only: where.family === 6 });
+    } catch (error) {
+      if (isSkipped(where, error)) return false;
+      throw error;
+    }
+    this.add(server, host);
+    return true;
+  }
+
+  renewTls(tls: TlsOptions): void {
+    for (const listener of this.secure) listener.renew(tls);
+  }
+
+  async unix(path: string): Promise<void> {
+    const file = new UnixPath(path);
+    await file.clear();
+    const options = this.accepting(path);
+    const server = this.plain(options);
+    await listen(server, { path: file.made });
+    this.servers.push(server);
+    file.settle();
+    this.files.push(file);
+    this.addresses.push(path);
+    this.takeOver(server, options);
+  }
+
+  private plain(options: AcceptOptions): Server {
+    return createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true }, (socket) =>
+      this.acceptor.accept(socket, options),
+    );
+  }
+
+  private takeOver(server: Server, options: AcceptOptions): void {
+    const native = this.acceptor.takeOver(server, options);
+    if (native === null) return;
+    this.native.push(native);
+    // Closes Node's descriptor. The addon's duplicate keeps listening.
+    server.close();
+  }
+
+  private add(server: Server, host: string): void {
+    const address = server.address();
+    const port = typeof address === "object" && address !== null ? address.port : 0;
+    if (this.port === 0) this.port = port;
+    this.servers.push(server);
+    this.addresses.push(host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
+  }
+
+  async close(): Promise<void> {
+    for (const file of this.files.splice(0)) file.remove();
+    for (const socket of this.native.splice(0)) socket.close(false);
+    const closed = this.servers.map(
+      (server) => new Promise<void>((resolve) => server.close(() => resolve())),
+    );
+    this.redis.close();
+    for (const secure of this.secure.splice(0)) secure.destroy();
+    await Promise.all(closed);
+  }
+}
+
+/** Reads certificates for the listeners while they run. `files` are those of the start. */
+function tlsRenewal(redis: RedisServer, listeners: Listeners, files: TlsFiles) {
+  return (paths: TlsPaths): (() => void) => {
+    const { "tls-cert-file": tlsCert, "tls-key-file": tlsKey, "tls-ca-cert-file": tlsCa } = paths;
+    const demanded = tlsCa !== "" && redis.settings.get("tls-auth-clients") !== "no";
+    const { handshakeMsMax = handshakeMsDefault } = files;
+    const authority = demanded ? { tlsCa } : {};
+    const tls = tlsOptions({ tlsCert, tlsKey, ...authority, handshakeMsMax });
+    return () => {
+      listeners.renewTls(tls);
+      for (const [name, path] of Object.entries(paths)) redis.settings.set(name, path);
+    };
+  };
+}
+
+/**
+ * Opens the listeners. If one fails, closes the ones that are already open.
+ * @throws StrongroomError SERVER_LISTEN_FAILED, SERVER_TLS_INVALID.
+ */
+export async function serveRedis(options: ListenOptions): Promise<Listening> {
+  const bind = options.bind ?? ["127.0.0.1"];
+  const tls = options.tlsPort === undefined ? null : tlsOptions(options);
+  const redis = new RedisServer({
+    engine: options.engine,
+    cluster: options.cluster ?? null,
+    host: nodeHost(options.report, options.disconnected),
+    commands: options.commands,
+    audit: options.audit,
+    auditLogins: options.auditLogins,
+    settings: {
+      "tls-cert-file": options.tlsCert ?? "",
+      "tls-key-file": options.tlsKey ?? "",
+      "tls-ca-cert-file": options.tlsCa ?? "",
+      ...options.settings,
+      ...(tls === null ? {} : { renewTls: (paths) => prepareTls(paths)() }),
+      port: options.port ?? 0,
+      bind: bind.join(" "),
+      unixsocket: options.unixSocket ?? "",
+      "tls-port": options.tlsPort ?? 0,
+    },
+  });
+  const sockets = options.nodeSockets === true ? null : nativeSockets();
+  const listeners = new Listeners(redis, new Acceptor(redis, sockets));
+  const prepareTls = tlsRenewal(redis, listeners, options);
+  try {
+    for (const address of bind.map(parseBind)) {
+      if (options.port !== undefined) await listeners.tcp(address, options.port);
+      if (tls !== null) await listeners.tls(address, options.tlsPort as number, tls);
+    }
+    if (options.unixSocket !== undefined) await listeners.unix(options.unixSocket);
+    if (listeners.addresses.length === 0)
+      throw new StrongroomError("SERVER_LISTEN_FAILED", "this machine has none of the addresses");
+  } catch (error) {
+    await listeners.close();
+    throw error;
+  }
+  const { addresses, port } = listeners;
+  return { redis, addresses, port, prepareTls, close: () => listeners.close() };
+}

@@ -1,0 +1,141 @@
+// Format between nodes of one cluster. A node tells its version in the greeting. Integers are
+// big-endian.
+//
+//   offset  size  field
+//        0     4  length  of the payload, at most 1 GiB
+//        4     1  type
+//        5     4  stream  chosen by the node that connected, from 1 up; 0 for the connection itself
+//        9     n  payload
+/**
+ * Divides a connection between two nodes into streams of messages. Hazard: a declared length must
+ * not allocate memory, so memory grows only with received bytes.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+
+export const frameTypes = {
+  /** First frame of a connection: a `Greeting`. */
+  greeting: 1,
+  /** Opens a stream. Payload: the service u8, then its request. */
+  open: 2,
+  message: 3,
+  /** Ends a stream in both directions. Payload: empty, or an error. */
+  close: 4,
+  /** Allows the other side to send more on a stream. Payload: bytes u32. */
+  credit: 5,
+  /** Asks for a `pong`, to see whether the other side still answers. */
+  ping: 6,
+  pong: 7,
+} as const;
+export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
+
+export const frameHeaderBytes = 9;
+/** The largest messages are those of PUBLISH. */
+const payloadBytesMax = 1 << 30;
+
+const nothing = Buffer.alloc(0);
+
+/** @param payload - Valid during the call. */
+export type OnFrame = (type: number, stream: number, payload: Buffer) => void;
+
+/** Finds the frames in received bytes. */
+export class FrameReader {
+  private readonly onFrame: OnFrame;
+  /** Pieces of an incomplete frame. */
+  private held: Buffer[] = [];
+  private heldBytes = 0;
+  /** Size of that frame; `frameHeaderBytes` while its length is unknown. */
+  private needed = frameHeaderBytes;
+
+  constructor(onFrame: OnFrame) {
+    this.onFrame = onFrame;
+  }
+
+  /** @throws PEER_REFUSED for a frame that no version sends. */
+  receive(chunk: Buffer): void {
+    let rest = chunk;
+    if (this.heldBytes > 0) {
+      this.held.push(chunk);
+      this.heldBytes += chunk.length;
+      if (this.heldBytes < this.needed) return;
+      rest = Buffer.concat(this.held, this.heldBytes);
+      this.held = [];
+      this.heldBytes = 0;
+    }
+    this.needed = frameHeaderBytes;
+    let at = 0;
+    while (rest.length - at >= this.needed) {
+      const end = at + frameBytesAt(rest, at);
+      if (end > rest.length) {
+        this.needed = end - at;
+        break;
+      }
+      const payload = rest.subarray(at + frameHeaderBytes, end);
+      this.onFrame(rest[at + 4] as number, rest.readUInt32BE(at + 5), payload);
+      at = end;
+    }
+    if (at === rest.length) return;
+    this.held = [rest.subarray(at)];
+    this.heldBytes = rest.length - at;
+  }
+}
+
+function frameBytesAt(buffer: Buffer, at: number): number {
+  const length = buffer.readUInt32BE(at);
+  if (length > payloadBytesMax) throw new StrongroomError("PEER_REFUSED", "a frame is too long");
+  return frameHeaderBytes + length;
+}
+
+/** Collects the frames of a tick, so that they are encrypted and sent together. */
+export class FrameWriter {
+  private readonly write: (bytes: Buffer) => void;
+  private block = nothing;
+  /** `block[from, at)` is not written yet. */
+  private from = 0;
+  private at = 0;
+
+  constructor(write: (bytes: Buffer) => void) {
+    this.write = write;
+  }
+
+  /** @param parts - Copied, except for long ones. The caller must not change those any more. */
+  add(type: FrameType, stream: number, ...parts: readonly Uint8Array[]): void {
+    let length = 0;
+    for (const part of parts) length += part.length;
+    this.room(frameHeaderBytes);
+    this.block.writeUInt32BE(length, this.at);
+    this.block[this.at + 4] = type;
+    this.block.writeUInt32BE(stream, this.at + 5);
+    this.at += frameHeaderBytes;
+    for (const part of parts) this.copy(part);
+  }
+
+  private copy(part: Uint8Array): void {
+    if (part.length >= longBytes) {
+      this.flush();
+      this.write(Buffer.from(part.buffer, part.byteOffset, part.length));
+      return;
+    }
+    this.room(part.length);
+    this.block.set(part, this.at);
+    this.at += part.length;
+  }
+
+  private room(bytes: number): void {
+    if (this.block.length - this.at >= bytes) return;
+    this.flush();
+    // The socket may still hold the old block.
+    this.block = Buffer.allocUnsafeSlow(blockBytes);
+    this.from = this.at = 0;
+  }
+
+  flush(): void {
+    if (this.at === this.from) return;
+    const bytes = this.block.subarray(this.from, this.at);
+    this.from = this.at;
+    this.write(bytes);
+  }
+}
+
+const blockBytes = 64 * 1024;
+const longBytes = 32 * 1024;

@@ -1,0 +1,31 @@
+/**
+ * The first message of a connection: its version, and the nodes at both ends. Hazard: all members
+ * use the same key. An attacker who controls the network could connect a node to itself, or to
+ * another member than it meant. The receiver therefore checks both names.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+
+const version = 1;
+
+export interface Greeting {
+  readonly version: number;
+  /** Ids of the node that connects, and of the node that it wants to reach. */
+  readonly from: string;
+  readonly to: string;
+}
+
+export function encodeGreeting(from: string, to: string): Buffer {
+  return Buffer.from(JSON.stringify({ version, from, to } satisfies Greeting));
+}
+
+/** @throws PEER_REFUSED if the connection is not meant for the node `self`. */
+export function checkGreeting(payload: Buffer, self: string): void {
+  const greeting = JSON.parse(payload.toString()) as Greeting;
+  if (greeting.version !== version) {
+    const detail = `it uses version ${greeting.version} of the protocol, this node ${version}`;
+    throw new StrongroomError("PEER_REFUSED", detail);
+  }
+  if (greeting.to !== self || greeting.from === self)
+    throw new StrongroomError("PEER_REFUSED", `this is node ${self}, not ${greeting.to}`);
+}

@@ -1,0 +1,151 @@
+/**
+ * One connection between two nodes, with many streams. The node that connected opens the streams.
+ * Each side regularly asks the other for a sign of life, because TCP reports a dead machine only
+ * after minutes.
+ * @module
+ */
+import type { TLSSocket } from "node:tls";
+import { StrongroomError } from "../../base/errors.ts";
+import { afterTick } from "../../platform/net/after-tick.ts";
+import { decodeError, encodeError } from "./errors.ts";
+import { FrameReader, type FrameType, FrameWriter, frameTypes } from "./frames.ts";
+import { PeerStream, type StreamEvents, type StreamLink } from "./stream.ts";
+
+const checkMs = 1000;
+/** Checks without a received byte after which the connection is lost. */
+const silentChecksMax = 4;
+
+/** Codes of Buffer's errors for a message that is shorter than expected. */
+const shortErrors = new Set(["ERR_OUT_OF_RANGE", "ERR_BUFFER_OUT_OF_BOUNDS"]);
+
+/** Answers the requests of other nodes. */
+export interface LinkServer {
+  /** Called once, before `open`. @throws PEER_REFUSED. */
+  greet(greeting: Buffer): void;
+  /** @returns the receiver of the stream's events. */
+  open(service: number, request: Buffer, stream: PeerStream): StreamEvents;
+}
+
+export class PeerLink implements StreamLink {
+  private readonly socket: TLSSocket;
+  /** Null on the side that connected: it opens all streams. */
+  private readonly server: LinkServer | null;
+  private readonly streams = new Map<number, PeerStream>();
+  private readonly writer: FrameWriter;
+  private readonly timer: NodeJS.Timeout;
+  private scheduled = false;
+  private lastId = 0;
+  private silentChecks = 0;
+  private greeted = false;
+  /** True once no more streams can be opened. */
+  lost = false;
+  private readonly flush = (): void => {
+    this.scheduled = false;
+    if (!this.lost) this.writer.flush();
+  };
+
+  /**
+   * @param socket - After its handshake.
+   * @param onLost - Called once when the connection is closed. All streams have ended by then.
+   */
+  constructor(socket: TLSSocket, server: LinkServer | null, onLost: () => void) {
+    this.socket = socket;
+    this.server = server;
+    this.writer = new FrameWriter((bytes) => void socket.write(bytes));
+    const reader = new FrameReader((type, stream, payload) => this.frame(type, stream, payload));
+    socket.on("data", (chunk: Buffer) => {
+      this.silentChecks = 0;
+      try {
+        reader.receive(chunk);
+      } catch (error) {
+        this.refuse(error);
+      }
+    });
+    socket.on("error", () => {});
+    socket.on("close", () => {
+      this.end(new StrongroomError("PEER_UNREACHABLE", "the connection was closed"));
+      onLost();
+    });
+    this.timer = setInterval(() => this.check(), checkMs).unref();
+  }
+
+  /** Opens a stream. If the connection is lost, `events.closed` follows. */
+  open(service: number, request: Uint8Array, events: StreamEvents): PeerStream {
+    const id = ++this.lastId;
+    const stream = new PeerStream(this, id);
+    stream.events = events;
+    this.streams.set(id, stream);
+    this.send(frameTypes.open, id, Uint8Array.of(service), request);
+    if (this.lost) queueMicrotask(() => stream.end(new StrongroomError("PEER_UNREACHABLE")));
+    return stream;
+  }
+
+  send(type: FrameType, stream: number, ...parts: readonly Uint8Array[]): void {
+    if (this.lost) return;
+    this.writer.add(type, stream, ...parts);
+    if (this.scheduled) return;
+    this.scheduled = true;
+    afterTick(this.flush);
+  }
+
+  forget(stream: number): void {
+    this.streams.delete(stream);
+  }
+
+  /**
+   * Tells the other node why, then closes the connection.
+   * @throws `error` if it is not about the format of the received bytes, but a bug in this node.
+   */
+  private refuse(error: unknown): void {
+    const { code } = error as NodeJS.ErrnoException;
+    const unreadable = error instanceof SyntaxError || shortErrors.has(code ?? "");
+    if (!unreadable && !(error instanceof StrongroomError)) throw error;
+    const reason = unreadable ? new StrongroomError("PEER_REFUSED", "an unknown format") : error;
+    this.send(frameTypes.close, 0, encodeError(reason));
+    this.end(reason as StrongroomError);
+  }
+
+  /** Closes the connection. All streams end with `error`. */
+  end(error: StrongroomError): void {
+    if (this.lost) return;
+    this.writer.flush();
+    this.lost = true;
+    clearInterval(this.timer);
+    this.socket.destroySoon();
+    setTimeout(() => this.socket.destroy(), checkMs).unref();
+    for (const stream of [...this.streams.values()]) stream.end(error);
+  }
+
+  private frame(type: number, id: number, payload: Buffer): void {
+    if (this.lost || type === frameTypes.pong) return;
+    if (type === frameTypes.ping) {
+      this.send(frameTypes.pong, 0);
+      return;
+    }
+    if (id === 0 && type === frameTypes.close) {
+      this.end(decodeError(payload));
+      return;
+    }
+    if (this.server !== null && !this.greeted) {
+      if (type !== frameTypes.greeting) throw new StrongroomError("PEER_REFUSED", "no greeting");
+      this.server.greet(payload);
+      this.greeted = true;
+      return;
+    }
+    if (type === frameTypes.open && this.server !== null) this.accept(this.server, id, payload);
+    // A stream that this side has closed may still receive frames.
+    else this.streams.get(id)?.receive(type, payload);
+  }
+
+  private accept(server: LinkServer, id: number, payload: Buffer): void {
+    const stream = new PeerStream(this, id);
+    this.streams.set(id, stream);
+    stream.events = server.open(payload[0] ?? 0, payload.subarray(1), stream);
+  }
+
+  private check(): void {
+    if (this.silentChecks++ >= silentChecksMax)
+      this.end(new StrongroomError("PEER_UNREACHABLE", "no answer for 4 s"));
+    else if (this.silentChecks > 1) this.send(frameTypes.ping, 0);
+  }
+}

@@ -1,0 +1,216 @@
+/**
+ * Two nodes over real sockets.
+ * @module
+ */
+import { readFileSync } from "node:fs";
+import { type AddressInfo, connect as connectPlain, createServer, type Socket } from "node:net";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
+import { afterEach, expect, test } from "vitest";
+import type { LogIndex } from "../../base/brand.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { PeerCalls } from "../../replica/api/peer-api.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
+import { aheadBytesMax } from "./calls.ts";
+import { PeerConnections } from "./network.ts";
+import { windowBytes } from "./stream.ts";
+import { PeerTls } from "./tls.ts";
+
+const key = Buffer.alloc(32, 7);
+const host = "127.0.0.1";
+const opened: { close(): unknown }[] = [];
+
+afterEach(async () => {
+  for (const each of opened.splice(0)) await each.close();
+});
+
+const calls: PeerCalls = {
+  propose: async (request) => {
+    if (request.length === 0) throw new StrongroomError("NODE_STOPPING", "a detail");
+    return request.length as LogIndex;
+  },
+  status: async () => ({ nodeId: "b" }) as never,
+  durable: async () => 7 as LogIndex,
+  slots: async (request) => request,
+  admin: async (request) => request,
+  leave: async () => {},
+  keys: async (operation, args) => ({ operation, args }),
+  async *snapshot(from) {
+    for (let n = 0; n < from; n++) yield Buffer.alloc(100_000, n);
+  },
+};
+
+function member(nodeId: string, port: number): Member {
+  const address = `${host}:${port}`;
+  const rest = { synced: 0 as LogIndex, alive: true, clientAddress: address };
+  return { incarnation: "0".repeat(32), nodeId, peerAddress: address, ...rest };
+}
+
+async function node(nodeId: string, port: number, sharedKey = key, answers = calls) {
+  const network = new PeerConnections({ host, port });
+  opened.push(network);
+  const keyOf = async (): Promise<Buffer> => sharedKey;
+  await network.open({ nodeId, sharedKey, keyOf, calls: answers });
+  return network;
+}
+
+test("calls return replies, and errors with their code and detail", async () => {
+  const a = await node("a", 22210);
+  await node("b", 22211);
+  const b = a.to(member("b", 22211));
+  expect(await b.propose(Buffer.alloc(1000))).toBe(1000);
+  expect(await b.status()).toEqual({ nodeId: "b" });
+  expect(await b.durable()).toBe(7);
+  expect(await b.keys("rotate", ["id", 1])).toEqual({ operation: "rotate", args: ["id", 1] });
+  const refused = { code: "NODE_STOPPING", message: "[NODE_STOPPING] a detail" };
+  await expect(b.propose(Buffer.alloc(0))).rejects.toMatchObject(refused);
+});
+
+test("a snapshot is sent only as fast as the receiver reads", async () => {
+  let made = 0;
+  const counting: PeerCalls = {
+    ...calls,
+    async *snapshot() {
+      for (; made < 100; made++) yield Buffer.alloc(100_000, made);
+    },
+  };
+  const a = await node("a", 22210);
+  await node("b", 22211, key, counting);
+  let received = 0;
+  for await (const chunk of a.to(member("b", 22211)).snapshot(100 as LogIndex)) {
+    if (received === 0) await new Promise((resolve) => setTimeout(resolve, 100));
+    expect(chunk.equals(Buffer.alloc(100_000, received++))).toBe(true);
+    expect((made - received) * 100_000).toBeLessThan(aheadBytesMax + 2 * windowBytes);
+  }
+  expect(received).toBe(100);
+});
+
+test("a connection whose handshake ends after the close does not delay the close", async () => {
+  const b = await node("b", 22211);
+  const socket = connectPlain({ host, port: 22211 });
+  await new Promise((resolve) => setTimeout(resolve, 100));
+  const closed = b.close();
+  const secure = connectTls({ ...new PeerTls(key).client, socket });
+  secure.on("error", () => {});
+  // An open link would send a ping.
+  const received: Buffer[] = [];
+  secure.on("data", (bytes: Buffer) => received.push(bytes));
+  await closed;
+  secure.destroy();
+  expect(received).toEqual([]);
+});
+
+test("a node with another key is refused", async () => {
+  const a = await node("a", 22210);
+  await node("b", 22211, Buffer.alloc(32, 8));
+  const b = a.to(member("b", 22211));
+  await expect(b.status()).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
+});
+
+test("a connection for another node is refused, also one that returns to its sender", async () => {
+  const a = await node("a", 22210);
+  await node("c", 22211);
+  await expect(a.to(member("b", 22211)).status()).rejects.toMatchObject({ code: "PEER_REFUSED" });
+  await expect(a.to(member("b", 22210)).status()).rejects.toMatchObject({ code: "PEER_REFUSED" });
+  await expect(a.to(member("a", 22210)).status()).rejects.toMatchObject({ code: "PEER_REFUSED" });
+});
+
+test("a client without the key gets no session, with any version of TLS", async () => {
+  await node("b", 22211);
+  for (const version of ["TLSv1.2", "TLSv1.3"] as const) {
+    const options = { minVersion: version, maxVersion: version, rejectUnauthorized: false };
+    const socket = connectTls({ host, port: 22211, ...options });
+    const outcome = await new Promise((resolve) => {
+      socket.on("secureConnect", () => resolve("connected"));
+      socket.on("error", () => resolve("refused"));
+    });
+    expect(outcome).toBe("refused");
+  }
+});
+
+test("a server with a trusted certificate, but without the key, is refused", async () => {
+  const pem = (name: string) =>
+    readFileSync(new URL(`../net/testdata/${name}.pem`, import.meta.url));
+  const cert = pem("cert");
+  const server = createTlsServer({ cert, key: pem("key") }, (socket) =>
+    socket.on("error", () => {}),
+  );
+  opened.push(server);
+  await new Promise<void>((resolve) => server.listen(0, host, resolve));
+  const { port } = server.address() as AddressInfo;
+  const socket = connectTls({ ...new PeerTls(key).client, host, port, ca: [cert] });
+  const outcome = await new Promise((resolve) => {
+    socket.on("secureConnect", () => resolve("connected"));
+    socket.on("error", ({ message }) => resolve(message));
+  });
+  socket.destroy();
+  expect(outcome).toBe("it does not know the key of the cluster");
+});
+
+/** Passes a connection on, and records the bytes that the client sends. */
+async function recorder(port: number, target: number) {
+  const recorded: Buffer[] = [];
+  const sockets = new Set<Socket>();
+  const proxy = createServer((client) => {
+    const server = connectPlain(target, host);
+    for (const socket of [client, server]) sockets.add(socket.on("error", () => {}));
+    client.on("data", (bytes) => {
+      recorded.push(bytes as Buffer);
+      server.write(bytes);
+    });
+    server.pipe(client);
+    client.on("close", () => server.destroy());
+  });
+  await new Promise<void>((resolve) => proxy.listen(port, host, resolve));
+  const cut = (): void => {
+    for (const socket of sockets) socket.destroy();
+  };
+  opened.push({ close: cut }, proxy);
+  return { recorded, cut };
+}
+
+test("a recorded connection shows no content, and sending it again has no effect", async () => {
+  let proposals = 0;
+  const counting: PeerCalls = {
+    ...calls,
+    propose: async () => ++proposals as LogIndex,
+  };
+  const a = await node("a", 22210);
+  await node("b", 22211, key, counting);
+  const { recorded } = await recorder(22212, 22211);
+  await a.to(member("b", 22212)).propose(Buffer.from("a secret request"));
+  expect(proposals).toBe(1);
+  const bytes = Buffer.concat(recorded);
+  expect(bytes.includes("a secret request")).toBe(false);
+  expect(bytes.includes('"from"')).toBe(false);
+  const again = connectPlain(22211, host);
+  again.on("error", () => {});
+  again.write(bytes);
+  await new Promise((resolve) => again.on("close", resolve).resume());
+  expect(proposals).toBe(1);
+});
+
+test("a lost connection ends its calls, and the next call opens another one", async () => {
+  const waiting: PeerCalls = { ...calls, durable: () => new Promise(() => {}) };
+  const a = await node("a", 22210);
+  await node("b", 22211, key, waiting);
+  const { cut } = await recorder(22212, 22211);
+  const b = a.to(member("b", 22212));
+  await b.status();
+  const pending = b.durable();
+  setTimeout(cut, 20);
+  await expect(pending).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
+  expect(await b.status()).toEqual({ nodeId: "b" });
+});
+
+test("a connection that is being closed takes no new calls with it", async () => {
+  const a = await node("a", 22210);
+  await node("b", 22211);
+  const remote = a.remote(member("b", 22211));
+  const link = await remote.connected();
+  link.end(new StrongroomError("PEER_UNREACHABLE"));
+  const closed = new Promise((resolve) => {
+    link.open(2, Buffer.alloc(0), { message: () => {}, closed: resolve });
+  });
+  expect(await closed).toMatchObject({ code: "PEER_UNREACHABLE" });
+  expect(await a.to(member("b", 22211)).status()).toEqual({ nodeId: "b" });
+});

@@ -1,0 +1,166 @@
+/**
+ * A client of another node whose commands this node runs, because it leads. For the Redis layer it
+ * is a connection like any other; this file replaces its socket.
+ * @module
+ */
+import { StrongroomError } from "../../../base/errors.ts";
+import type { Chunk } from "../../../resp/pool.ts";
+import type { RelayedSession } from "../../redis/cluster-api.ts";
+import type { Connection } from "../../redis/connection/connection.ts";
+import type { Transport } from "../../redis/connection-api.ts";
+import { addRelayed, applySession } from "../../redis/server/leadership.ts";
+import type { RedisServer } from "../../redis/server/server.ts";
+import type { Service } from "../services.ts";
+import type { PeerStream, StreamEvents } from "../stream.ts";
+import { changedHead, encodeAnswered, partHead, repliesHead, toLeader } from "./messages.ts";
+import { Pieces } from "./pieces.ts";
+
+/** If the names of more changed keys wait for a slow client, it has to forget all values. */
+const changesBytesMax = 1 << 20;
+
+class IncomingRelay implements Transport, StreamEvents {
+  readonly relayed = true;
+  readonly address: string;
+  readonly localAddress: string;
+  readonly unix = false;
+  readonly fd = -1;
+  private readonly server: RedisServer;
+  private readonly stream: PeerStream;
+  private readonly connection: Connection;
+  private readonly unsent = new Pieces(repliesHead, partHead);
+  /** Changed keys that the other node does not know of. Null: all keys. */
+  private changes: string[] | null = [];
+  private changesBytes = 0;
+  /** Number of received messages with commands, and of those that the other node knows answered. */
+  private received = 0;
+  private answered = -1;
+  private paused = false;
+  /** Received bytes that were not reported as processed. */
+  private owed = 0;
+  private ending = false;
+
+  constructor(server: RedisServer, session: RelayedSession, stream: PeerStream) {
+    this.server = server;
+    this.stream = stream;
+    this.address = session.address;
+    this.localAddress = session.localAddress;
+    this.connection = addRelayed(server, this, session);
+    this.acknowledge();
+  }
+
+  get unsentBytes(): number {
+    return this.unsent.bytes;
+  }
+  get sentMark(): number {
+    return this.unsent.sent;
+  }
+
+  message(bytes: Buffer): void {
+    const { connection } = this;
+    this.owed += bytes.length;
+    if (!this.paused) this.report();
+    if (bytes[0] === toLeader.session) {
+      const session = JSON.parse(bytes.toString("utf8", 1)) as RelayedSession;
+      applySession(this.server, connection, session);
+      return;
+    }
+    this.received++;
+    connection.receive(bytes, 1, bytes.length);
+    this.acknowledge();
+  }
+
+  /** Tells the other node when all its commands have their replies. */
+  private acknowledge(): void {
+    const { connection, received } = this;
+    if (this.answered === received || this.unsent.bytes > 0 || !connection.quiet) return;
+    this.answered = received;
+    this.stream.send(encodeAnswered(received, connection.session.db));
+  }
+
+  private report(): void {
+    this.stream.consumed(this.owed);
+    this.owed = 0;
+  }
+
+  flush(): void {
+    this.connection.writer.drain(this.take);
+    this.unsent.send(this.stream);
+    this.sendChanges();
+    this.acknowledge();
+  }
+
+  /** The client must get the replies of its earlier reads before it hears of the change. */
+  changed(keys: readonly string[] | null): void {
+    if (keys === null) this.changes = null;
+    else if (this.changes !== null) {
+      for (const key of keys) this.changesBytes += key.length;
+      if (this.changesBytes > changesBytesMax) this.changes = null;
+      else this.changes.push(...keys);
+    }
+    if (this.connection.writer.pending === 0) this.sendChanges();
+  }
+
+  private sendChanges(): void {
+    const { changes, unsent, stream } = this;
+    if (changes?.length === 0 || unsent.bytes > 0 || stream.congested) return;
+    stream.send(changedHead, Buffer.from(JSON.stringify(changes)));
+    this.changes = [];
+    this.changesBytes = 0;
+  }
+
+  private readonly take = (chunk: Chunk, from: number, to: number): void => {
+    this.unsent.add(Buffer.from(chunk.buffer.subarray(from, to)));
+    this.server.buffers.give(chunk);
+  };
+
+  writable(): void {
+    this.unsent.send(this.stream);
+    this.sendChanges();
+    if (this.unsent.bytes > 0) return;
+    if (this.ending) this.finish();
+    else {
+      this.connection.drained();
+      this.acknowledge();
+    }
+  }
+
+  pause(): void {
+    this.paused = true;
+  }
+
+  resume(): void {
+    this.paused = false;
+    this.report();
+    this.acknowledge();
+  }
+
+  end(): void {
+    this.ending = true;
+    if (this.unsent.bytes === 0) this.finish();
+  }
+
+  private finish(): void {
+    this.destroy();
+    this.connection.gone();
+  }
+
+  destroy(): void {
+    // The client itself stays connected if only the leader has changed.
+    const deposed = this.server.relays;
+    this.stream.close(deposed ? new StrongroomError("PEER_UNREACHABLE", "not the leader") : null);
+  }
+
+  closed(): void {
+    this.connection.gone();
+  }
+}
+
+/** The service that accepts clients of other nodes. A node that does not lead refuses them. */
+export function relayService(server: RedisServer): Service {
+  return (request, stream) => {
+    const session = JSON.parse(request.toString()) as RelayedSession;
+    if (!server.relays) return new IncomingRelay(server, session, stream);
+    stream.close(new StrongroomError("PEER_UNREACHABLE", "this node does not lead"));
+    return { message: () => {}, closed: () => {} };
+  };
+}

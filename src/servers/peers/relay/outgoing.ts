@@ -1,0 +1,165 @@
+/**
+ * A client of this node whose commands the leader runs.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { StrongroomError } from "../../../base/errors.ts";
+import type { ClusterView } from "../../../replica/api/peer-api.ts";
+import type { Member } from "../../../storage/log/cluster-log.ts";
+import type { Relay, RelayEvents, RelayedSession } from "../../redis/cluster-api.ts";
+import type { PeerLink } from "../link.ts";
+import { serviceNumbers } from "../services.ts";
+import type { PeerStream, StreamEvents } from "../stream.ts";
+import { commandsHead, sessionHead, toFollower } from "./messages.ts";
+import { Pieces } from "./pieces.ts";
+
+/** A new leader usually takes over within 3 s. */
+const searchMsMax = 5000;
+/** The pause between two attempts grows in these steps. A handover needs only a few. */
+const retryStepMs = 2;
+const retryMsMax = 50;
+const connectMsMax = 200;
+/** After a search in vain, others end at once for this long. */
+const knownMs = 1000;
+
+/** The parts that all relayed clients share. */
+export interface RelayNetwork {
+  readonly view: ClusterView;
+  /** When a client last found no leader, on the monotonic clock. */
+  noLeaderMs: number;
+  connect(leader: Member): Promise<Pick<PeerLink, "open">>;
+  /** Called when the relay has ended. */
+  ended(relay: OutgoingRelay): void;
+}
+
+export class OutgoingRelay implements Relay, StreamEvents {
+  private readonly network: RelayNetwork;
+  private readonly session: RelayedSession;
+  private readonly events: RelayEvents;
+  private readonly commands = new Pieces(commandsHead);
+  private stream: PeerStream | null = null;
+  /** Incarnation of the node to which the commands go. */
+  private target = "";
+  private accepted = false;
+  private ended = false;
+  private readonly endMs: number;
+  private attempts = 0;
+
+  constructor(network: RelayNetwork, session: RelayedSession, events: RelayEvents) {
+    this.network = network;
+    this.session = session;
+    this.events = events;
+    const now = performance.now();
+    const isKnown = now - network.noLeaderMs < knownMs;
+    this.endMs = now + (isKnown ? 0 : searchMsMax);
+    // The caller must have this object before it gets an event.
+    queueMicrotask(() => void this.search());
+  }
+
+  /** Opens a stream to the leader, as soon as there is one. */
+  private async search(): Promise<void> {
+    const { view } = this.network;
+    while (!this.ended && this.stream === null) {
+      const { leader, self } = view;
+      const isOther = leader !== null && leader.incarnation !== self.incarnation;
+      if (view.leads) this.end(new StrongroomError("PEER_UNREACHABLE", "this node leads now"));
+      else if (this.attempts++ > 0 && performance.now() > this.endMs) this.fail();
+      else if (isOther && (await this.open(leader))) return;
+      else await delay(this.retryMs);
+    }
+  }
+
+  private get retryMs(): number {
+    return Math.min(this.attempts * retryStepMs, retryMsMax);
+  }
+
+  private fail(): void {
+    this.network.noLeaderMs = performance.now();
+    this.end(new StrongroomError("CLUSTER_NO_LEADER"));
+  }
+
+  private async open(leader: Member): Promise<boolean> {
+    const link = await Promise.race([
+      this.network.connect(leader).catch(() => null),
+      // A machine that is down does not answer. Another node may lead in the meantime.
+      delay(connectMsMax, null, { ref: false }),
+    ]);
+    if (link === null || this.ended) return false;
+    this.target = leader.incarnation;
+    const request = Buffer.from(JSON.stringify(this.session));
+    this.stream = link.open(serviceNumbers.relay, request, this);
+    return true;
+  }
+
+  /** Called when the leader may have changed. */
+  leaderChanged(): void {
+    const { leader } = this.network.view;
+    const replaced = leader !== null && leader.incarnation !== this.target;
+    if (this.stream === null || !replaced) return;
+    this.stream.close();
+    this.closed(new StrongroomError("PEER_UNREACHABLE", "another node leads now"));
+  }
+
+  get congested(): boolean {
+    return this.commands.bytes > 0 || this.stream?.congested === true;
+  }
+
+  send(commands: Buffer): void {
+    this.commands.add(commands);
+    if (this.stream !== null) this.commands.send(this.stream);
+  }
+
+  update(session: RelayedSession): void {
+    this.stream?.send(sessionHead, Buffer.from(JSON.stringify(session)));
+  }
+
+  consumed(bytes: number): void {
+    this.stream?.consumed(bytes);
+  }
+
+  message(bytes: Buffer): void {
+    if (bytes[0] === toFollower.replies || bytes[0] === toFollower.part) {
+      this.events.replies(bytes.subarray(1), bytes[0] === toFollower.replies);
+      return;
+    }
+    this.stream?.consumed(bytes.length);
+    if (bytes[0] === toFollower.changed) {
+      this.events.changed(JSON.parse(bytes.toString("utf8", 1)) as string[] | null);
+      return;
+    }
+    if (!this.accepted) {
+      this.accepted = true;
+      this.events.opened();
+      return;
+    }
+    const { sent, bytes: waiting } = this.commands;
+    const idle = waiting === 0 && bytes.readUInt32BE(1) === sent >>> 0;
+    if (idle) this.events.answered(bytes.readUInt16BE(5));
+  }
+
+  writable(): void {
+    if (this.stream !== null) this.commands.send(this.stream);
+    if (!this.congested) this.events.writable();
+  }
+
+  closed(error: StrongroomError | null): void {
+    this.stream = null;
+    // Nothing was sent yet, so another attempt is safe.
+    if (!this.accepted) setTimeout(() => void this.search(), this.retryMs);
+    else this.end(error);
+  }
+
+  close(): void {
+    if (this.ended) return;
+    this.ended = true;
+    this.stream?.close();
+    this.network.ended(this);
+  }
+
+  private end(error: StrongroomError | null): void {
+    if (this.ended) return;
+    this.ended = true;
+    this.network.ended(this);
+    this.events.closed(error);
+  }
+}

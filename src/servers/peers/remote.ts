@@ -1,0 +1,77 @@
+/**
+ * The connection to one other node. It is opened at the first request, and again after a loss.
+ * @module
+ */
+import { connect, type TLSSocket } from "node:tls";
+import { StrongroomError } from "../../base/errors.ts";
+import { frameTypes } from "./frames.ts";
+import { encodeGreeting } from "./greeting.ts";
+import { PeerLink } from "./link.ts";
+import { handshakeMsMax, type PeerTls } from "./tls.ts";
+
+/** The address on which another node listens. */
+export interface RemoteAddress {
+  readonly nodeId: string;
+  readonly host: string;
+  readonly port: number;
+}
+
+export class RemoteNode {
+  private link: PeerLink | null = null;
+  private readonly tls: PeerTls;
+  private readonly self: string;
+  private readonly address: RemoteAddress;
+  private opening: Promise<PeerLink> | null = null;
+  private closed = false;
+
+  /** @param self - Id of this node. */
+  constructor(tls: PeerTls, self: string, address: RemoteAddress) {
+    this.tls = tls;
+    this.self = self;
+    this.address = address;
+  }
+
+  /** @throws PEER_UNREACHABLE. */
+  connected(): Promise<PeerLink> {
+    if (this.link?.lost === false) return Promise.resolve(this.link);
+    this.opening ??= this.connect().finally(() => {
+      this.opening = null;
+    });
+    return this.opening;
+  }
+
+  private async connect(): Promise<PeerLink> {
+    const { host, port, nodeId } = this.address;
+    const socket = connect({ ...this.tls.client, host, port });
+    socket.setNoDelay(true);
+    await secured(socket, `${host}:${port}`);
+    const link = new PeerLink(socket, null, () => {});
+    if (this.closed) link.end(new StrongroomError("NODE_STOPPING"));
+    link.send(frameTypes.greeting, 0, encodeGreeting(this.self, nodeId));
+    this.link = link;
+    return link;
+  }
+
+  close(): void {
+    this.closed = true;
+    this.link?.end(new StrongroomError("NODE_STOPPING"));
+  }
+}
+
+/** Waits for the end of the handshake. */
+async function secured(socket: TLSSocket, address: string): Promise<void> {
+  const timer = setTimeout(() => socket.destroy(new Error("timeout")), handshakeMsMax);
+  try {
+    await new Promise<void>((resolve, reject) => {
+      socket.once("secureConnect", resolve);
+      socket.once("error", reject);
+      socket.once("close", () => reject(new Error("closed")));
+    });
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    const detail = `${address}: ${code ?? message}`;
+    throw new StrongroomError("PEER_UNREACHABLE", detail, { cause: error });
+  } finally {
+    clearTimeout(timer);
+  }
+}

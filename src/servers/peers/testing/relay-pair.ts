@@ -1,0 +1,141 @@
+/**
+ * For tests: a node that leads and one that follows, connected in memory. The follower relays its
+ * clients. Messages between them arrive only when the test delivers them.
+ * @module
+ */
+
+import type { ClusterView } from "../../../replica/api/peer-api.ts";
+import type { Member } from "../../../storage/log/cluster-log.ts";
+import type { ClusterAccess } from "../../redis/cluster-api.ts";
+import { FakeServer } from "../../redis/testing/fake.ts";
+import { relayService } from "../relay/incoming.ts";
+import { OutgoingRelay, type RelayNetwork } from "../relay/outgoing.ts";
+import { PeerStream, type StreamLink } from "../stream.ts";
+
+function member(name: string): Member {
+  const address = `${name}:1`;
+  const rest = { peerAddress: address, clientAddress: address, synced: 0 as never, alive: true };
+  return { incarnation: name, nodeId: name, ...rest };
+}
+
+/** A view that the test changes. */
+export class FakeView implements ClusterView {
+  readonly groups = null;
+  readonly members = [member("a"), member("b")];
+  readonly self: Member;
+  leader: Member | null = this.members[0] ?? null;
+  mayReadLocally = true;
+  private readonly listeners: (() => void)[] = [];
+
+  constructor(self: number) {
+    this.self = this.members[self] as Member;
+  }
+  get leads(): boolean {
+    return this.leader === this.self;
+  }
+  onChange(run: () => void): void {
+    this.listeners.push(run);
+  }
+  async resign(): Promise<void> {
+    this.lead(null);
+  }
+  lead(by: number | null): void {
+    this.leader = by === null ? null : (this.members[by] ?? null);
+    for (const run of this.listeners) run();
+  }
+}
+
+/** Passes the frames of one stream to its other end. */
+class FakeLink implements StreamLink {
+  other: PeerStream | null = null;
+  private readonly frames: (() => void)[];
+
+  constructor(frames: (() => void)[]) {
+    this.frames = frames;
+  }
+  send(type: number, _: number, ...parts: readonly Uint8Array[]): void {
+    const bytes = Buffer.concat(parts);
+    this.frames.push(() => {
+      this.other?.receive(type, bytes);
+      bytes.fill(0);
+    });
+  }
+  forget(): void {}
+}
+
+export class RelayPair {
+  readonly views = [new FakeView(0), new FakeView(1)] as const;
+  readonly leader: FakeServer;
+  readonly follower: FakeServer;
+  /** Frames that are under way, in both directions. */
+  private readonly frames: (() => void)[] = [];
+
+  constructor() {
+    this.leader = new FakeServer({}, this.access(0));
+    this.follower = new FakeServer({}, this.access(1));
+  }
+
+  private access(node: 0 | 1): ClusterAccess {
+    const view = this.views[node];
+    const relays = new Set<OutgoingRelay>();
+    const network: RelayNetwork = {
+      view,
+      noLeaderMs: Number.NEGATIVE_INFINITY,
+      connect: async () => ({ open: (_, request, events) => this.open(request, events) }),
+      ended: (relay) => relays.delete(relay),
+    };
+    view.onChange(() => {
+      for (const relay of [...relays]) relay.leaderChanged();
+    });
+    const unused = (): never => {
+      throw new Error("not part of this test");
+    };
+    return {
+      view,
+      relay: (session, events) => {
+        const relay = new OutgoingRelay(network, session, events);
+        relays.add(relay);
+        return relay;
+      },
+      publish: unused,
+      publishBeyond: unused,
+      appliedBy: () => 0,
+      applied: unused,
+      handOver: unused,
+    };
+  }
+
+  private open(request: Uint8Array, events: PeerStream["events"]): PeerStream {
+    const links = [new FakeLink(this.frames), new FakeLink(this.frames)] as const;
+    const near = new PeerStream(links[0], 1);
+    const far = new PeerStream(links[1], 1);
+    links[0].other = far;
+    links[1].other = near;
+    near.events = events;
+    far.events = relayService(this.leader.redis)(Buffer.from(request), far);
+    return near;
+  }
+
+  /** Delivers some frames, and runs the jobs of both nodes. */
+  async deliver(count = Number.POSITIVE_INFINITY): Promise<void> {
+    for (let n = 0; n < 5; n++) await Promise.resolve();
+    for (let n = 0; n < count && this.frames.length > 0; n++) {
+      this.frames.shift()?.();
+      this.leader.host.settle();
+      this.follower.host.settle();
+    }
+  }
+
+  /** Delivers everything and applies all writes, until nothing happens any more. */
+  async settle(): Promise<void> {
+    const { engine, host } = this.leader;
+    for (let quiet = 0; quiet < 3; quiet++) {
+      await new Promise((resolve) => setImmediate(resolve));
+      if (this.frames.length + engine.pending.length > 0) quiet = 0;
+      await this.deliver();
+      engine.apply();
+      host.settle();
+      this.follower.host.settle();
+    }
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * ACL LOG: the commands and logins that were refused, newest first. It contains names of keys,
+ * which are user data, and is kept in memory only.
+ * @module
+ */
+import type { Denial } from "../../state/acl/selector.ts";
+
+export type AclContext = "toplevel" | "multi" | "lua" | "module";
+
+export interface Refusal {
+  readonly reason: Denial["reason"] | "auth";
+  readonly context: AclContext;
+  /** Name of the command, key or channel, as latin1 text. */
+  readonly object: string;
+  readonly user: string;
+}
+
+export interface AclLogEntry extends Refusal {
+  readonly count: number;
+  /** The client's line of CLIENT LIST. */
+  readonly client: string;
+  readonly atMs: number;
+}
+
+/** Equal refusals within this time are one entry. */
+const groupingMs = 60_000;
+/** Maximum number of bytes that an entry keeps of a name. */
+const objectBytesMax = 1024;
+
+export class AclLog {
+  entries: readonly AclLogEntry[] = [];
+  /** `acllog-max-len` */
+  lengthMax = 128;
+
+  note(refusal: Refusal, client: string, nowMs: number): void {
+    const object = refusal.object.slice(0, objectBytesMax);
+    const known = this.entries.find(
+      (entry) =>
+        entry.reason === refusal.reason &&
+        entry.context === refusal.context &&
+        entry.object === object &&
+        entry.user === refusal.user &&
+        nowMs - entry.atMs <= groupingMs,
+    );
+    const entry = { ...refusal, object, count: (known?.count ?? 0) + 1, client, atMs: nowMs };
+    const others = this.entries.filter((other) => other !== known);
+    this.entries = [entry, ...others].slice(0, this.lengthMax);
+  }
+}

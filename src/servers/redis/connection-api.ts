@@ -1,0 +1,118 @@
+/**
+ * Interfaces of a connection: to its socket and to the server.
+ * @module
+ */
+
+import type { Reply } from "../../resp/reply.ts";
+import type { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import type { ClientAudit } from "./audit.ts";
+import type {
+  ClientConnection,
+  PauseState,
+  ServerContext,
+  TableEntry,
+  Transaction,
+} from "./context.ts";
+import type { PipelinePrefetch } from "./pipeline-prefetch.ts";
+
+/** The socket of a connection. */
+export interface Transport {
+  readonly address: string;
+  readonly localAddress: string;
+  readonly unix: boolean;
+  readonly fd: number;
+  /** The client is connected to another node, which sends its commands here. */
+  readonly relayed?: true;
+  /** Bytes passed to the socket that the client has not received yet. */
+  readonly unsentBytes: number;
+  /** Changes whenever the client received bytes or new bytes were passed to the socket. */
+  readonly sentMark: number;
+  /** Sends the contents of `connection.writer`. Calls `connection.drained()` when all is sent. */
+  flush(): void;
+  /** For a relayed client: tells it which keys have changed, after the replies so far. */
+  changed?(keys: readonly string[] | null): void;
+  pause(): void;
+  resume(): void;
+  /** Closes the socket after all flushed bytes are sent. */
+  end(): void;
+  destroy(): void;
+}
+
+/** Reasons why the parser is paused. */
+export const pauseReasons = {
+  running: 0,
+  order: 1,
+  engineBusy: 2,
+  output: 3,
+  promised: 4,
+  paused: 5,
+  barrier: 6,
+  ended: 7,
+  /** A blocking command has no reply yet. */
+  blocked: 8,
+  /** The leader of the cluster is not known, or takes no more commands. */
+  leader: 9,
+} as const;
+export type PauseReason = (typeof pauseReasons)[keyof typeof pauseReasons];
+
+/** A connection, as far as the server resumes it. */
+export interface ParkedConnection {
+  readonly id: number;
+  /** Called at the end of the tick. Resumes if the awaited event has occurred. */
+  turn(): void;
+  /** Called at the end of the tick. Passes the replies to the socket. */
+  flush(): void;
+  /** Resumes if the parser is paused for this reason. */
+  resume(from: PauseReason): void;
+}
+
+/** The server, as far as connections use it. */
+export interface ConnectionServer extends ServerContext {
+  /** Number of calls for which the duration of this one stands; 0: do not measure it. */
+  callsToTime(entry: TableEntry): number;
+  /** Every command needs further checks: MONITOR, CLIENT PAUSE or `min-replicas-to-write`. */
+  readonly guardsAll: boolean;
+  /** Other groups of the cluster own some of the hash slots. */
+  readonly isDivided: boolean;
+  readonly prefetch: PipelinePrefetch;
+  readonly audit: ClientAudit;
+  /** Updates `nowMs`, at most once per tick. */
+  refreshClock(): void;
+  /** Calls `connection.turn()` at the end of the tick. */
+  resumeAtTickEnd(connection: ParkedConnection): void;
+  /** Calls `connection.flush()` at the end of the tick. */
+  flushAtTickEnd(connection: ParkedConnection): void;
+  /** Calls `connection.resume(pauseReasons.engineBusy)` when the engine accepts writes again. */
+  awaitEngine(connection: ParkedConnection): void;
+  readonly pause: PauseState & {
+    /** True if CLIENT PAUSE delays a command. */
+    holds(write: boolean): boolean;
+    /** Calls `connection.resume(pauseReasons.paused)` at the end of the pause. */
+    add(connection: ParkedConnection): void;
+  };
+  forget(connection: ParkedConnection): void;
+  feedMonitors(client: ClientConnection, entry: TableEntry, args: Args): void;
+  /** Adds a command to a transaction. @returns null, or the error text. */
+  queue(
+    client: ClientConnection,
+    transaction: Transaction,
+    entry: TableEntry,
+    args: Args,
+  ): string | null;
+  /** Runs a server command. An error becomes its reply. */
+  run(client: ClientConnection, entry: TableEntry, args: Args, reply: Reply): Promise<void> | null;
+  /** Text of the error reply for a thrown error. Reports an unexpected error as a bug. */
+  errorText(error: unknown): string;
+  countError(entry: TableEntry | null, text: string): void;
+  /** The rows of the data commands. */
+  readonly entryOf: ReadonlyMap<CommandSpec, TableEntry>;
+  /** @param calls - The result of `callsToTime`, which is not 0. */
+  timed(
+    client: ClientConnection,
+    entry: TableEntry,
+    args: Args,
+    beginMs: number,
+    calls: number,
+  ): void;
+}

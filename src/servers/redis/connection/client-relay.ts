@@ -1,0 +1,281 @@
+/**
+ * Sends the commands of one client to the leader of the cluster, and its replies to the client.
+ * Hazard: replies must stay in order. The dispatcher therefore counts the commands that are under
+ * way as one pending write, so that this node's own replies follow theirs.
+ *
+ * A write that was under way when the leader was lost may have been executed or not. Then the
+ * connection of the client is closed without a reply, as in a failover of Redis. Otherwise the
+ * client notices nothing, unless the old leader held a transaction, watched keys or tracked cached
+ * values for it.
+ * @module
+ */
+import { isStrongroomError, type StrongroomError } from "../../../base/errors.ts";
+import { RequestWriter } from "../../../resp/requests.ts";
+import type { Args } from "../../../state/commands/args.ts";
+import { CommandError } from "../../../state/keyspace/errors.ts";
+import type { Relay, RelayEvents, RelayedSession } from "../cluster-api.ts";
+import { type ConnectionServer, type PauseReason, pauseReasons } from "../connection-api.ts";
+import type { ClientConnection, TableEntry } from "../context.ts";
+import { specFor } from "./command-checks.ts";
+
+/** Commands are sent at the end of a tick, or earlier at this size. */
+const collectedBytesMax = 64 * 1024;
+/** Server commands that belong to the data or to a transaction. */
+const leaderCommands = new Set([
+  "acl|deluser",
+  "acl|load",
+  "acl|setuser",
+  "discard",
+  "exec",
+  "memory|usage",
+  "migrate",
+  "multi",
+  "unwatch",
+  "wait",
+  "watch",
+]);
+
+const noLeader =
+  "CLUSTERDOWN no node leads the cluster at the moment; the command was not executed, try again";
+
+/** The connection of the client to this node. */
+export interface RelayedConnection extends ClientConnection {
+  /** Begins and ends a pending write, which stands for all commands under way. */
+  submitted(): void;
+  completed(count: number): void;
+  /** Writes replies. @returns false if the client is slow: `drained` follows. */
+  forward(replies: Buffer, isWhole: boolean): boolean;
+  resume(from: PauseReason): void;
+  /** Pauses the parser until `resume`. */
+  pause(reason: PauseReason): void;
+}
+
+export class ClientRelay implements RelayEvents {
+  /** The leader has not answered all commands. */
+  inFlight = false;
+  private readonly client: RelayedConnection;
+  private readonly server: ConnectionServer;
+  private relay: Relay | null = null;
+  private isOpen = false;
+  private readonly requests = new RequestWriter();
+  /** A transaction is open at the leader. */
+  private transaction = false;
+  /** The leader watches keys for the client. */
+  private watches = false;
+  /** EXEC is under way. It may change the database. */
+  private executes = false;
+  /** The session at the leader. */
+  private known: RelayedSession | null = null;
+  /** Replies that the client has not taken yet. */
+  private unread = 0;
+  private refused = false;
+  /** Called at the next event of the relay. */
+  private wake: () => void = () => {};
+
+  constructor(client: RelayedConnection, server: ConnectionServer) {
+    this.client = client;
+    this.server = server;
+  }
+
+  /** True if the leader has to run the command. RESET also ends the session there. */
+  needs(entry: TableEntry, args: Args): boolean {
+    if (entry.name === "reset" && !this.inFlight) this.close();
+    if (entry.name === "config|set") return this.changesShared(args);
+    if (entry.spec === null) return leaderCommands.has(entry.name);
+    const writes = entry.isWrite || specFor(entry, args) !== entry.spec;
+    return writes || !this.client.session.localReads || !this.server.cluster!.view.mayReadLocally;
+  }
+
+  /** True if CONFIG SET names a parameter that all nodes share. */
+  private changesShared(args: Args): boolean {
+    const { names } = this.server.engine.sharedSettings;
+    for (let i = 0; i < args.count; i += 2)
+      if (names.includes(args.beginning(i, 64).toLowerCase())) return true;
+    return false;
+  }
+
+  /**
+   * Sends a command of an open transaction without any checks, because the leader must see wrong
+   * commands, too: they abort the transaction.
+   * @param entry - Null for an unknown command.
+   * @returns false if this node has to run the command itself.
+   */
+  continues(entry: TableEntry | null, args: Args): boolean {
+    if (!this.transaction || entry?.name === "reset" || entry?.name === "quit") return false;
+    this.submit(entry, args);
+    return true;
+  }
+
+  /**
+   * Error for the command if no leader was found in time; else null. MULTI succeeds on this node
+   * all the same. Every command of that transaction is refused, also if there is a leader again:
+   * otherwise the rest of a pipeline would run without a transaction.
+   */
+  refusal(): string | null {
+    const refused = this.refused || this.client.session.transaction !== null;
+    this.refused = false;
+    return refused ? noLeader : null;
+  }
+
+  /** False: the command must wait until `resume(pauseReasons.leader)`. */
+  ready(): boolean {
+    if (this.relay === null) this.open();
+    return this.isOpen;
+  }
+
+  private open(): void {
+    this.known = this.present;
+    this.relay = this.server.cluster!.relay(this.known, this);
+  }
+
+  private get present(): RelayedSession {
+    const { protocol, address, localAddress, session } = this.client;
+    const { db, name, user, tracking } = session;
+    const tracked = tracking && {
+      mode: tracking.mode,
+      prefixes: tracking.prefixes,
+      ignoresOwn: tracking.ignoresOwn,
+      caching: tracking.caching,
+    };
+    return { user: user.name, address, localAddress, name, db, protocol, tracking: tracked };
+  }
+
+  /** Tells the leader what commands of this node have changed, such as SELECT. */
+  private update(): void {
+    const { protocol, session } = this.client;
+    const { db, name, tracking } = session;
+    const known = this.known as RelayedSession;
+    const isSame = db === known.db && protocol === known.protocol && name === known.name;
+    const isTracked = tracking !== null || known.tracking !== null;
+    if (isSame && session.user.name === known.user && !isTracked) return;
+    const { present } = this;
+    if (isTracked && JSON.stringify(present) === JSON.stringify(known)) return;
+    this.flush();
+    this.known = present;
+    this.relay?.update(present);
+  }
+
+  /** See `ClientConnection.synchronize`. */
+  async synchronize(): Promise<void> {
+    while (!this.ready()) {
+      await this.event();
+      const text = this.refusal();
+      if (text !== null) throw new CommandError(text);
+    }
+    this.update();
+    this.begin();
+    // The leader answers an empty message, too.
+    this.relay?.send(Buffer.alloc(0));
+    while (this.inFlight) await this.event();
+  }
+
+  private event(): Promise<void> {
+    return new Promise((resolve) => {
+      this.wake = resolve;
+    });
+  }
+
+  private begin(): void {
+    if (this.inFlight) return;
+    this.inFlight = true;
+    this.client.submitted();
+  }
+
+  /** Sends a command. `flush` must follow in the same tick. */
+  submit(entry: TableEntry | null, args: Args): void {
+    const { requests } = this;
+    if (!this.transaction) {
+      this.update();
+      this.endCaching();
+    }
+    // The name lies before `args`.
+    requests.addParsed(args.buffer, args.starts, args.ends, args.first + args.count);
+    this.begin();
+    if (entry !== null) this.note(entry.name);
+    if (requests.length >= collectedBytesMax) this.flush();
+  }
+
+  /** CLIENT CACHING is valid for one command, also at the leader. */
+  private endCaching(): void {
+    const { tracking } = this.known as RelayedSession;
+    if (tracking === null || tracking.caching === null) return;
+    this.known = { ...(this.known as RelayedSession), tracking: { ...tracking, caching: null } };
+  }
+
+  /** Follows the transaction of the client. */
+  private note(name: string): void {
+    if (name === "multi") this.transaction = true;
+    else if (name === "watch") this.watches = true;
+    else if (name === "exec" || name === "discard") {
+      this.executes ||= this.transaction;
+      this.transaction = this.watches = false;
+    } else if (name === "unwatch" && !this.transaction) this.watches = false;
+  }
+
+  flush(): void {
+    const { relay, requests } = this;
+    if (relay === null || requests.length === 0) return;
+    relay.send(requests.take());
+    if (relay.congested) this.client.pause(pauseReasons.leader);
+  }
+
+  opened(): void {
+    this.isOpen = true;
+    this.client.resume(pauseReasons.leader);
+    this.wake();
+  }
+
+  writable(): void {
+    this.client.resume(pauseReasons.leader);
+  }
+
+  replies(bytes: Buffer, isWhole: boolean): void {
+    this.unread += bytes.length;
+    if (this.client.forward(bytes, isWhole)) this.drained();
+  }
+
+  changed(keys: readonly string[] | null): void {
+    this.server.tracking.report(this.client, keys);
+  }
+
+  answered(db: number): void {
+    const { client } = this;
+    if (!this.inFlight || this.requests.length > 0) return;
+    if (this.executes) {
+      client.session.db = db;
+      this.known = { ...(this.known as RelayedSession), db };
+    }
+    this.inFlight = this.executes = false;
+    client.completed(1);
+    this.wake();
+  }
+
+  /** Called when the client has taken all replies. */
+  drained(): void {
+    const { unread } = this;
+    this.unread = 0;
+    if (unread > 0) this.relay?.consumed(unread);
+  }
+
+  closed(error: StrongroomError | null): void {
+    // The values that a client has cached would become stale unnoticed.
+    const tracks = this.isOpen && this.client.session.tracking !== null;
+    const holdsState = this.inFlight || this.transaction || this.watches || tracks;
+    this.relay = null;
+    this.isOpen = false;
+    this.unread = 0;
+    if (error === null || holdsState) this.client.kill();
+    else {
+      this.refused = isStrongroomError(error, "CLUSTER_NO_LEADER");
+      this.client.resume(pauseReasons.leader);
+    }
+    this.wake();
+  }
+
+  /** Ends the session at the leader, as RESET and the end of the connection do. */
+  close(): void {
+    this.relay?.close();
+    this.relay = null;
+    this.isOpen = this.inFlight = this.transaction = this.watches = false;
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Decides whether a command is refused: the checks of processCommand in Redis 7.0 (server.c), in
+ * the same order and with the same texts. Quoted parts of the request are truncated, and are
+ * latin1.
+ * @module
+ */
+import { isLoopbackEndpoint } from "../../../base/address.ts";
+import type { Args } from "../../../state/commands/args.ts";
+import type { CommandSpec } from "../../../state/commands/command.ts";
+import { arityFits, arityText } from "../../../state/commands/errors.ts";
+import type { ConnectionServer } from "../connection-api.ts";
+import type { ClientConnection, ServerContext, Session, TableEntry } from "../context.ts";
+import { permissionError } from "./permissions.ts";
+import { needsPassword, subscriptions } from "./session.ts";
+import { isRedirection, slotError } from "./slots.ts";
+
+/** Maximum number of request bytes that an error quotes. */
+const quotedBytesMax = 128;
+
+/** Ends at the first NUL, like a C string. */
+function quoted(buffer: Buffer, start: number, end: number, bytesMax: number): string {
+  const text = buffer.toString("latin1", start, Math.min(end, start + bytesMax));
+  const zero = text.indexOf("\0");
+  return zero < 0 ? text : text.slice(0, zero);
+}
+
+/** False for a container such as XGROUP: only its subcommand shows whether it writes. */
+export function isPlainData({ server, subcommands }: TableEntry): boolean {
+  return server === null && subcommands === null;
+}
+
+/** The spec with which a data command runs: XREAD with BLOCK has one of its own. */
+export function specFor({ spec }: TableEntry, args: Args): CommandSpec {
+  const { blocking } = spec!;
+  return blocking?.isMeant(args) === true ? blocking.spec : spec!;
+}
+
+/** True for an EXEC without writes. It has no log entry, so the engine replies at once. */
+export function isReadingExec({ name }: TableEntry, { transaction }: Session): boolean {
+  return transaction !== null && name === "exec" && !transaction.writes;
+}
+
+/**
+ * True if the name of a command is the first word of an HTTP request. A browser may have been
+ * tricked into sending it (cross-protocol scripting).
+ */
+export function isHttp(buffer: Buffer, start: number, end: number): boolean {
+  return /^(post|host:)$/i.test(buffer.toString("latin1", start, Math.min(end, start + 32)));
+}
+
+/** `buffer` contains all arguments. The command name comes first. */
+export function unknownCommand(
+  buffer: Buffer,
+  starts: readonly number[],
+  ends: readonly number[],
+  argc: number,
+): string {
+  const name = quoted(buffer, starts[0], ends[0], quotedBytesMax);
+  let args = "";
+  for (let i = 1; i < argc && args.length < quotedBytesMax; i++)
+    args += `'${quoted(buffer, starts[i], ends[i], quotedBytesMax - args.length)}' `;
+  return `ERR unknown command '${name}', with args beginning with: ${args}`;
+}
+
+/** The reason why a command cannot run. */
+export interface Refusal {
+  readonly entry: TableEntry;
+  readonly text: string;
+}
+
+/** Finds the subcommand and moves `args` past its name. */
+export function subcommandOf(entry: TableEntry, args: Args): TableEntry | Refusal {
+  if (entry.subcommands === null || args.count === 0) return entry;
+  const name = args.length(0) > 32 ? "" : args.text(0).toLowerCase();
+  const found = entry.subcommands.get(name);
+  if (found === undefined) return { entry, text: unknownSubcommand(entry.name, args) };
+  if (!arityFits(found.arity, args.count)) return { entry: found, text: arityText(found.name) };
+  args.first++;
+  args.count--;
+  return found;
+}
+
+function unknownSubcommand(container: string, args: Args): string {
+  const name = quoted(args.buffer, args.start(0), args.end(0), quotedBytesMax);
+  return `ERR unknown subcommand '${name}'. Try ${container.toUpperCase()} HELP.`;
+}
+
+const subscribedCommands = new Set([
+  "ping",
+  "subscribe",
+  "ssubscribe",
+  "sunsubscribe",
+  "unsubscribe",
+  "psubscribe",
+  "punsubscribe",
+  "quit",
+  "reset",
+]);
+
+/** These belong to the node to which the client is connected. It cannot run them at EXEC. */
+const sessionCommands = new Set([
+  "auth",
+  "client|reply",
+  "client|setinfo",
+  "client|setname",
+  "client|tracking",
+  "hello",
+  "monitor",
+  "psubscribe",
+  "ssubscribe",
+  "subscribe",
+]);
+
+const debugRefused =
+  "ERR DEBUG command not allowed. If the enable-debug-command option is set to " +
+  '"local", you can run it from a local connection, otherwise you need to set this option ' +
+  "in the configuration file, and then restart the server.";
+
+/** As `rejectReason`, for a data command on a connection that needs no other checks. */
+export function plainRefusal(
+  server: ConnectionServer,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): string | null {
+  const denied = permissionError(server, client, entry, args, "run");
+  return denied ?? slotError(server, client, entry, args);
+}
+
+/** The complete error text; null if the command may run or be queued. */
+export function rejectReason(
+  server: ConnectionServer,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): string | null {
+  const { session } = client;
+  if (entry.name === "debug" && !debugAllowed(server, client)) return debugRefused;
+  if (entry.server?.refusal !== undefined) return entry.server.refusal;
+  if (needsPassword(server.users, session) && !entry.flags.has("no_auth"))
+    return "NOAUTH Authentication required.";
+  const notInMulti =
+    entry.flags.has("no_multi") || (client.relayed && sessionCommands.has(entry.name));
+  if (session.transaction !== null && notInMulti)
+    return "ERR Command not allowed inside a transaction";
+  const moment = session.transaction === null ? "run" : "queue";
+  const denied = permissionError(server, client, entry, args, moment);
+  if (denied !== null) return denied;
+  const elsewhere = slotError(server, client, entry, args);
+  if (elsewhere !== null) return elsewhere;
+  if (server.lacksReplicas && writes(session, entry))
+    return "NOREPLICAS Not enough good replicas to write.";
+  if (client.protocol === 2 && subscriptions(session) > 0 && !subscribedCommands.has(entry.name))
+    return (
+      `ERR Can't execute '${entry.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / ` +
+      "PING / QUIT / RESET are allowed in this context"
+    );
+  // Redis treats a MONITOR client as a replica.
+  if (session.monitor && (mayReplicate(entry) || entry.flags.has("readonly")))
+    return "ERR Replica can't interact with the keyspace";
+  return null;
+}
+
+/** The reply if EXEC was refused. A client must see whether another node has to run it. */
+export function execRefusal(reason: string): string {
+  if (isRedirection(reason)) return reason;
+  return `EXECABORT Transaction discarded because of: ${reason.replace(/^ERR /, "")}`;
+}
+
+/** True for a write, and for an EXEC with one. */
+function writes(session: Session, entry: TableEntry): boolean {
+  return entry.name === "exec" ? session.transaction?.writes === true : entry.flags.has("write");
+}
+
+/** Writes, also MIGRATE, and the commands with Redis's flag CMD_MAY_REPLICATE. */
+export function mayReplicate(entry: TableEntry): boolean {
+  return entry.isWrite || ["publish", "spublish", "migrate"].includes(entry.name);
+}
+
+/** True if CLIENT PAUSE WRITE delays this command. */
+export function isHeldAsWrite(session: Session, entry: TableEntry): boolean {
+  return entry.name === "exec" ? session.transaction?.replicates === true : mayReplicate(entry);
+}
+
+function debugAllowed(server: ServerContext, client: ClientConnection): boolean {
+  const setting = server.settings.get("enable-debug-command");
+  if (setting === "yes") return true;
+  return setting === "local" && (client.unix || isLoopbackEndpoint(client.address));
+}
+
+const notQueued = new Set(["exec", "discard", "multi", "watch", "quit", "reset"]);
+
+/** True if an open transaction queues this command. */
+export function isQueued(entry: TableEntry): boolean {
+  return !notQueued.has(entry.name);
+}

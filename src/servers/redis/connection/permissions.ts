@@ -1,0 +1,96 @@
+/**
+ * Refuses commands that the user of a connection may not run, with the texts of Redis 7.0, and
+ * notes them in ACL LOG.
+ * @module
+ */
+import { denialText, deniedOptionText } from "../../../state/acl/refusal.ts";
+import type { Denial } from "../../../state/acl/selector.ts";
+import { Args } from "../../../state/commands/args.ts";
+import type { ScriptDenial } from "../../../state/machine/script-permissions.ts";
+import { describe } from "../client-info.ts";
+import type { ConnectionServer } from "../connection-api.ts";
+import type { ClientConnection, ServerContext, TableEntry } from "../context.ts";
+import type { Client, QueuedCommand } from "../engine-api.ts";
+import { mayRead, notesReads } from "../tracking.ts";
+
+const changed =
+  "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC " +
+  "call. This command is no longer allowed for the following reason: ";
+const changedReasons: Record<Denial["reason"], string> = {
+  command: "no permission to execute the command or subcommand",
+  key: "no permission to touch the specified keys",
+  channel: "no permission to access one of the channels used as arguments",
+};
+
+/** Ends the wait of a client whose user may no longer run the blocking command. */
+export function recheckWait(server: ConnectionServer, client: ClientConnection): void {
+  const waiting = server.engine.blocked.commandOf(client as unknown as Client);
+  const entry = waiting === null ? undefined : server.entryOf.get(waiting.spec);
+  if (waiting === null || entry === undefined) return;
+  if (client.session.user.denial(entry.access, waiting.args) !== null) client.unblock("forbidden");
+}
+
+/** When the command is checked: before it runs, before MULTI queues it, or by EXEC. */
+export type Moment = "run" | "queue" | "exec";
+
+/** The error text; null if the user may run the command. */
+export function permissionError(
+  server: ServerContext,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+  moment: Moment,
+): string | null {
+  const { user } = client.session;
+  if (user.unrestricted || entry.flags.has("no_auth")) return null;
+  const denial = user.denial(entry.access, args);
+  if (denial === null) {
+    const option = moment === "queue" ? null : user.deniedOption(entry.access, args);
+    return option === null ? null : deniedOptionText(option);
+  }
+  const { reason, at } = denial;
+  server.aclLog.note(
+    {
+      reason,
+      context: moment === "run" ? "toplevel" : "multi",
+      object: reason === "command" ? entry.name : args.beginning(at, 1024),
+      user: user.name,
+    },
+    describe({ server, client, args }, client),
+    server.nowMs,
+  );
+  return moment === "exec" ? changed + changedReasons[reason] : denialText(denial, entry.name);
+}
+
+/** Notes a command that a script called, and that its user may not run. */
+export function noteScriptDenial(
+  server: ServerContext,
+  client: ClientConnection,
+  denial: ScriptDenial,
+): void {
+  const line = describe({ server, client, args: new Args() }, client);
+  server.aclLog.note({ ...denial, context: "lua" }, line, server.nowMs);
+}
+
+/**
+ * The commands of a transaction for EXEC. The user's permissions may have changed since they were
+ * queued. A forbidden command becomes its error. Reads are marked for CLIENT TRACKING.
+ */
+export function checkedAgain(
+  server: ConnectionServer,
+  client: ClientConnection,
+  commands: readonly QueuedCommand[],
+): readonly QueuedCommand[] {
+  const { user, tracking } = client.session;
+  if (user.unrestricted && tracking === null) return commands;
+  const name = user.unrestricted ? null : user.name;
+  return commands.map((queued) => {
+    const command = { ...queued, user: name };
+    const entry = command.spec === null ? undefined : server.entryOf.get(command.spec);
+    if (entry === undefined) return command;
+    const text = permissionError(server, client, entry, command.args, "exec");
+    if (text !== null) return { ...command, spec: null, local: (reply) => reply.error(text) };
+    const isNoted = mayRead(entry) && notesReads(client.session);
+    return isNoted ? { ...command, isNoted } : command;
+  });
+}

@@ -1,0 +1,70 @@
+/**
+ * Keeps the replies of one connection in order. Counts submitted and completed writes, and queues
+ * every reply that must follow a pending write.
+ * @module
+ */
+import type { Args } from "../../../state/commands/args.ts";
+import type { TableEntry } from "../context.ts";
+import type { RecordedReply } from "./recorded-reply.ts";
+
+/** A command that waits until its connection may run it. */
+export interface WaitingCommand {
+  readonly entry: TableEntry;
+  readonly args: Args;
+  /** MONITOR clients have seen the command. */
+  readonly shown: boolean;
+}
+
+/** A recorded reply, or a read that runs when its turn comes. */
+export interface Deferred {
+  /** Number of completed submissions at which its turn comes. */
+  readonly after: number;
+  readonly recorded: RecordedReply | null;
+  readonly entry: TableEntry | null;
+  readonly args: Args | null;
+  readonly db: number;
+}
+
+export class ReplyQueue {
+  /** Number of submissions to the engine. */
+  submitted = 0;
+  /** Number of submissions that have replied. */
+  completed = 0;
+  private deferred: Deferred[] = [];
+  private at = 0;
+
+  /** True if no submission is pending and no reply waits. */
+  get idle(): boolean {
+    return this.submitted === this.completed && this.at === this.deferred.length;
+  }
+
+  get waiting(): number {
+    return this.deferred.length - this.at;
+  }
+
+  deferReply(recorded: RecordedReply): void {
+    this.deferred.push({ after: this.submitted, recorded, entry: null, args: null, db: 0 });
+  }
+
+  deferRead(entry: TableEntry, args: Args, db: number): void {
+    this.deferred.push({ after: this.submitted, recorded: null, entry, args, db });
+  }
+
+  /** Removes and returns the next item whose turn has come; null if there is none. */
+  nextReady(): Deferred | null {
+    if (this.at === this.deferred.length) return null;
+    const item = this.deferred[this.at];
+    if (item.after > this.completed) return null;
+    this.at++;
+    if (this.at === this.deferred.length) {
+      this.deferred = [];
+      this.at = 0;
+    }
+    return item;
+  }
+
+  clear(): void {
+    this.deferred = [];
+    this.at = 0;
+  }
+}

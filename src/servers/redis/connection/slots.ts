@@ -1,0 +1,94 @@
+/**
+ * Sends clients to the node that owns the hash slot of their keys, as in Redis Cluster. Only a
+ * cluster with several groups needs this. The check must happen in the tick in which a command is
+ * submitted, because the slot may be given away later.
+ * @module
+ */
+import {
+  crossing,
+  dividedRefusal,
+  joinSlots,
+  noSlot,
+  slotOfKeys,
+} from "../../../state/acl/slots.ts";
+import type { Args } from "../../../state/commands/args.ts";
+import { slotOf } from "../../../state/commands/slot.ts";
+import type { ConnectionServer } from "../connection-api.ts";
+import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
+
+const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
+const down = "CLUSTERDOWN Hash slot not served; the command was not executed, try again";
+
+/** True for an error that tells the client to ask another node, or the same one later. */
+export function isRedirection(error: string): boolean {
+  return /^(MOVED|CROSSSLOT|CLUSTERDOWN) /.test(error);
+}
+
+/** The slot of the commands that EXEC would run. */
+function slotOfTransaction(server: ConnectionServer, { commands }: Transaction): number {
+  let slot = noSlot;
+  for (const { spec, args } of commands) {
+    const entry = spec === null ? undefined : server.entryOf.get(spec);
+    if (entry !== undefined) slot = joinSlots(slot, slotOfKeys(entry.access, args));
+  }
+  return slot;
+}
+
+/**
+ * True if this node takes a command on the slots of its group. While nobody leads, the command
+ * waits here, as in a cluster with one group.
+ */
+function isServed(
+  { relays, cluster }: ConnectionServer,
+  { session }: ClientConnection,
+  entry: TableEntry,
+): boolean {
+  if (!relays) return true;
+  const { leader = null, self } = cluster?.view ?? {};
+  if (leader?.alive !== true || leader.incarnation === self?.incarnation) return true;
+  if (entry.access.keySpecs[0]?.flags === "not_key") return true;
+  const writes = entry.name === "exec" ? session.transaction?.writes : entry.flags.has("write");
+  return session.localReads && writes !== true && cluster?.view.mayReadLocally === true;
+}
+
+/** Redirects the client to the leader of the group that owns the slot. */
+function redirection({ cluster, engine }: ConnectionServer, slot: number): string {
+  const isOwn = engine.slots.table?.[slot] === 1;
+  const groups = cluster?.view.groups ?? null;
+  const other = groups?.all.find(({ group, slots }) => group !== groups.own && slots[slot] === 1);
+  const leader = isOwn ? cluster?.view.leader : other?.leader;
+  if (leader?.alive === true) return `MOVED ${slot} ${leader.clientAddress}`;
+  void groups?.refresh();
+  return down;
+}
+
+/** The error text for a command whose keys belong to other nodes; null: this node may run it. */
+export function slotError(
+  server: ConnectionServer,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): string | null {
+  // Commands that wait for the end of a move are checked again afterwards.
+  return server.pause.holds(false) ? null : presentSlotError(server, client, entry, args);
+}
+
+/** As `slotError`, also while clients are paused. */
+export function presentSlotError(
+  server: ConnectionServer,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): string | null {
+  const { table } = server.engine.slots;
+  if (table === null) return null;
+  const { transaction, watches } = client.session;
+  const isExec = entry.name === "exec" && transaction !== null;
+  // Another node knows whether the watched key has changed since.
+  const gone = isExec && watches.find(({ key }) => table[slotOf(key)] === 0);
+  if (gone) return redirection(server, slotOf(gone.key));
+  const slot = isExec ? slotOfTransaction(server, transaction) : slotOfKeys(entry.access, args);
+  if (slot === crossing) return crossSlot;
+  const isHere = slot === noSlot || (table[slot] === 1 && isServed(server, client, entry));
+  return isHere ? dividedRefusal(entry.access, args) : redirection(server, slot);
+}

@@ -1,0 +1,46 @@
+/**
+ * Received bytes that wait because the client does not read its replies. A client may send its
+ * whole pipeline before it reads anything. If the server stopped reading, both would wait forever.
+ * @module
+ */
+import { detachBuffer } from "../../../base/bytes.ts";
+
+/** Blocks avoid one buffer for each small piece. */
+const blockBytes = 64 * 1024;
+
+export class WaitingInput {
+  /** Number of waiting bytes. */
+  bytes = 0;
+  private blocks: Buffer[] = [];
+  /** Number of used bytes in the last block. */
+  private end = 0;
+
+  /** Copies `chunk[start, end)`. */
+  add(chunk: Buffer, start: number, end: number): void {
+    this.bytes += end - start;
+    for (let at = start; at < end; ) {
+      if (this.blocks.length === 0 || this.end === blockBytes) {
+        this.blocks.push(Buffer.allocUnsafeSlow(blockBytes));
+        this.end = 0;
+      }
+      const copied = chunk.copy(this.blocks.at(-1) as Buffer, this.end, at, end);
+      this.end += copied;
+      at += copied;
+    }
+  }
+
+  /** Removes and returns the oldest block; null if there is none. */
+  take(): Buffer | null {
+    const block = this.blocks.shift();
+    if (block === undefined) return null;
+    const part = this.blocks.length === 0 ? block.subarray(0, this.end) : block;
+    this.bytes -= part.length;
+    return part;
+  }
+
+  clear(): void {
+    for (const block of this.blocks) detachBuffer(block);
+    this.blocks = [];
+    this.bytes = 0;
+  }
+}

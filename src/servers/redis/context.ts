@@ -1,0 +1,361 @@
+/**
+ * Types that connections, the dispatcher and the commands in this folder share. These commands
+ * concern a connection or the server. They access data only through the engine.
+ * @module
+ */
+
+import type { AuditDetail } from "../../audit/event.ts";
+import type { RespLimits } from "../../resp/limits.ts";
+import type { Reply } from "../../resp/reply.ts";
+import type { ChannelUse, CommandAccess } from "../../state/acl/access.ts";
+import type { User } from "../../state/acl/user.ts";
+import type { Args } from "../../state/commands/args.ts";
+import type { CommandSpec, KeyRange, KeySpec } from "../../state/commands/command.ts";
+import type { AclFile } from "./acl-file.ts";
+import type { AclLog } from "./acl-log.ts";
+import type { ClusterAccess, TrackedReads } from "./cluster-api.ts";
+import type { Engine, QueuedCommand, WaitEnd, WatchToken } from "./engine-api.ts";
+import type { Host } from "./host.ts";
+import type { Latency } from "./latency.ts";
+import type { OutputLimits } from "./output-limits.ts";
+import type { UserDirectory } from "./users.ts";
+
+/** A transaction between MULTI and EXEC. */
+export interface Transaction {
+  readonly commands: QueuedCommand[];
+  /** Database of the next queued command. A queued SELECT changes it. */
+  db: number;
+  /** Size of the queued arguments in bytes. */
+  bytes: number;
+  /** A command could not be queued, so EXEC replies EXECABORT. */
+  aborted: boolean;
+  /** A queued command may change data. */
+  writes: boolean;
+  /** CLIENT PAUSE WRITE delays one of the queued commands. */
+  replicates: boolean;
+  /** A queued command changes the session at EXEC. */
+  local: boolean;
+}
+
+/** State that the client has set. RESET restores the initial state. */
+export interface Session {
+  db: number;
+  name: string;
+  libName: string;
+  libVersion: string;
+  /** The default user until AUTH, even if that one needs a password. */
+  user: User;
+  authenticated: boolean;
+  transaction: Transaction | null;
+  watches: WatchToken[];
+  /** READONLY: reads do not wait for a barrier. */
+  localReads: boolean;
+  noEvict: boolean;
+  noTouch: boolean;
+  monitor: boolean;
+  /** Null: CLIENT TRACKING is off. */
+  tracking: Tracking | null;
+  /** Mode of CLIENT REPLY. */
+  replies: "on" | "off" | "skip";
+  /** Channel names are latin1 text, one character per byte. */
+  readonly channels: Set<string>;
+  readonly patterns: Set<string>;
+  readonly shardChannels: Set<string>;
+}
+
+/** What a connection holds in memory, in bytes. */
+export interface ClientMemory {
+  /** Received, and part of no command yet. */
+  readonly queryBytes: number;
+  /** Buffer for incomplete commands, without the bytes in it. */
+  readonly queryRoomBytes: number;
+  /** Arguments of a command that waits. */
+  readonly argumentBytes: number;
+  /** Replies that the client has not received: all, and those not yet passed to the socket. */
+  readonly outputBytes: number;
+  readonly replyBytes: number;
+  /** Number of writes without a reply. */
+  readonly inFlight: number;
+  /** The connection reads from its socket. */
+  readonly reading: boolean;
+}
+
+/** A connection, as far as commands use it. */
+export interface ClientConnection {
+  readonly id: number;
+  readonly session: Session;
+  /** "127.0.0.1:1234", or the path of the Unix socket followed by ":0". */
+  readonly address: string;
+  readonly localAddress: string;
+  readonly unix: boolean;
+  readonly fd: number;
+  /** The client is connected to another node, which sends its commands here. */
+  readonly relayed: boolean;
+  readonly sinceMs: number;
+  activeMs: number;
+  /** RESP version of the replies: 2 or 3. */
+  protocol: 2 | 3;
+  /** Name of the last command, "client|list". */
+  lastCommand: string;
+  readonly stats: ClientMemory;
+  /** True while the client waits in a blocking command. */
+  readonly blocked: boolean;
+  /** See `Engine.blocked`. */
+  unblock(end: WaitEnd, done?: (ended: boolean) => void): boolean;
+  /** For pub/sub messages and MONITOR lines. */
+  readonly out: Reply;
+  /** Call this after writing to `out` outside a command of this connection. */
+  wake(): void;
+  /** For a relayed client: tells its node which keys have changed; null: all keys. */
+  changed(keys: readonly string[] | null): void;
+  /**
+   * Resolves when the leader, which runs the reads of this client, knows its session.
+   * @throws CommandError if no node leads.
+   */
+  synchronize(): Promise<void>;
+  /** Passes the transaction to the engine, which writes the reply. */
+  submitExec(transaction: Transaction, watches: WatchToken[]): void;
+  /** Discards replies while `muted`. */
+  mute(muted: boolean): void;
+  /** Call this after a session change that affects the checks of later commands. */
+  refresh(): void;
+  /** Closes the connection after all replies are sent. */
+  closeAfterReplies(): void;
+  /** Closes the connection at once. */
+  kill(): void;
+}
+
+/** Statistics of one command for INFO commandstats. */
+export interface CommandStats {
+  calls: number;
+  /** Number of reads that ran. Chooses those that are timed. */
+  runs: number;
+  usec: number;
+  rejected: number;
+  failed: number;
+}
+
+/** One call of a server command. `args` begin after the command name (and subcommand). */
+export interface Call {
+  readonly server: ServerContext;
+  readonly client: ClientConnection;
+  readonly args: Args;
+  readonly reply: Reply;
+}
+
+/** A command that concerns a connection or the server. */
+export interface ServerCommand {
+  /** Lower case. For a subcommand, only its own part. */
+  readonly name: string;
+  /** As in Redis. For a subcommand, the container counts, too. */
+  readonly arity: number;
+  /** Flags that COMMAND INFO reports. */
+  readonly flags: readonly string[];
+  readonly keys?: KeyRange;
+  readonly keySpecs?: readonly KeySpec[];
+  /** Positions of the keys in the arguments, for a command with "movablekeys". */
+  findKeys?(args: Args): number[];
+  /** Channels among the arguments, which ACL rules may forbid. */
+  readonly channels?: ChannelUse;
+  readonly tips?: readonly string[];
+  /** Group in Redis ("connection", "server", "transactions", "pubsub"). */
+  readonly group: string;
+  readonly since: string;
+  readonly summary: string;
+  readonly complexity: string;
+  /**
+   * `at-once`: independent of data and of pending writes. Runs when it is parsed; its reply is sent
+   * in order. `in-order`: runs after all earlier commands have replied.
+   */
+  readonly when: "at-once" | "in-order";
+  readonly subcommands?: readonly ServerCommand[];
+  /** True if the reply is asynchronous, which is not allowed inside a transaction. */
+  answersLater?(args: Args, server: ServerContext): boolean;
+  /** If defined, the audit log records each call with this detail. It must hold no user data. */
+  audited?(call: Omit<Call, "reply">): AuditDetail | null;
+  /** The promise of `run` never resolves. The audit log records the command when it starts. */
+  readonly endsProcess?: true;
+  /** Error with which the command is refused before it is queued. */
+  readonly refusal?: string;
+  /** Error that EXEC returns instead of running the command. */
+  readonly refusedInExec?: string;
+  /** Writes one reply, at the latest when the promise resolves. @throws CommandError instead. */
+  run?(call: Call): void | Promise<void>;
+}
+
+/** A row of the command table. */
+export interface TableEntry {
+  /** Full name, "client|list". */
+  readonly name: string;
+  readonly arity: number;
+  readonly flags: ReadonlySet<string>;
+  /** Calls become part of the log. */
+  readonly isWrite: boolean;
+  readonly access: CommandAccess;
+  /** A data command, or null. */
+  readonly spec: CommandSpec | null;
+  /** A server command, or null. */
+  readonly server: ServerCommand | null;
+  /** Subcommands of a container by lower-case name. */
+  readonly subcommands: ReadonlyMap<string, TableEntry> | null;
+  readonly stats: CommandStats;
+  /** Measure the duration, because the command may be slow enough for the slow log. */
+  readonly timed: boolean;
+}
+
+export interface CommandTable {
+  /** The command with this name in any case; null if there is none. */
+  find(buffer: Buffer, start: number, end: number): TableEntry | null;
+  byName(name: string): TableEntry | null;
+  readonly entries: readonly TableEntry[];
+  /** The entries, each followed by its subcommands. */
+  readonly all: readonly TableEntry[];
+}
+
+/** One entry of SLOWLOG GET. */
+export interface SlowEntry {
+  readonly id: number;
+  readonly unixSeconds: number;
+  readonly usec: number;
+  readonly args: readonly string[];
+  readonly address: string;
+  readonly name: string;
+}
+
+/** Counters for INFO stats; CONFIG RESETSTAT clears them. */
+export interface ServerStats {
+  connections: number;
+  commands: number;
+  inputBytes: number;
+  outputBytes: number;
+  rejected: number;
+  errors: number;
+  reads: number;
+  writes: number;
+  /** Time that active expiry took. */
+  expiryMs: number;
+}
+
+export interface SettingChange {
+  /** In lower case. */
+  readonly name: string;
+  readonly value: string;
+}
+
+/** CONFIG parameters by lower-case name, as text. */
+export interface Settings {
+  readonly names: readonly string[];
+  get(name: string): string | null;
+  /** @returns null, or the error text. */
+  set(name: string, value: string): string | null;
+  /**
+   * Sets parameters that all replicas share, with values that were checked. Resolves when the
+   * change is durable. @throws CommandError if the node does not accept writes.
+   */
+  share(changes: readonly SettingChange[]): Promise<void>;
+  /**
+   * Called after a CONFIG SET of `names`, even if the values are the same. Reads the files again.
+   * @returns null, or the error text.
+   */
+  apply(names: readonly string[]): string | null;
+  reset?(): void;
+}
+
+export interface PubSub {
+  /** Delivers the message. @returns the number of subscribers. */
+  publish(channel: string, message: Buffer): number;
+  publishShard(channel: string, message: Buffer): number;
+  subscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;
+  unsubscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;
+  dropAll(client: ClientConnection): void;
+  names(kind: SubscriptionKind): string[];
+  count(kind: SubscriptionKind, name: string): number;
+  readonly patternCount: number;
+}
+
+export type SubscriptionKind = "channels" | "patterns" | "shardChannels";
+
+/** The mode of CLIENT TRACKING ON. */
+export interface Tracking extends TrackedReads {
+  /** Id of the connection that gets the messages; 0: the client itself. */
+  readonly redirect: number;
+  /** The connection `redirect` is gone. */
+  isBroken: boolean;
+  caching: boolean | null;
+}
+
+/** The keys that clients with a cache have read, and the prefixes that interest them. */
+export interface TrackingTable {
+  /** `tracking-table-max-keys`; 0: no limit. */
+  keysMax: number;
+  readonly counts: Readonly<Record<"clients" | "keys" | "items" | "prefixes", number>>;
+  /** Replaces the client's mode. */
+  enable(client: ClientConnection, tracking: Tracking): void;
+  disable(client: ClientConnection): void;
+  /** Tells a client of changes that the leader has reported. */
+  report(client: ClientConnection, keys: readonly string[] | null): void;
+  /** Notes the keys of a command that runs now. */
+  note(client: ClientConnection, access: CommandAccess, args: Args): void;
+}
+
+/** CLIENT PAUSE. */
+export interface PauseState {
+  /** Number of connections whose next command waits. */
+  readonly waitingCount: number;
+  begin(ms: number, writesOnly: boolean): void;
+  end(): void;
+  /** Delays commands of all clients until the returned function is called, once. */
+  hold(commands: "writes" | "all"): () => void;
+  /** True if the next command of the connection waits. */
+  has(connection: object): boolean;
+}
+
+/** Everything that belongs to the server rather than to one connection. */
+export interface ServerContext {
+  readonly engine: Engine;
+  /** Null on a node without other nodes. */
+  readonly cluster: ClusterAccess | null;
+  /** Another node leads the cluster and runs the commands that access data. */
+  readonly relays: boolean;
+  readonly host: Host;
+  readonly table: CommandTable;
+  readonly clients: ReadonlyMap<number, ClientConnection>;
+  readonly settings: Settings;
+  readonly limits: RespLimits;
+  readonly outputLimits: OutputLimits;
+  readonly stats: ServerStats;
+  readonly errorCounts: Map<string, number>;
+  readonly slowLog: SlowEntry[];
+  readonly latency: Latency;
+  /** Applies new thresholds of `latency` to the code that measures durations. */
+  latencySettingsChanged(): void;
+  readonly audit: {
+    /**
+     * @param user - Undefined if there is no user with the given name.
+     * @param error - Text of the error reply; null if the password was right.
+     */
+    login(client: ClientConnection, user: User | undefined, error: string | null): void;
+  };
+  readonly pubsub: PubSub;
+  readonly monitors: Set<ClientConnection>;
+  readonly pause: PauseState;
+  readonly runId: string;
+  readonly startMs: number;
+  /** Wall clock in ms, updated at most once per tick. */
+  readonly nowMs: number;
+  /** `min-replicas-to-write`, and `min-replicas-max-lag` in seconds. */
+  readonly replicas: { countMin: number; lagMax: number };
+  /** Writes are refused, because fewer replicas are connected than `replicas` asks for. */
+  readonly lacksReplicas: boolean;
+  readonly tracking: TrackingTable;
+  readonly users: UserDirectory;
+  readonly aclLog: AclLog;
+  /** The file of ACL SAVE and LOAD; null if there is none. */
+  readonly aclFile: AclFile | null;
+  /** CONFIG RESETSTAT. */
+  resetStats(): void;
+  /** DEBUG SET-ACTIVE-EXPIRE. Keys do not expire during CLIENT PAUSE either. */
+  setActiveExpiry(on: boolean): void;
+  /** Changes of `stats` in the last second. */
+  readonly rates: Readonly<Record<"commands" | "inputBytes" | "outputBytes", number>>;
+}

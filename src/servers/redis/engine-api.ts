@@ -1,0 +1,7 @@
+/**
+ * The interface between connections and the node. It is defined in `node`, which implements it and
+ * must not import this folder.
+ * @module
+ */
+export type * from "../../replica/api/engine-api.ts";
+export { pipelinePrefetchMax } from "../../replica/api/engine-api.ts";

@@ -1,0 +1,53 @@
+/**
+ * The environment of the Redis layer: clocks, randomness, digests, timers, connections to other
+ * servers and process statistics. `net` implements it on Node, tests in memory.
+ * @module
+ */
+import type { Clock, Random } from "../../base/ports.ts";
+
+export interface ProcessStats {
+  readonly pid: number;
+  readonly rssBytes: number;
+  readonly rssBytesPeak: number;
+  readonly heapBytes: number;
+  /** `heapBytes` and the free part of the heap. */
+  readonly heapReservedBytes: number;
+  /** CPU time in seconds since the start: of all threads, and of the one that runs commands. */
+  readonly cpuUser: number;
+  readonly cpuSystem: number;
+  readonly cpuUserMain: number;
+  readonly cpuSystemMain: number;
+  readonly totalMemoryBytes: number;
+  /** "Linux 6.1 x86_64" */
+  readonly system: string;
+  readonly executable: string;
+}
+
+/** A connection to another server. Both methods reject with an error that has a `code`. */
+export interface Peer {
+  write(bytes: Uint8Array): Promise<void>;
+  /** The next received bytes; null after the other side has ended. */
+  read(): Promise<Buffer | null>;
+  close(): void;
+}
+
+export interface Host {
+  readonly clock: Clock;
+  readonly random: Random;
+  sha256(data: Uint8Array): Buffer;
+  /** Only for data digests that are compared with those of Redis, never for secrets. */
+  sha1(data: Uint8Array): Buffer;
+  /** Runs `job` once after the current callback of the event loop, before other I/O. */
+  tick(job: () => void): void;
+  /** Runs `job` once after `ms`. @returns a function that cancels it. */
+  later(ms: number, job: () => void): () => void;
+  processStats(): ProcessStats;
+  /** DEBUG SLEEP: blocks the whole process. */
+  block(ms: number): void;
+  /** Connects to another server. The connection fails after `idleMsMax` without traffic. */
+  connect(host: string, port: number, idleMsMax: number): Promise<Peer>;
+  /** Reports that the server closed a connection because of a limit. */
+  disconnected(address: string, reason: string): void;
+  /** Reports a bug that occurred while a command ran. The report holds no user data. */
+  report(error: unknown): void;
+}

@@ -1,0 +1,68 @@
+/**
+ * Writes the lines of MONITOR. Passwords and administrative commands are not shown.
+ * @module
+ */
+import type { Args } from "../../../state/commands/args.ts";
+import type { ClientConnection, ServerContext, TableEntry } from "../context.ts";
+import { nameWords } from "./name-words.ts";
+import { isSecret, redacted } from "./redaction.ts";
+
+/** Maximum number of bytes shown of one argument. */
+const argumentBytesMax = 64 * 1024;
+
+/** Quotes a string like sdscatrepr of Redis, without control bytes. */
+function quote(text: string): string {
+  let out = '"';
+  for (const character of text) {
+    const code = character.charCodeAt(0);
+    const short = { '"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t" }[character];
+    if (short !== undefined) out += short;
+    else if (code === 7) out += "\\a";
+    else if (code === 8) out += "\\b";
+    else if (code < 32 || code > 126) out += `\\x${code.toString(16).padStart(2, "0")}`;
+    else out += character;
+  }
+  return `${out}"`;
+}
+
+/** An argument, truncated to `argumentBytesMax`. */
+function shown(args: Args, i: number): string {
+  const over = args.length(i) - argumentBytesMax;
+  const text = quote(args.beginning(i, argumentBytesMax));
+  return over > 0 ? `${text}... (${over} more bytes)` : text;
+}
+
+/** The line for a command; null if the command is not shown. */
+function monitorLine(
+  server: ServerContext,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): string | null {
+  const hidden = entry.flags.has("admin") || entry.flags.has("skip_monitor");
+  if (hidden || entry.name === "quit") return null;
+  const seconds = Math.floor(server.nowMs / 1000);
+  const micros = Math.floor((server.nowMs % 1000) * 1000);
+  const words = nameWords(entry.name, args).map(quote);
+  for (let i = 0; i < args.count; i++)
+    words.push(isSecret(entry.name, args, i) ? quote(redacted) : shown(args, i));
+  const from = client.unix ? `unix:${client.localAddress}` : client.address;
+  const time = `${seconds}.${micros.toString().padStart(6, "0")}`;
+  return `${time} [${client.session.db} ${from}] ${words.join(" ")}`;
+}
+
+export function showToMonitors(
+  server: ServerContext,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): void {
+  const line = monitorLine(server, client, entry, args);
+  if (line === null) return;
+  for (const monitor of server.monitors) {
+    // In Redis a client no longer counts as a monitor when its own RESET is shown.
+    if (monitor === client && entry.name === "reset") continue;
+    monitor.out.simple(line);
+    monitor.wake();
+  }
+}

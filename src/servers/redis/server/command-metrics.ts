@@ -1,0 +1,25 @@
+/**
+ * Collects the metrics of the server: connections, bytes, and calls per command. Command names come
+ * from the command table, never from client input.
+ * @module
+ */
+import type { CommandMetrics } from "../../../replica/metrics.ts";
+import type { RedisServer } from "./server.ts";
+
+export function commandMetrics(server: RedisServer): CommandMetrics {
+  const { stats, clients, table } = server;
+  const commands = table.all.map(({ name, stats: { calls, failed, rejected } }) => ({
+    name,
+    calls,
+    failed,
+    rejected,
+  }));
+  return {
+    connections: clients.size,
+    connectionsTotal: stats.connections,
+    rejectedTotal: stats.rejected,
+    inputBytes: stats.inputBytes,
+    outputBytes: stats.outputBytes,
+    commands,
+  };
+}

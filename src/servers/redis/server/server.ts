@@ -1,0 +1,398 @@
+/**
+ * The state that all connections share: command table, settings, statistics, pub/sub, and the lists
+ * of connections to resume or flush at the end of the tick. It does not access sockets.
+ * @module
+ */
+import { type Audit, noAudit } from "../../../audit/event.ts";
+import { isLoopbackEndpoint } from "../../../base/address.ts";
+import { callsPerSample } from "../../../base/sampling.ts";
+import { defaultRespLimits } from "../../../resp/limits.ts";
+import { BufferPool } from "../../../resp/pool.ts";
+import type { Reply } from "../../../resp/reply.ts";
+import type { Args } from "../../../state/commands/args.ts";
+import type { CommandSpec } from "../../../state/commands/command.ts";
+import { CommandError } from "../../../state/keyspace/errors.ts";
+import type { AclFile } from "../acl-file.ts";
+import { AclLog } from "../acl-log.ts";
+import { ClientAudit, type TellOutcome } from "../audit.ts";
+import type { ClusterAccess } from "../cluster-api.ts";
+import type { ServerOptions } from "../config/options.ts";
+import { makeSettings } from "../config/settings.ts";
+import { Connection } from "../connection/connection.ts";
+import { copyArgs } from "../connection/copy-args.ts";
+import { queueCommand } from "../connection/transactions.ts";
+import {
+  type ConnectionServer,
+  type ParkedConnection,
+  pauseReasons,
+  type Transport,
+} from "../connection-api.ts";
+import type {
+  ClientConnection,
+  CommandTable,
+  PubSub,
+  ServerStats,
+  Settings,
+  SlowEntry,
+  TableEntry,
+  Transaction,
+} from "../context.ts";
+import type { Client, Engine, LatencyEvent, LatencySink } from "../engine-api.ts";
+import type { Host } from "../host.ts";
+import { Latency } from "../latency.ts";
+import { showToMonitors } from "../monitor/monitor.ts";
+import { noteSlow } from "../monitor/slowlog.ts";
+import { OutputLimits } from "../output-limits.ts";
+import { PipelinePrefetch } from "../pipeline-prefetch.ts";
+import { ClientTracking } from "../tracking.ts";
+import { UserDirectory } from "../users.ts";
+import { ClientPause } from "./client-pause.ts";
+import { makeTable } from "./command-table.ts";
+import { serverCommands } from "./commands.ts";
+import { observeEngine } from "./engine-change.ts";
+import { followLeadership, lacksReplicas } from "./leadership.ts";
+import { PubSubChannels } from "./pubsub.ts";
+import { maxClientsText, protectedText } from "./refusals.ts";
+import { resetStatistics } from "./reset-statistics.ts";
+import { applyUserChange } from "./user-changes.ts";
+
+/** Interval for the rates of INFO and the checks of all clients. */
+const sampleMs = 1000;
+
+export class RedisServer implements ConnectionServer, LatencySink {
+  engine: Engine;
+  readonly cluster: ClusterAccess | null;
+  relays = false;
+  isDivided = false;
+  readonly host: Host;
+  readonly table: CommandTable;
+  readonly clients = new Map<number, Connection>();
+  readonly limits = defaultRespLimits();
+  readonly outputLimits = new OutputLimits();
+  readonly settings: Settings;
+  readonly stats: ServerStats = {
+    connections: 0,
+    commands: 0,
+    inputBytes: 0,
+    outputBytes: 0,
+    rejected: 0,
+    errors: 0,
+    reads: 0,
+    writes: 0,
+    expiryMs: 0,
+  };
+  readonly errorCounts = new Map<string, number>();
+  readonly slowLog: SlowEntry[] = [];
+  readonly latency = new Latency();
+  readonly prefetch: PipelinePrefetch;
+  readonly audit: ClientAudit;
+  readonly pubsub: PubSub = new PubSubChannels();
+  readonly monitors = new Set<ClientConnection>();
+  readonly pause: ClientPause;
+  readonly runId: string;
+  readonly startMs: number;
+  nowMs: number;
+  readonly users: UserDirectory;
+  readonly tracking: ClientTracking;
+  readonly aclLog = new AclLog();
+  readonly aclFile: AclFile | null;
+  readonly replicas = { countMin: 0, lagMax: 10 };
+  /** Sockets in a TLS handshake. They count as connections. */
+  handshakes = 0;
+  readonly rates = { commands: 0, inputBytes: 0, outputBytes: 0 };
+
+  readonly entryOf = new Map<CommandSpec, TableEntry>();
+  /** The pool to which written buffers return. */
+  readonly buffers = new BufferPool();
+  private ready: ParkedConnection[] = [];
+  private toFlush: ParkedConnection[] = [];
+  private ticking = false;
+  /** The clock was read in this tick. */
+  private touched = false;
+  private readonly busyClients = new Set<ParkedConnection>();
+  /** DEBUG SET-ACTIVE-EXPIRE. */
+  expires = true;
+  private lastId = 0;
+  private slowId = 0;
+  /** Values of `stats` at the last sample. */
+  private readonly sampled = { commands: 0, inputBytes: 0, outputBytes: 0 };
+  private stopTimer: () => void = () => {};
+
+  constructor(options: {
+    readonly engine: Engine;
+    readonly cluster?: ClusterAccess | null;
+    readonly host: Host;
+    readonly commands: readonly CommandSpec[];
+    readonly settings: ServerOptions;
+    readonly audit?: Audit | undefined;
+    readonly auditLogins?: boolean | undefined;
+  }) {
+    this.audit = new ClientAudit(options.audit ?? noAudit, options.auditLogins ?? false);
+    this.engine = options.engine;
+    this.cluster = options.cluster ?? null;
+    this.prefetch = new PipelinePrefetch(this);
+    this.host = options.host;
+    this.aclFile = options.settings.aclFile ?? null;
+    this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
+    this.table = makeTable(options.commands, serverCommands);
+    this.tracking = new ClientTracking(this);
+    this.users = new UserDirectory(options.engine.users, options.host);
+    this.users.onChange = (name) => applyUserChange(this, name);
+    this.runId = options.host.random.bytes(20).toString("hex");
+    this.startMs = this.nowMs = options.host.clock.nowMs();
+    this.settings = makeSettings(this, options.settings);
+    this.engine.onReady = () => this.engineReady();
+    observeEngine(this);
+    for (const entry of this.table.all)
+      for (const spec of [entry.spec, entry.spec?.blocking?.spec])
+        if (spec) this.entryOf.set(spec, entry);
+    this.sample();
+    followLeadership(this);
+  }
+
+  /** Creates a connection. If it is refused, returns the text to send before closing the socket. */
+  connect(transport: Transport): Connection | string {
+    this.refreshClock();
+    if (this.isFull) {
+      this.stats.rejected++;
+      return maxClientsText;
+    }
+    if (this.isProtected && !transport.unix && !isLoopbackEndpoint(transport.address)) {
+      this.stats.rejected++;
+      this.audit.denied(transport.address);
+      return protectedText;
+    }
+    this.stats.connections++;
+    return this.add(transport);
+  }
+
+  /** Creates a connection without the checks of `connect`. */
+  add(transport: Transport): Connection {
+    const connection = new Connection(this, transport, ++this.lastId, this.buffers);
+    this.clients.set(connection.id, connection);
+    return connection;
+  }
+
+  get isFull(): boolean {
+    return this.clients.size + this.handshakes >= Number(this.settings.get("maxclients"));
+  }
+
+  /** Counts a socket that was closed before it became a connection. */
+  refused(): void {
+    this.stats.rejected++;
+  }
+
+  private get isProtected(): boolean {
+    return this.users.default.nopass && this.settings.get("protected-mode") === "yes";
+  }
+
+  /** Closes all connections and timers. */
+  close(): void {
+    this.stopTimer();
+    this.engine.onReady = null;
+    this.engine.probe.sink = null;
+    for (const client of [...this.clients.values()]) client.kill();
+    this.pause.end();
+  }
+
+  get lacksReplicas(): boolean {
+    return lacksReplicas(this);
+  }
+
+  get guardsAll(): boolean {
+    return this.relays || this.monitors.size > 0 || this.pause.active || this.lacksReplicas;
+  }
+
+  /** Reads the clock, at most once per tick. */
+  refreshClock(): void {
+    if (this.touched) return;
+    this.touched = true;
+    this.nowMs = this.host.clock.nowMs();
+    this.scheduleTick();
+  }
+
+  resetStats(): void {
+    this.sampled.commands = this.sampled.inputBytes = this.sampled.outputBytes = 0;
+    resetStatistics(this);
+  }
+
+  resumeAtTickEnd(connection: ParkedConnection): void {
+    this.ready.push(connection);
+    this.scheduleTick();
+  }
+
+  flushAtTickEnd(connection: ParkedConnection): void {
+    this.toFlush.push(connection);
+    this.scheduleTick();
+  }
+
+  private scheduleTick(): void {
+    if (this.ticking) return;
+    this.ticking = true;
+    this.host.tick(this.tick);
+  }
+
+  private readonly tick = (): void => {
+    this.ticking = this.touched = false;
+    const { ready } = this;
+    if (ready.length > 0) {
+      this.ready = [];
+      for (let i = 0; i < ready.length; i++) ready[i].turn();
+    }
+    const { toFlush } = this;
+    if (toFlush.length === 0) return;
+    this.toFlush = [];
+    for (let i = 0; i < toFlush.length; i++) toFlush[i].flush();
+  };
+
+  awaitEngine(connection: ParkedConnection): void {
+    this.busyClients.add(connection);
+  }
+
+  private engineReady(): void {
+    this.host.tick(() => {
+      const waiting = [...this.busyClients];
+      this.busyClients.clear();
+      for (const client of waiting) client.resume(pauseReasons.engineBusy);
+    });
+  }
+
+  setActiveExpiry(on: boolean): void {
+    this.expires = on;
+    this.engine.setActiveExpiry(on && !this.pause.active);
+  }
+
+  forget(connection: Connection): void {
+    this.clients.delete(connection.id);
+    this.pubsub.dropAll(connection);
+    this.monitors.delete(connection);
+    this.tracking.disable(connection);
+    this.busyClients.delete(connection);
+    this.pause.forget(connection);
+  }
+
+  feedMonitors(client: ClientConnection, entry: TableEntry, args: Args): void {
+    showToMonitors(this, client, entry, args);
+  }
+
+  queue(
+    client: ClientConnection,
+    transaction: Transaction,
+    entry: TableEntry,
+    args: Args,
+  ): string | null {
+    return queueCommand(this, client, transaction, entry, copyArgs(args));
+  }
+
+  run(client: ClientConnection, entry: TableEntry, args: Args, reply: Reply): Promise<void> | null {
+    const calls = this.callsToTime(entry);
+    const begin = calls > 0 ? this.host.clock.monotonicMs() : 0;
+    const tell = this.audit.begins(entry, { server: this, client, args });
+    let pending: Promise<void> | null = null;
+    try {
+      pending = entry.server!.run!({ server: this, client, args, reply }) ?? null;
+      if (pending === null || entry.server!.endsProcess) tell?.(null);
+    } catch (error) {
+      this.fail(entry, error, reply, tell);
+    }
+    if (calls > 0) this.timed(client, entry, args, begin, calls);
+    if (pending === null || entry.server!.endsProcess) return pending;
+    return pending.then(
+      () => tell?.(null),
+      (error) => this.fail(entry, error, reply, tell),
+    );
+  }
+
+  private fail(entry: TableEntry, error: unknown, reply: Reply, tell: TellOutcome | null): void {
+    const text = this.errorText(error);
+    tell?.(text);
+    this.countError(entry, text);
+    reply.error(text);
+  }
+
+  errorText(error: unknown): string {
+    if (error instanceof CommandError) return error.message;
+    this.host.report(error);
+    return "ERR internal error";
+  }
+
+  countError(entry: TableEntry | null, text: string): void {
+    if (entry !== null) entry.stats.failed++;
+    this.stats.errors++;
+    const code = text.split(" ", 1)[0];
+    if (this.errorCounts.size < 64 || this.errorCounts.has(code))
+      this.errorCounts.set(code, (this.errorCounts.get(code) ?? 0) + 1);
+  }
+
+  callsToTime(entry: TableEntry): number {
+    if (entry.timed || this.engine.probe.closely) return 1;
+    return callsPerSample(++entry.stats.runs);
+  }
+
+  timed(
+    client: ClientConnection,
+    entry: TableEntry,
+    args: Args,
+    beginMs: number,
+    calls: number,
+  ): void {
+    this.recordDuration(client, entry, this.host.clock.monotonicMs() - beginMs, () => args, calls);
+  }
+
+  /** Records the duration of a write or a command of a transaction, measured by the engine. */
+  ran(client: Client, spec: CommandSpec, ms: number, args: () => Args, calls: number): void {
+    const entry = this.entryOf.get(spec);
+    // A write of the node itself, such as that of CONFIG SET, belongs to no connection.
+    if (entry === undefined) return;
+    this.recordDuration(client as unknown as ClientConnection, entry, ms, args, calls);
+  }
+
+  event(name: LatencyEvent, ms: number): void {
+    if (name === "expire-cycle") this.stats.expiryMs += ms;
+    this.latency.note(name, ms, this.host.clock.nowMs());
+  }
+
+  private recordDuration(
+    client: ClientConnection,
+    entry: TableEntry,
+    ms: number,
+    args: () => Args,
+    calls: number,
+  ): void {
+    const { latency } = this;
+    const usec = Math.round(ms * 1000);
+    entry.stats.usec += usec * calls;
+    latency.count(entry, ms, calls);
+    if (latency.thresholdMs > 0 && !entry.flags.has("skip_slowlog"))
+      latency.note(entry.flags.has("fast") ? "fast-command" : "command", ms, this.nowMs);
+    if (latency.slowUsec < 0 || usec < latency.slowUsec) return;
+    noteSlow(this, { id: this.slowId++, client, entry, args: args(), usec });
+  }
+
+  latencySettingsChanged(): void {
+    const { latency } = this;
+    const { probe } = this.engine;
+    probe.closely = latency.closely;
+    probe.monitoring = latency.thresholdMs > 0;
+  }
+
+  /** Runs once per second: updates the rates and closes idle or slow clients. */
+  private sample(): void {
+    this.stopTimer = this.host.later(sampleMs, () => {
+      for (const name of ["commands", "inputBytes", "outputBytes"] as const) {
+        this.rates[name] = this.stats[name] - this.sampled[name];
+        this.sampled[name] = this.stats[name];
+      }
+      this.endIdle();
+      for (const client of [...this.clients.values()]) client.enforceOutputLimit();
+      this.sample();
+    });
+  }
+
+  private endIdle(): void {
+    const seconds = Number(this.settings.get("timeout"));
+    if (seconds === 0) return;
+    this.refreshClock();
+    for (const client of [...this.clients.values()]) client.endIfIdle(this.nowMs - seconds * 1000);
+  }
+}

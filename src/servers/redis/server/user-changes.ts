@@ -1,0 +1,34 @@
+/**
+ * Applies changed ACL rules to the connections of a user. Connections of a deleted user are closed,
+ * and those that are subscribed to a channel which is forbidden now.
+ * @module
+ */
+import { User } from "../../../state/acl/user.ts";
+import { recheckWait } from "../connection/permissions.ts";
+import type { ConnectionServer } from "../connection-api.ts";
+import type { ClientConnection, Session } from "../context.ts";
+import { defaultName } from "../users.ts";
+
+/** Called while the change is applied, so connections are closed later. */
+export function applyUserChange(server: ConnectionServer, name: string): void {
+  const user = server.users.get(name);
+  const ended: ClientConnection[] = [];
+  for (const client of server.clients.values()) {
+    const { session } = client;
+    if (session.user.name === name) {
+      // Until it is closed, a connection of a deleted user may do nothing.
+      session.user = user ?? new User(name);
+      if (user === undefined || !allowsSubscriptions(user, session)) ended.push(client);
+      else if (client.blocked) recheckWait(server, client);
+    } else if (name !== defaultName) continue;
+    client.refresh();
+  }
+  if (ended.length > 0) server.host.later(0, () => ended.forEach((client) => void client.kill()));
+}
+
+function allowsSubscriptions(user: User, session: Session): boolean {
+  const allows = (names: ReadonlySet<string>, isPattern: boolean): boolean =>
+    [...names].every((each) => user.allowsChannel(Buffer.from(each, "latin1"), isPattern));
+  const { channels, patterns, shardChannels } = session;
+  return allows(channels, false) && allows(patterns, true) && allows(shardChannels, false);
+}

@@ -1,0 +1,363 @@
+/**
+ * For tests of connections: an in-memory node, clock and sockets. Writes are applied only when the
+ * test calls `apply`, which simulates a slow log.
+ * @module
+ */
+import { createHash } from "node:crypto";
+import type { Reply } from "../../../resp/reply.ts";
+import type { Args } from "../../../state/commands/args.ts";
+import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
+import { changesNothing } from "../../../state/commands/dispatch.ts";
+import { commands } from "../../../state/commands/table.ts";
+import { OracleKeyspace } from "../../../state/commands/testing/oracle.ts";
+import { type LimitName, limitNames } from "../../../state/keyspace/encoding-limits.ts";
+import { CommandError } from "../../../state/keyspace/errors.ts";
+import type { ClusterAccess } from "../cluster-api.ts";
+import type { ServerOptions } from "../config/options.ts";
+import type { Connection } from "../connection/connection.ts";
+import { copyArgs } from "../connection/copy-args.ts";
+import type { Transport } from "../connection-api.ts";
+import type { Client, Engine, QueuedCommand, WatchToken } from "../engine-api.ts";
+import type { Host } from "../host.ts";
+import { RedisServer } from "../server/server.ts";
+import { FakeSlots } from "./slots.ts";
+import { FakeUsers } from "./users.ts";
+
+interface Pending {
+  readonly client: Client;
+  run(reply: Reply): void;
+}
+
+export class FakeEngine implements Engine {
+  busy = false;
+  onReady: (() => void) | null = null;
+  readonly databaseCount = 16;
+  readonly settings = { names: [], get: () => null, set: () => null };
+  readonly blocked = { count: 0, has: () => false, commandOf: () => null, end: () => false };
+  readonly users = new FakeUsers();
+  readonly slots = new FakeSlots();
+  holdClients = () => () => {};
+  readonly sharedSettings: Engine["sharedSettings"] = {
+    names: limitNames,
+    get: (name) => String(this.keyspace.limits.values[name as LimitName]),
+    set: async (changes) => {
+      for (const [name, value] of changes)
+        this.keyspace.limits.set(name as LimitName, BigInt(value));
+    },
+  };
+  readonly keyEvents: Engine["keyEvents"] = {
+    scripts: null,
+    select: () => {},
+    watchChanges: () => {},
+  };
+  readonly probe: Engine["probe"] = {
+    sink: null,
+    closely: false,
+    sampling: false,
+    monitoring: false,
+  };
+  lastCheckpointMs = 0;
+  checkpointing = false;
+  checkpoints: (() => void)[] = [];
+  stopped = false;
+  readonly keyspace = new OracleKeyspace();
+  readonly pending: Pending[] = [];
+  /** Reads wait for a barrier. */
+  barrier = false;
+  readonly barred: Client[] = [];
+  /** Keys that were announced to the engine, grouped by call. */
+  readonly prefetched: string[][] = [];
+
+  private perform(spec: CommandSpec, db: number, args: Args, reply: Reply): void {
+    const context = { keyspace: this.keyspace, db: this.keyspace.database(db) };
+    spec.run(context, spec.parse(args), reply);
+  }
+
+  write(client: Client, spec: CommandSpec, db: number, args: Args): void {
+    spec.parse(args);
+    const copy = copyArgs(args);
+    this.pending.push({ client, run: (reply) => this.perform(spec, db, copy, reply) });
+  }
+
+  prefetch(buffer: Buffer, starts: Int32Array, ends: Int32Array, _: Int32Array, count: number) {
+    const keys = Array.from({ length: count }, (_key, n) =>
+      buffer.toString("latin1", starts[n], ends[n]),
+    );
+    this.prefetched.push(keys);
+  }
+
+  changesNothing(spec: CommandSpec, db: number, args: Args): boolean {
+    const context = { keyspace: this.keyspace, db: this.keyspace.database(db) };
+    return changesNothing(spec, context, args);
+  }
+
+  read(spec: CommandSpec, db: number, args: Args, reply: Reply): void {
+    this.perform(spec, db, args, reply);
+  }
+
+  mayRead(client: Client): boolean {
+    if (!this.barrier) return true;
+    this.barred.push(client);
+    return false;
+  }
+
+  exec(client: Client, queue: readonly QueuedCommand[], watches: readonly WatchToken[]): void {
+    const run = (reply: Reply): void => {
+      if (watches.some((watch) => this.version(watch) !== this.tokens.get(watch))) {
+        reply.nilArray();
+        return;
+      }
+      reply.array(queue.length);
+      for (const { spec, db, args, local } of queue)
+        if (spec === null) local?.(reply);
+        else answer(reply, () => this.perform(spec, db, args, reply));
+    };
+    // As in the real engine: a transaction without writes has no log entry and runs at once.
+    if (queue.some(({ spec }) => isWrite(spec))) {
+      this.pending.push({ client, run });
+      return;
+    }
+    run(client.reply);
+    client.completed(1);
+  }
+
+  private readonly tokens = new Map<WatchToken, string>();
+
+  private version({ db, key }: WatchToken): string {
+    return JSON.stringify(this.keyspace.database(db).modified(key));
+  }
+
+  watch(db: number, key: Uint8Array): WatchToken {
+    const token = { db, key: Buffer.from(key) };
+    this.tokens.set(token, this.version(token));
+    return token;
+  }
+
+  /** Applies the oldest writes and replies. */
+  apply(count = Number.POSITIVE_INFINITY): void {
+    for (let done = 0; done < count && this.pending.length > 0; done++) {
+      const { client, run } = this.pending.shift() as Pending;
+      answer(client.reply, () => run(client.reply));
+      client.completed(1);
+    }
+  }
+
+  status(): ReturnType<Engine["status"]> {
+    return {
+      nodeId: "fake",
+      clusterId: "",
+      encryption: true,
+      state: "serving",
+      appliedIndex: 0,
+      durableIndex: 0,
+      log: { first: 1, last: 0, bytes: 0 },
+      store: { bytes: 0, deadBytes: 0, segments: 0 },
+      resident: { bytes: 0, limit: 1, dirtyBytes: 0 },
+      active: { storage: 1, log: 2, index: 3 },
+      keys: [],
+      primitives: "node",
+    };
+  }
+  counters(): ReturnType<Engine["counters"]> {
+    const none = { expiredKeys: 0, evictedKeys: 0, damagedRecords: 0 };
+    return { ...none, stalePercent: 0, expiryLimited: 0, keyspaceHits: 0, keyspaceMisses: 0 };
+  }
+  resetCounters(): void {}
+  databases(): [] {
+    return [];
+  }
+  scripts(): ReturnType<Engine["scripts"]> {
+    const memory = { interpreter: 0, scripts: 0, libraries: 0 };
+    return { scripts: 0, libraries: 0, functions: 0, memory };
+  }
+  checkpoint(): Promise<void> {
+    return new Promise((resolve) => this.checkpoints.push(resolve));
+  }
+  saves(): ReturnType<Engine["saves"]> {
+    return { flushes: 0, lastTookMs: -1, storeFails: false, logFails: false };
+  }
+  setAccessPolicy(): void {}
+  /** The last calls of `setActiveExpiry`. */
+  readonly expiry: boolean[] = [];
+  setActiveExpiry(on: boolean): void {
+    this.expiry.push(on);
+  }
+  evictAll(): Promise<void> {
+    return Promise.resolve();
+  }
+  async shutdown(): Promise<void> {
+    this.stopped = true;
+  }
+}
+
+function answer(reply: Reply, run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    reply.error(error.message);
+  }
+}
+
+/** The time changes only through `advance`. */
+class FakeHost implements Host {
+  ms = 1_700_000_000_000;
+  readonly bugs: unknown[] = [];
+  private jobs: (() => void)[] = [];
+  private timers: { at: number; job: () => void }[] = [];
+  readonly clock = {
+    nowMs: () => this.ms,
+    monotonicMs: () => this.ms,
+    sinceBootMs: () => this.ms,
+  };
+  readonly random = { bytes: (length: number) => Buffer.alloc(length, 7) };
+
+  sha256(data: Uint8Array): Buffer {
+    return createHash("sha256").update(data).digest();
+  }
+  sha1(data: Uint8Array): Buffer {
+    return createHash("sha1").update(data).digest();
+  }
+  tick(job: () => void): void {
+    this.jobs.push(job);
+  }
+  later(ms: number, job: () => void): () => void {
+    const timer = { at: this.ms + ms, job };
+    this.timers.push(timer);
+    return () => {
+      this.timers = this.timers.filter((other) => other !== timer);
+    };
+  }
+  /** Runs all jobs for the end of the tick, and the jobs that they add. */
+  settle(): void {
+    for (let job = this.jobs.shift(); job !== undefined; job = this.jobs.shift()) job();
+  }
+  advance(ms: number): void {
+    this.ms += ms;
+    const due = this.timers.filter(({ at }) => at <= this.ms);
+    this.timers = this.timers.filter(({ at }) => at > this.ms);
+    for (const { job } of due) job();
+    this.settle();
+  }
+  processStats(): ReturnType<Host["processStats"]> {
+    const memory = {
+      rssBytes: 1,
+      rssBytesPeak: 1,
+      heapBytes: 1,
+      heapReservedBytes: 1,
+      totalMemoryBytes: 1,
+    };
+    const cpu = { cpuUser: 0, cpuSystem: 0, cpuUserMain: 0, cpuSystemMain: 0 };
+    return { pid: 1, ...memory, ...cpu, system: "test", executable: "test" };
+  }
+  block(ms: number): void {
+    this.ms += ms;
+  }
+  /** Makes the connections to other servers. */
+  connect: Host["connect"] = () => Promise.reject(new Error("no network"));
+  readonly reasons: string[] = [];
+  disconnected(_address: string, reason: string): void {
+    this.reasons.push(reason);
+  }
+  report(error: unknown): void {
+    this.bugs.push(error);
+  }
+}
+
+export class FakeTransport implements Transport {
+  address = "127.0.0.1:1000";
+  localAddress = "127.0.0.1:6380";
+  unix = false;
+  fd = 9;
+  unsentBytes = 0;
+  get sentMark(): number {
+    return this.unsentBytes;
+  }
+  /** True if the client reads nothing. */
+  stuck = false;
+  reading = true;
+  ended = false;
+  destroyed = false;
+  connection: Connection | null = null;
+  private parts: Buffer[] = [];
+
+  flush(): void {
+    const bytes = this.connection?.writer.take();
+    if (bytes === undefined) return;
+    if (this.stuck) this.unsentBytes += bytes.length;
+    else this.parts.push(bytes);
+  }
+  pause(): void {
+    this.reading = false;
+  }
+  resume(): void {
+    this.reading = true;
+  }
+  end(): void {
+    this.ended = true;
+  }
+  destroy(): void {
+    this.destroyed = true;
+  }
+  /** Text sent since the last call. */
+  sent(): string {
+    const text = Buffer.concat(this.parts).toString("latin1");
+    this.parts = [];
+    return text;
+  }
+}
+
+export class FakeServer {
+  readonly engine = new FakeEngine();
+  readonly host = new FakeHost();
+  readonly redis: RedisServer;
+
+  constructor(settings: ServerOptions = {}, cluster: ClusterAccess | null = null) {
+    const { engine, host } = this;
+    this.redis = new RedisServer({ engine, host, commands, settings, cluster });
+  }
+
+  connect(): FakeClient {
+    const transport = new FakeTransport();
+    const connection = this.redis.connect(transport);
+    if (typeof connection === "string") throw new Error(connection);
+    transport.connection = connection;
+    return new FakeClient(this, connection, transport);
+  }
+}
+
+class FakeClient {
+  readonly server: FakeServer;
+  readonly connection: Connection;
+  readonly transport: FakeTransport;
+
+  constructor(server: FakeServer, connection: Connection, transport: FakeTransport) {
+    this.server = server;
+    this.connection = connection;
+    this.transport = transport;
+  }
+
+  /** Sends commands as inline lines. Applies nothing. */
+  send(...lines: string[]): void {
+    const bytes = Buffer.from(lines.map((line) => `${line}\r\n`).join(""), "latin1");
+    this.connection.receive(bytes, 0, bytes.length);
+    bytes.fill(0);
+    this.server.host.settle();
+  }
+
+  /** Sends commands, applies all writes, and returns all replies. */
+  call(...lines: string[]): string {
+    this.send(...lines);
+    this.settle();
+    return this.transport.sent();
+  }
+
+  settle(): void {
+    const { engine, host } = this.server;
+    host.settle();
+    while (engine.pending.length > 0) {
+      engine.apply();
+      host.settle();
+    }
+  }
+}

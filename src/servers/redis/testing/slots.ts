@@ -1,0 +1,20 @@
+/**
+ * For tests: the slots of a group, in memory.
+ * @module
+ */
+import { allSlots, formatSlots } from "../../../base/slots.ts";
+import type { SlotOwnership } from "../engine-api.ts";
+
+export class FakeSlots implements SlotOwnership {
+  table: Uint8Array | null = null;
+  readonly rows = new Map<string, string>();
+  onChange: () => void = () => {};
+
+  get text(): string {
+    return this.table === null ? allSlots : formatSlots(this.table);
+  }
+
+  change(): Promise<boolean> {
+    return Promise.resolve(false);
+  }
+}

@@ -1,0 +1,242 @@
+/**
+ * Client-side caching: remembers the keys that clients have read, or the prefixes that interest
+ * them, and tells them which keys have changed (https://redis.io/docs/latest/develop/reference/client-side-caching/).
+ * Hazard: a client that is not told of a change keeps a stale value. So each read is noted when it
+ * runs, before any later change of its keys.
+ * @module
+ */
+
+import type { Reply } from "../../resp/reply.ts";
+import type { CommandAccess } from "../../state/acl/access.ts";
+import type { Args } from "../../state/commands/args.ts";
+import { typeOf } from "./client-info.ts";
+import type {
+  ClientConnection,
+  ServerContext,
+  Session,
+  TableEntry,
+  Tracking,
+  TrackingTable,
+} from "./context.ts";
+import type { Client } from "./engine-api.ts";
+
+/** Changed keys with a prefix that have not been announced yet. */
+interface Prefix {
+  readonly clients: Set<ClientConnection>;
+  /** By name: the client that changed the key last. */
+  changed: Map<string, Client | null>;
+}
+
+const channel = "__redis__:invalidate";
+
+/** True if the reads of the next command are noted. */
+export function notesReads({ tracking }: Session): boolean {
+  if (tracking === null || tracking.mode === "broadcast") return false;
+  if (tracking.mode === "optin") return tracking.caching === true;
+  return tracking.mode === "all" || tracking.caching !== false;
+}
+
+/** True if clients may keep values of the command's keys. A script may read all its keys. */
+export function mayRead({ flags, spec }: TableEntry): boolean {
+  return flags.has("readonly") || spec?.runsScripts === true;
+}
+
+/** CLIENT CACHING is valid for one command or one transaction. @param command - Its name. */
+export function endCaching({ tracking, transaction }: Session, command: string): void {
+  if (tracking !== null && transaction === null && !command.startsWith("client|"))
+    tracking.caching = null;
+}
+
+export class ClientTracking implements TrackingTable {
+  /** `tracking-table-max-keys`; 0: no limit. */
+  keysMax = 1_000_000;
+  private readonly server: Pick<ServerContext, "clients" | "host" | "engine" | "relays">;
+  private readonly clients = new Set<ClientConnection>();
+  /** Ids of the clients that have read a key. Most keys have one. */
+  private readonly readers = new Map<string, number | Set<number>>();
+  /** Sum of the numbers of readers. */
+  private items = 0;
+  private readonly prefixes = new Map<string, Prefix>();
+  private isScheduled = false;
+
+  constructor(server: Pick<ServerContext, "clients" | "host" | "engine" | "relays">) {
+    this.server = server;
+  }
+
+  get counts(): TrackingTable["counts"] {
+    const { clients, readers, items, prefixes } = this;
+    return { clients: clients.size, keys: readers.size, items, prefixes: prefixes.size };
+  }
+
+  /** Replaces the client's mode. */
+  enable(client: ClientConnection, tracking: Tracking): void {
+    if (this.clients.size === 0) this.watch();
+    this.clients.add(client);
+    client.session.tracking = tracking;
+    for (const prefix of tracking.prefixes) {
+      const known = this.prefixes.get(prefix) ?? { clients: new Set(), changed: new Map() };
+      known.clients.add(client);
+      this.prefixes.set(prefix, known);
+    }
+    client.refresh();
+  }
+
+  private watch(): void {
+    this.server.engine.keyEvents.watchChanges((keys, by) => this.changed(keys, by));
+  }
+
+  /** Call it when another engine has taken over: changes may have been missed. */
+  restart(): void {
+    if (this.clients.size === 0) return;
+    this.watch();
+    this.changed(null, null);
+  }
+
+  disable(client: ClientConnection): void {
+    const { tracking } = client.session;
+    if (tracking === null) return;
+    for (const prefix of tracking.prefixes) {
+      const known = this.prefixes.get(prefix);
+      known?.clients.delete(client);
+      if (known?.clients.size === 0) this.prefixes.delete(prefix);
+    }
+    client.session.tracking = null;
+    this.clients.delete(client);
+    client.refresh();
+    if (this.clients.size > 0) return;
+    this.clearReaders();
+    this.server.engine.keyEvents.watchChanges(null);
+  }
+
+  /** Notes the keys of a command that runs now. */
+  note(client: ClientConnection, access: CommandAccess, args: Args): void {
+    for (const { at } of access.findKeys(args)) this.addReader(args.text(at), client.id);
+    if (this.keysMax > 0) this.forgetOldest();
+  }
+
+  private addReader(key: string, id: number): void {
+    const known = this.readers.get(key);
+    const before = countOf(known);
+    if (known === undefined) this.readers.set(key, id);
+    else if (typeof known !== "number") known.add(id);
+    else if (known !== id) this.readers.set(key, new Set([known, id]));
+    this.items += countOf(this.readers.get(key)) - before;
+  }
+
+  private clearReaders(): void {
+    this.readers.clear();
+    this.items = 0;
+  }
+
+  /** Announces the keys that were noted first as changed, so that the table can forget them. */
+  private forgetOldest(): void {
+    for (const key of this.readers.keys()) {
+      if (this.readers.size <= this.keysMax) return;
+      this.tellReaders(key, null);
+    }
+  }
+
+  private changed(keys: ReadonlySet<string> | null, by: Client | null): void {
+    if (keys === null) {
+      this.clearReaders();
+      for (const client of this.clients) this.tell(client, null);
+      return;
+    }
+    for (const key of keys) {
+      if (this.readers.size > 0) this.tellReaders(key, by);
+      for (const [prefix, { changed }] of this.prefixes)
+        if (key.startsWith(prefix)) changed.set(key, by);
+    }
+    if (this.prefixes.size === 0 || this.isScheduled) return;
+    this.isScheduled = true;
+    this.server.host.tick(() => this.broadcast());
+  }
+
+  private tellReaders(key: string, by: Client | null): void {
+    const found = this.readers.get(key);
+    if (found === undefined) return;
+    this.readers.delete(key);
+    this.items -= countOf(found);
+    for (const id of typeof found === "number" ? [found] : found) {
+      const client = this.server.clients.get(id);
+      const tracking = client?.session.tracking ?? null;
+      if (client === undefined || tracking === null || tracking.mode === "broadcast") continue;
+      // Others may change the key later, and the client may have kept its own value.
+      if (tracking.ignoresOwn && isSame(client, by)) this.addReader(key, id);
+      else this.tell(client, [key]);
+    }
+  }
+
+  /** Announces the changes of this tick, with one message for each prefix. */
+  private broadcast(): void {
+    this.isScheduled = false;
+    for (const prefix of this.prefixes.values()) {
+      const { changed } = prefix;
+      if (changed.size === 0) continue;
+      prefix.changed = new Map();
+      for (const client of prefix.clients) {
+        const { tracking, user, localReads } = client.session;
+        // The leader tells the others, because it runs their reads.
+        if (this.server.relays && !localReads) continue;
+        const keys = [...changed]
+          .filter(([, by]) => tracking?.ignoresOwn !== true || !isSame(client, by))
+          .map(([key]) => key)
+          .filter((key) => user.unrestricted || user.allowsName(Buffer.from(key, "latin1")));
+        if (keys.length > 0) this.tell(client, keys);
+      }
+    }
+  }
+
+  report(client: ClientConnection, keys: readonly string[] | null): void {
+    if (client.session.tracking !== null) this.tell(client, keys);
+  }
+
+  /** @param keys - Null: all keys. */
+  private tell(client: ClientConnection, keys: readonly string[] | null): void {
+    if (client.relayed) {
+      client.changed(keys);
+      return;
+    }
+    const tracking = client.session.tracking as Tracking;
+    const isRedirected = tracking.redirect !== 0;
+    const target = isRedirected ? this.server.clients.get(tracking.redirect) : client;
+    if (target === undefined) {
+      tracking.isBroken = true;
+      this.tellBroken(client, tracking.redirect);
+      return;
+    }
+    if (target.protocol === 2 && !(isRedirected && typeOf(target) === "pubsub")) return;
+    target.out.unmuted((out) => {
+      out.push(target.protocol === 3 ? 2 : 3);
+      out.bulkText(target.protocol === 3 ? "invalidate" : "message");
+      if (target.protocol === 2) out.bulkText(channel);
+      if (keys === null) out.nil();
+      else writeKeys(out, keys);
+    });
+    target.wake();
+  }
+
+  private tellBroken(client: ClientConnection, redirect: number): void {
+    if (client.protocol === 2) return;
+    client.out.unmuted((out) => {
+      out.push(2);
+      out.bulkText("tracking-redir-broken");
+      out.integer(redirect);
+    });
+    client.wake();
+  }
+}
+
+function countOf(readers: number | Set<number> | undefined): number {
+  if (readers === undefined) return 0;
+  return typeof readers === "number" ? 1 : readers.size;
+}
+
+function isSame(client: ClientConnection, by: Client | null): boolean {
+  return (client as object) === by;
+}
+
+function writeKeys(out: Reply, keys: readonly string[]): void {
+  out.array(keys.length);
+  for (const key of keys) out.bulk(Buffer.from(key, "latin1"));
+}

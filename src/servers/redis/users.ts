@@ -1,0 +1,177 @@
+/**
+ * The ACL users of this node. Their rules are replicated. Only `requirepass` belongs to the node:
+ * it replaces the passwords of the user "default" until a rule changes that user.
+ * @module
+ */
+import { isBlank } from "../../state/acl/selector-rules.ts";
+import { mergeSelectors, User, type UserOptions, withDigest } from "../../state/acl/user.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import type { RowChange } from "../../state/keyspace/stored-rows.ts";
+import type { SharedUsers } from "./engine-api.ts";
+import type { Host } from "./host.ts";
+
+export const defaultName = "default";
+const defaultRules = "on nopass ~* &* +@all";
+const usersMax = 10_000;
+/** Attempts to change a user that others change at the same time. */
+const attemptsMax = 100;
+
+/** Compares in a time that depends only on the lengths. */
+function isEqual(one: string, other: string): boolean {
+  let difference = one.length ^ other.length;
+  for (let n = 0; n < one.length; n++) difference |= one.charCodeAt(n) ^ other.charCodeAt(n);
+  return difference === 0;
+}
+
+export class UserDirectory {
+  readonly options: { openChannels: boolean } & UserOptions = { openChannels: false };
+  private shared: SharedUsers;
+  private readonly host: Pick<Host, "sha256">;
+  private readonly users = new Map<string, User>();
+  /** Digest of `requirepass` ("": no password); null if the stored passwords count. */
+  private required: string | null = null;
+  /** Called with the name of a user whose rules have changed, or who was deleted. */
+  onChange: (name: string) => void = () => {};
+
+  constructor(shared: SharedUsers, host: Pick<Host, "sha256">) {
+    this.shared = shared;
+    this.host = host;
+    for (const name of shared.all.keys()) this.read(name);
+    this.readDefault();
+    this.observe();
+  }
+
+  private observe(): void {
+    this.shared.onChange = (name) => {
+      // The new rules contain the passwords that were valid before.
+      if (name === defaultName) this.required = null;
+      this.refresh(name);
+    };
+  }
+
+  /** Takes all users from `shared` from now on. */
+  use(shared: SharedUsers): void {
+    const before = this.shared.all;
+    const names = new Set([defaultName, ...before.keys(), ...shared.all.keys()]);
+    this.shared = shared;
+    this.observe();
+    for (const name of names)
+      if (before.get(name) !== shared.all.get(name)) {
+        if (name === defaultName) this.required = null;
+        this.refresh(name);
+      }
+  }
+
+  private refresh(name: string): void {
+    if (name === defaultName) this.readDefault();
+    else this.read(name);
+    this.onChange(name);
+  }
+
+  private read(name: string): void {
+    const rules = this.shared.all.get(name);
+    const user = rules === undefined ? null : User.parse(name, rules);
+    if (user === null) this.users.delete(name);
+    else this.users.set(name, user);
+  }
+
+  private readDefault(): void {
+    const rules = this.shared.all.get(defaultName) ?? defaultRules;
+    // Rules of a later version may be unknown here. Then nobody may log in as this user.
+    const user = User.parse(defaultName, rules) ?? new User(defaultName);
+    if (this.required !== null) user.change(this.required === "" ? "nopass" : "resetpass");
+    if (this.required !== null && this.required !== "") user.change(`#${this.required}`);
+    this.users.set(defaultName, user);
+  }
+
+  get default(): User {
+    return this.users.get(defaultName) as User;
+  }
+
+  /** New connections need no password. */
+  get isOpen(): boolean {
+    return this.default.enabled && this.default.nopass;
+  }
+
+  get(name: string): User | undefined {
+    return this.users.get(name);
+  }
+
+  /** All users in the order of their names. */
+  get all(): User[] {
+    return [...this.users.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
+  }
+
+  /** Sets the password of the default user on this node. @param digest - null: no password. */
+  require(digest: Buffer | null): void {
+    this.required = digest?.toString("hex") ?? "";
+    this.refresh(defaultName);
+  }
+
+  /** Null if the user does not exist or is off, or if the password is wrong. */
+  login(name: string, password: Uint8Array): User | null {
+    const digest = this.host.sha256(password).toString("hex");
+    const user = this.users.get(name);
+    if (user === undefined || !user.enabled) return null;
+    let fits = user.nopass;
+    for (const known of user.passwords) if (isEqual(known, digest)) fits = true;
+    return fits ? user : null;
+  }
+
+  /**
+   * Creates or changes a user. An invalid rule changes nothing. Errors never quote passwords.
+   * @param words - Rules of ACL SETUSER.
+   * @throws CommandError
+   */
+  async set(name: string, words: readonly string[]): Promise<void> {
+    if (isBlank(name))
+      throw new CommandError("ERR Usernames can't contain spaces or null characters");
+    const { merged, open } = mergeSelectors(words);
+    if (open !== null)
+      throw new CommandError(`ERR Unmatched parenthesis in acl selector starting at '${open}'.`);
+    await this.change(() => new Map([[name, this.changed(name, merged)]]));
+  }
+
+  private changed(name: string, rules: readonly string[]): User {
+    const known = this.users.get(name);
+    if (known === undefined && this.users.size >= usersMax)
+      throw new CommandError(`ERR there are ${usersMax} users already`);
+    const user = known?.copy(this.options) ?? new User(name, this.options);
+    for (const rule of rules) {
+      const error = user.change(withDigest(rule, this.host.sha256));
+      if (error === null) continue;
+      const shown = /^[<>#!]/.test(rule) ? "(redacted)" : rule;
+      throw new CommandError(`ERR Error in ACL SETUSER modifier '${shown}': ${error}`);
+    }
+    return user;
+  }
+
+  /** Deletes users. @returns the number of those that existed. @throws CommandError */
+  async delete(names: readonly string[]): Promise<number> {
+    if (names.includes(defaultName))
+      throw new CommandError("ERR The 'default' user cannot be removed");
+    let found: string[] = [];
+    await this.change(() => {
+      found = [...new Set(names)].filter((name) => this.users.has(name));
+      return new Map(found.map((name) => [name, null]));
+    });
+    return found.length;
+  }
+
+  /**
+   * Changes users. `edit` returns the new users by name, null for a deleted one. It runs again if
+   * others changed these users at the same time.
+   * @throws CommandError of `edit`, or if the node does not accept writes.
+   */
+  async change(edit: () => ReadonlyMap<string, User | null>): Promise<void> {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const changes: RowChange[] = [];
+      for (const [name, user] of edit()) {
+        const from = this.shared.all.get(name) ?? "";
+        changes.push({ name, from, to: user?.toString() ?? "" });
+      }
+      if (changes.length === 0 || (await this.shared.change(changes))) return;
+    }
+    throw new CommandError("ERR other clients keep changing the same users; try again");
+  }
+}

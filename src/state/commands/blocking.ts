@@ -1,0 +1,75 @@
+/**
+ * Shared code of the blocking commands (BLPOP, BLMOVE, BZPOPMIN …).
+ * @module
+ */
+
+import type { Reply } from "../../resp/reply.ts";
+import { CommandError } from "../keyspace/errors.ts";
+import type { Args } from "./args.ts";
+import type { CommandContext, CommandSpec, Waits } from "./command.ts";
+import { longDoubleIn } from "./long-double.ts";
+
+/** Every blocking command has a timeout. */
+export interface Blocking {
+  readonly timeoutMs: number;
+}
+
+/**
+ * Serves the command, if that is possible now.
+ * @returns false if it is not. Nothing was written then.
+ * @throws CommandError WRONGTYPE for a key of another type before that key.
+ */
+export function serveFirst<Parsed>(
+  waits: Waits<Parsed>,
+  context: CommandContext,
+  parsed: Parsed,
+  reply: Reply,
+): boolean {
+  if (waits.begin !== undefined) return waits.begin(context, parsed, reply);
+  const { db } = context;
+  for (const key of waits.keys(parsed)) {
+    const { length } = waits.type === "list" ? db.list(key) : db.sortedSet(key);
+    if (length === 0) continue;
+    waits.serve(context, parsed, key, reply);
+    return true;
+  }
+  return false;
+}
+
+type Parts<Parsed> = Omit<CommandSpec<Parsed>, "run" | "preload"> & {
+  readonly waits: Waits<Parsed>;
+};
+
+/** Defines a blocking command. In a transaction it replies nil if no key has elements. */
+export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed> {
+  const { waits } = parts;
+  return {
+    ...parts,
+    preload({ db }, parsed, needs) {
+      for (const key of waits.keys(parsed)) needs.read(db, key);
+      if (waits.target !== undefined) needs.read(db, waits.target(parsed));
+    },
+    run(context, parsed, reply) {
+      if (serveFirst(waits, context, parsed, reply)) return;
+      // Redis replies as the command would that does not block: LMOVE, or LMPOP.
+      if (waits.target === undefined) reply.nilArray();
+      else reply.nil();
+    },
+  };
+}
+
+export const timeoutMs = ({ timeoutMs: ms }: Blocking): number => ms;
+
+/**
+ * Argument i as a timeout: seconds, converted to milliseconds and rounded up.
+ * @throws CommandError as Redis 7.0, which takes a timeout above 2^63 ms for a negative one.
+ */
+export function timeoutAt(args: Args, i: number): number {
+  const seconds = longDoubleIn(args.bytes(i));
+  if (seconds === null) throw new CommandError("ERR timeout is not a float or out of range");
+  const { negative, significand, exponent, infinite } = seconds;
+  const ms = infinite ? Number.POSITIVE_INFINITY : Number(significand) * 2 ** exponent * 1000;
+  if (ms >= 2 ** 63 || (negative && ms >= 1)) throw new CommandError("ERR timeout is negative");
+  if (negative || significand === 0n) return 0;
+  return Math.max(1, Math.ceil(ms));
+}

@@ -1,0 +1,51 @@
+/**
+ * Runs a data command: checks the arity, calls `parse` and `run`, and converts a CommandError into
+ * the reply. A command throws before it writes or changes anything, so the error is the complete
+ * reply.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Reply } from "../../resp/reply.ts";
+import { CommandError } from "../keyspace/errors.ts";
+import type { Args } from "./args.ts";
+import type { CommandContext, CommandSpec } from "./command.ts";
+import { arityFits, wrongArity } from "./errors.ts";
+
+/**
+ * Writes exactly one reply. Rethrows all errors except CommandErrors.
+ * @returns the error reply; null if the command succeeded.
+ */
+export function runCommand(
+  spec: CommandSpec,
+  context: CommandContext,
+  args: Args,
+  reply: Reply,
+): string | null {
+  try {
+    if (!hasArity(spec, args)) throw wrongArity(spec.name);
+    context.keyspace.beginCommand(spec.code === 0);
+    context.keyspace.accesses.noting = spec.touches !== false;
+    spec.run(context, spec.parse(args), reply);
+    return null;
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    reply.error(error.message);
+    return error.message;
+  }
+}
+
+/** @param args - Without the names of the command and its subcommand. */
+export function hasArity({ name, arity }: CommandSpec, { count }: Args): boolean {
+  // The arity of a subcommand counts both names.
+  return arityFits(arity, name.includes("|") ? count + 1 : count);
+}
+
+/** True if the write needs no log entry, because it changes nothing or its reply is an error. */
+export function changesNothing(spec: CommandSpec, context: CommandContext, args: Args): boolean {
+  try {
+    return spec.changesNothing?.(context, spec.parse(args)) === true;
+  } catch (error) {
+    if (error instanceof CommandError || error instanceof StrongroomError) return true;
+    throw error;
+  }
+}

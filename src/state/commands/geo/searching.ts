@@ -1,0 +1,87 @@
+/**
+ * Runs GEOSEARCH, GEOSEARCHSTORE, GEORADIUS and GEORADIUSBYMEMBER.
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import type { SortedSetView } from "../../keyspace/collections.ts";
+import type { CommandContext, KeyPreload } from "../command.ts";
+import { countingHits } from "../counted.ts";
+import { rehearse } from "../rehearsal.ts";
+import { type Row, storeRows } from "../sortedsets/rows.ts";
+import { type Grammar, readSearch, type Search, type SearchCall } from "./options.ts";
+import { type Point, pointsWithin } from "./points.ts";
+import { distanceText, writePosition } from "./replies.ts";
+
+export function preloadSearch(
+  { keyspace, db }: CommandContext,
+  { key, target, args }: SearchCall,
+  grammar: Grammar,
+  command: string,
+  needs: KeyPreload,
+): void {
+  needs.read(db, key);
+  if (target === null) return;
+  needs.deletes(db, target);
+  rehearse(keyspace, () => {
+    const elements = db.sortedSet(key);
+    findPoints(elements, readSearch(args, elements, grammar, command));
+  });
+}
+
+/** The points in the requested order and number. */
+function findPoints(elements: SortedSetView, search: Search): Point[] {
+  const { centre, size, count, any } = search;
+  if (centre === null || size === null || elements.length === 0) return [];
+  const points = pointsWithin(elements, { centre, ...size }, any ? count : 0);
+  // COUNT without ANY returns the nearest points.
+  const order = search.order === "none" && count > 0 && !any ? "asc" : search.order;
+  if (order === "asc") points.sort((a, b) => a.distance - b.distance);
+  else if (order === "desc") points.sort((a, b) => b.distance - a.distance);
+  return count === 0 ? points : points.slice(0, count);
+}
+
+/** A score as the 64-bit integer to which C converts it. */
+function hashOf(score: number): bigint {
+  const fits = Math.abs(score) < 2 ** 63;
+  return fits ? BigInt(Math.trunc(score)) : -(2n ** 63n);
+}
+
+function writePoints(points: readonly Point[], search: Search, unit: number, reply: Reply): void {
+  const { withDistance, withHash, withPosition } = search;
+  const values = 1 + Number(withDistance) + Number(withHash) + Number(withPosition);
+  reply.array(points.length);
+  for (const point of points) {
+    if (values > 1) reply.array(values);
+    reply.bulk(point.member);
+    if (withDistance) reply.bulkText(distanceText(point.distance / unit));
+    if (withHash) reply.integer(hashOf(point.score));
+    if (withPosition) writePosition(point, reply);
+  }
+}
+
+/** @param command - Name in upper case, for error texts. */
+export function runSearch(
+  { keyspace, db }: CommandContext,
+  { key, target, args }: SearchCall,
+  grammar: Grammar,
+  command: string,
+  reply: Reply,
+): void {
+  const elements = countingHits(keyspace, () => db.sortedSet(key));
+  const search = readSearch(args, elements, grammar, command);
+  const points = findPoints(elements, search);
+  const unit = search.size?.unit ?? 1;
+  if (target === null) {
+    writePoints(points, search, unit, reply);
+    return;
+  }
+  const rows = points.map(
+    ({ member, score, distance }): Row => [
+      member.toString("latin1"),
+      search.storesDistance ? distance / unit : score,
+    ],
+  );
+  const event = grammar.centre === "option" ? "geosearchstore" : "georadiusstore";
+  storeRows(db, target, rows, event, reply);
+}

@@ -1,0 +1,71 @@
+/**
+ * PFCOUNT key [key ...]
+ *
+ * Reply: the estimated number of different elements in all keys together. With one key, the result
+ * is cached in the value, which is a write. Complexity: O(1) if it is cached, else O(N) with 16,384
+ * steps per key.
+ * https://redis.io/docs/latest/commands/pfcount/
+ * @module
+ */
+import { type CommandContext, defineCommand } from "../command.ts";
+import { countingHits } from "../counted.ts";
+import { keysFrom } from "../key-args.ts";
+import { estimate } from "./estimate.ts";
+import { cacheCount, cachedCount, hyperLogLogAt, registerCount } from "./format.ts";
+import { mergeRegisters, readingWork } from "./registers.ts";
+
+const registers = new Uint8Array(registerCount);
+
+function countAll({ keyspace, db }: CommandContext, keys: readonly Buffer[]): bigint {
+  keyspace.work += keys.length * readingWork;
+  registers.fill(0);
+  for (const key of keys) {
+    const value = hyperLogLogAt(db, key);
+    if (value !== null) mergeRegisters(value, value.length, registers);
+  }
+  return estimate(registers);
+}
+
+export const pfcount = defineCommand<readonly Buffer[]>({
+  name: "pfcount",
+  code: 0x0b02,
+  arity: -2,
+  flags: ["readonly"],
+  keys: { first: 1, last: -1, step: 1 },
+  keySpecs: [
+    {
+      flags: "RW access",
+      notes:
+        "RW because it may change the internal representation of the key, and propagate " +
+        "to replicas",
+    },
+  ],
+  group: "hyperloglog",
+  since: "2.8.9",
+  summary:
+    "Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).",
+  complexity:
+    "O(1) with a very small average constant time when called with a single key. O(N) with N " +
+    "being the number of keys, and much bigger constant times, when called with multiple keys.",
+  parse: (args) => keysFrom(args, 0),
+  changesNothing({ db }, keys) {
+    if (keys.length > 1) return true;
+    const value = hyperLogLogAt(db, keys[0] as Buffer);
+    return value === null || cachedCount(value) !== null;
+  },
+  run(context, keys, reply) {
+    const { keyspace, db } = context;
+    if (keys.length > 1) {
+      reply.integer(countingHits(keyspace, () => countAll(context, keys)));
+      return;
+    }
+    const key = keys[0] as Buffer;
+    const value = countingHits(keyspace, () => hyperLogLogAt(db, key));
+    let count = value === null ? 0n : cachedCount(value);
+    if (count === null) {
+      count = countAll(context, keys);
+      cacheCount(db.editString(key, (value as Buffer).length), count);
+    }
+    reply.integer(count);
+  },
+});

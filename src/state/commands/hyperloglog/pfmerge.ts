@@ -1,0 +1,61 @@
+/**
+ * PFMERGE destkey [sourcekey ...]
+ *
+ * Reply: OK. Each register of the destination gets the greatest value that it has in any key. The
+ * destination keeps its expiry. Complexity: O(N) with 16,384 steps per key.
+ * https://redis.io/docs/latest/commands/pfmerge/
+ * @module
+ */
+import type { Database } from "../../keyspace/api.ts";
+import { defineCommand } from "../command.ts";
+import { countingHits } from "../counted.ts";
+import { keysFrom } from "../key-args.ts";
+import { dense, encodingAt, hyperLogLogAt, registerCount } from "./format.ts";
+import { mergeRegisters, readingWork } from "./registers.ts";
+import { sketch } from "./sketch.ts";
+
+const registers = new Uint8Array(registerCount);
+
+/** @returns whether any of the keys has the dense encoding. The result then has it, too. */
+function mergeAll(db: Database, keys: readonly Buffer[]): boolean {
+  registers.fill(0);
+  let isDense = false;
+  for (const key of keys) {
+    const value = hyperLogLogAt(db, key);
+    if (value === null) continue;
+    if (value[encodingAt] === dense) isDense = true;
+    mergeRegisters(value, value.length, registers);
+  }
+  return isDense;
+}
+
+export const pfmerge = defineCommand<readonly Buffer[]>({
+  name: "pfmerge",
+  code: 0x0b03,
+  arity: -2,
+  flags: ["write", "denyoom"],
+  keys: { first: 1, last: -1, step: 1 },
+  keySpecs: [
+    { flags: "RW access insert", keys: { first: 1, last: 1, step: 1 } },
+    { flags: "RO access", keys: { first: 2, last: -1, step: 1 } },
+  ],
+  group: "hyperloglog",
+  since: "2.8.9",
+  summary: "Merge N different HyperLogLogs into a single one.",
+  complexity: "O(N) to merge N HyperLogLogs, but with high constant times.",
+  parse: (args) => keysFrom(args, 0),
+  run({ keyspace, db }, keys, reply) {
+    const [target] = keys as [Buffer];
+    keyspace.work += keys.length * readingWork;
+    const isDense = countingHits(keyspace, () => mergeAll(db, keys));
+    sketch.open(hyperLogLogAt(db, target), keyspace.limits.hyperLogLogSparse);
+    if (isDense) sketch.makeDense();
+    for (let n = 0; n < registerCount; n++) {
+      const rank = registers[n] as number;
+      if (rank > 0) sketch.raise(n, rank);
+    }
+    sketch.save(db, target, true);
+    db.notify("$", "pfadd", target);
+    reply.ok();
+  },
+});

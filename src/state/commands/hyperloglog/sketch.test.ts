@@ -1,0 +1,86 @@
+// Goal: a HyperLogLog counts correctly in both encodings, and a change of the encoding keeps every
+// register.
+// Method: known hashes; random registers against a plain array; the self-test.
+import { expect, test } from "vitest";
+import { ValueReply } from "../../../resp/values.ts";
+import { Args } from "../args.ts";
+import { runCommand } from "../dispatch.ts";
+import { OracleKeyspace } from "../testing/oracle.ts";
+import { estimate } from "./estimate.ts";
+import { headerBytes, registerCount } from "./format.ts";
+import { placeOf } from "./murmur.ts";
+import { pfselftest } from "./pfselftest.ts";
+import { registersOf } from "./registers.ts";
+import { Sketch } from "./sketch.ts";
+
+/** MurmurHash64A as its author describes it, with integers of any size. */
+function hashOf(data: Buffer): bigint {
+  const wrap = (n: bigint): bigint => BigInt.asUintN(64, n);
+  const factor = 0xc6a4a7935bd1e995n;
+  let hash = 0xadc83b19n ^ wrap(BigInt(data.length) * factor);
+  const whole = data.length - (data.length % 8);
+  for (let at = 0; at < whole; at += 8) {
+    const part = wrap(data.readBigUInt64LE(at) * factor);
+    hash = wrap((hash ^ wrap((part ^ (part >> 47n)) * factor)) * factor);
+  }
+  const rest = [...data.subarray(whole)].map((byte, n) => BigInt(byte) << BigInt(8 * n));
+  if (rest.length > 0) hash = wrap((hash ^ rest.reduce((sum, n) => sum | n)) * factor);
+  hash = wrap((hash ^ (hash >> 47n)) * factor);
+  return hash ^ (hash >> 47n);
+}
+
+test("hyperloglog: register and rank follow from MurmurHash64A", () => {
+  for (let n = 0; n < 5000; n++) {
+    const data = Buffer.from(Array.from({ length: n % 37 }, (_, i) => (n * 31 + i * n * 7) & 255));
+    const hash = hashOf(data);
+    const bits = (hash >> 14n).toString(2).padStart(50, "0");
+    const rank = 51 - `1${bits}`.lastIndexOf("1");
+    const place = placeOf(Buffer.concat([Buffer.of(9), data, Buffer.of(9)]), 1, data.length + 1);
+    expect([place % registerCount, Math.floor(place / registerCount)]).toEqual([
+      Number(hash & 0x3fffn),
+      rank,
+    ]);
+  }
+});
+
+test("hyperloglog: the sparse encoding keeps every register until it becomes dense", () => {
+  const sketch = new Sketch();
+  sketch.open(null, 3000);
+  const expected = new Uint8Array(registerCount);
+  let isSparse = 0;
+  for (let n = 1; n <= 4000; n++) {
+    // Neighbours with few different values, so that runs are split and joined.
+    const register = (n * 7919 * (n % 3)) % (n % 2 === 0 ? 400 : registerCount);
+    const rank = 1 + (n % 5);
+    expect(sketch.raise(register, rank)).toBe(rank > (expected[register] as number));
+    expected[register] = Math.max(rank, expected[register] as number);
+    if (!sketch.isDense) isSparse = n;
+    if (n % 50 === 0) expect(registersOf(sketch.buffer, sketch.length)).toEqual(expected);
+  }
+  expect(isSparse).toBeGreaterThan(1000);
+  expect(sketch.isDense).toBe(true);
+});
+
+test("hyperloglog: a rank above 32 needs the dense encoding", () => {
+  const sketch = new Sketch();
+  sketch.open(null, 3000);
+  sketch.raise(registerCount - 1, 32);
+  expect([sketch.isDense, sketch.length]).toEqual([false, headerBytes + 3]);
+  sketch.raise(registerCount - 1, 33);
+  expect(sketch.isDense).toBe(true);
+  expect(registersOf(sketch.buffer, sketch.length).at(-1)).toBe(33);
+});
+
+test("hyperloglog: the estimate of no elements is 0, and of impossible registers -2^63", () => {
+  expect(estimate(new Uint8Array(registerCount))).toBe(0n);
+  expect(estimate(new Uint8Array(registerCount).fill(63))).toBe(-(2n ** 63n));
+});
+
+test("hyperloglog: PFSELFTEST succeeds", () => {
+  const keyspace = new OracleKeyspace();
+  const reply = new ValueReply();
+  for (let n = 0; n < 3; n++) {
+    runCommand(pfselftest, { keyspace, db: keyspace.database(0) }, Args.of(), reply);
+    expect(reply.take()).toBe("OK");
+  }
+});

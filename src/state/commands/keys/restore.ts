@@ -1,0 +1,109 @@
+/**
+ * RESTORE key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]
+ *
+ * Reply: OK. Creates a key from a DUMP payload. The ttl is in milliseconds, 0 for none.
+ * IDLETIME and FREQ count on this node. Complexity: O(size).
+ * https://redis.io/docs/latest/commands/restore/
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import { type Accesses, accessesOfNew } from "../../keyspace/api.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import type { Args } from "../args.ts";
+import { type CommandContext, defineCommand } from "../command.ts";
+import { syntaxError } from "../errors.ts";
+import { expireAtMax } from "../expiry.ts";
+import { decodePayload, storeLoaded } from "../rdb/loading.ts";
+import { isPayload } from "../rdb/payload.ts";
+
+interface Parsed {
+  readonly key: Buffer;
+  /** Parsed in `run`, because Redis looks up the key before it reads the time and the value. */
+  readonly args: Args;
+  readonly replace: boolean;
+  readonly absolute: boolean;
+  readonly accesses: Partial<Accesses>;
+}
+
+function parse(args: Args): Parsed {
+  let replace = false;
+  let absolute = false;
+  let accesses: Partial<Accesses> = {};
+  for (let at = 3; at < args.count; at++) {
+    const more = at + 1 < args.count;
+    if (args.is(at, "replace")) replace = true;
+    else if (args.is(at, "absttl")) absolute = true;
+    else if (args.is(at, "idletime") && more && accesses.frequency === undefined) {
+      const idleSeconds = args.long(++at);
+      if (idleSeconds < 0) throw new CommandError("ERR Invalid IDLETIME value, must be >= 0");
+      accesses = { idleSeconds };
+    } else if (args.is(at, "freq") && more && accesses.idleSeconds === undefined) {
+      const frequency = args.long(++at);
+      if (frequency < 0 || frequency > 255)
+        throw new CommandError("ERR Invalid FREQ value, must be >= 0 and <= 255");
+      accesses = { frequency };
+    } else throw syntaxError();
+  }
+  return { key: args.bytes(0), args, replace, absolute, accesses };
+}
+
+function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
+  const { key, args, replace, absolute, accesses } = parsed;
+  if (!replace && db.exists(key)) throw new CommandError("BUSYKEY Target key name already exists.");
+  const ttl = args.int64(1);
+  if (ttl < 0n) throw new CommandError("ERR Invalid TTL value, must be >= 0");
+  const payload = args.bytes(2);
+  if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
+  const loaded = decodePayload(payload);
+  if (loaded === null) throw new CommandError("ERR Bad data format");
+  // The sum wraps at 64 bits, as in Redis. Such a key expires at once.
+  const when = absolute ? ttl : BigInt.asIntN(64, ttl + BigInt(db.nowMs));
+  const replaced = db.delete(key);
+  if (ttl !== 0n && when <= BigInt(db.nowMs)) {
+    if (replaced) db.notify("g", "del", key);
+  } else {
+    storeLoaded(db, key, loaded, ttl === 0n ? 0 : Math.min(Number(when), expireAtMax));
+    // In Redis the key is new, unlike that of other commands that replace a collection.
+    if (replaced && loaded.type !== "string") db.notify("n", "new", key);
+    db.setAccesses(key, { ...accessesOfNew, ...accesses });
+    db.notify("g", "restore", key);
+  }
+  reply.ok();
+}
+
+export const restore = defineCommand<Parsed>({
+  name: "restore",
+  code: 0x010c,
+  arity: -4,
+  flags: ["write", "denyoom"],
+  keys: { first: 1, last: 1, step: 1 },
+  keySpecs: [{ flags: "OW update" }],
+  group: "generic",
+  since: "2.6.0",
+  summary: "Create a key using the provided serialized value, previously obtained using DUMP.",
+  complexity:
+    "O(1) to create the new key and additional O(N*M) to reconstruct the serialized " +
+    "value, where N is the number of Redis objects composing the value and M their " +
+    "average size. For small string values the time complexity is thus O(1)+O(1*M) where " +
+    "M is small, so simply O(1). However for sorted set values the complexity is " +
+    "O(N*M*log(N)) because inserting values into sorted sets is O(log(N)).",
+  parse,
+  preload({ db }, { key, replace }, needs) {
+    // A time in the past deletes the key.
+    if (replace) needs.deletes(db, key);
+    else needs.read(db, key);
+  },
+  run,
+});
+
+/** The name that a Redis Cluster uses in MIGRATE. */
+export const restoreAsking = defineCommand<Parsed>({
+  ...restore,
+  name: "restore-asking",
+  code: 0x010e,
+  flags: ["write", "denyoom", "asking"],
+  group: "server",
+  since: "3.0.0",
+  summary: "An internal command for migrating keys in a cluster",
+});

@@ -1,0 +1,77 @@
+/**
+ * SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA]
+ *   [STORE destination]
+ *
+ * Reply: the sorted elements of a list, set or sorted set, or with GET the values that the patterns
+ * name. STORE writes them to a list and replies with their number. An empty result deletes the
+ * destination. Complexity: O(N * log(N)). https://redis.io/docs/latest/commands/sort/
+ * @module
+ */
+import type { Reply } from "../../../resp/reply.ts";
+import { type CommandContext, defineCommand } from "../command.ts";
+import { countingHits } from "../counted.ts";
+import { rehearse } from "../rehearsal.ts";
+import {
+  parseSort,
+  patternKeys,
+  patternOption,
+  type SortCall,
+  sortKeys,
+  storeKey,
+} from "./sorting/options.ts";
+import { sortedValues } from "./sorting/result.ts";
+
+/** Replaces the destination with a list. @returns its length. */
+function storeList(
+  { db }: CommandContext,
+  key: Buffer,
+  values: readonly (Buffer | null)[],
+): number {
+  const elements = values.map((value) => Buffer.from(value ?? []));
+  const replaced = db.delete(key);
+  if (elements.length > 0) {
+    const list = db.list(key);
+    for (const element of elements) list.insert(list.length, element);
+    db.notify("l", "sortstore", key);
+  } else if (replaced) db.notify("g", "del", key);
+  return elements.length;
+}
+
+/** Writes the values of SORT without STORE. */
+export function writeValues(values: readonly (Buffer | null)[], reply: Reply): void {
+  reply.array(values.length);
+  for (const value of values) {
+    if (value === null) reply.nil();
+    else reply.bulk(value);
+  }
+}
+
+export const sort = defineCommand<SortCall>({
+  name: "sort",
+  code: 0x010d,
+  arity: -2,
+  flags: ["write", "denyoom", "movablekeys"],
+  keys: { first: 1, last: 1, step: 1 },
+  keySpecs: [{ flags: "RO access" }, patternKeys, storeKey],
+  changes: "copies",
+  group: "generic",
+  since: "1.0.0",
+  summary: "Sort the elements in a list, set or sorted set",
+  complexity:
+    "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the " +
+    "number of returned elements. When the elements are not sorted, complexity is O(N).",
+  parse: (args) => parseSort(args, false),
+  findKeys: sortKeys,
+  readsOtherKeys: patternOption,
+  preload(context, call, needs) {
+    const { db, keyspace } = context;
+    needs.read(db, call.key);
+    if (call.store !== null) needs.deletes(db, call.store);
+    rehearse(keyspace, () => sortedValues(context, call));
+  },
+  run(context, call, reply) {
+    const values = countingHits(context.keyspace, () => sortedValues(context, call));
+    if (call.store === null) writeValues(values, reply);
+    else reply.integer(storeList(context, call.store, values));
+  },
+});

@@ -1,0 +1,24 @@
+/**
+ * Writes elements of a list to a reply. The visitor exists once and finds the reply in a variable,
+ * so that a command creates no closure.
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import type { ListView, MemberVisitor } from "../../keyspace/collections.ts";
+
+let target: Reply;
+
+const element: MemberVisitor = (buffer, start, end) => target.bulkFrom(buffer, start, end);
+
+/** Writes `count` elements from position `from` on. */
+export function writeElements(list: ListView, from: number, count: number, reply: Reply): void {
+  target = reply;
+  list.visit(from, count, element);
+}
+
+/** The same towards the first element. */
+export function writeBackwards(list: ListView, from: number, count: number, reply: Reply): void {
+  target = reply;
+  list.visitBackwards(from, count, element);
+}

@@ -1,0 +1,119 @@
+/**
+ * Encodes the value of a key for DUMP as Redis 7.0 does: compact values as one listpack or intset,
+ * others element by element.
+ * @module
+ */
+
+import { formatDouble } from "../../../resp/numbers.ts";
+import type { Database, ValueType } from "../../keyspace/api.ts";
+import { checkStringLength } from "../limits.ts";
+import { encodeIntset } from "./compact.ts";
+import { encodeEntry, joinEntries } from "./listpack.ts";
+import { rdbType, sealPayload, stringPayload } from "./payload.ts";
+import { streamPayload } from "./stream-dumping.ts";
+import { encodeLength, encodeString } from "./strings.ts";
+
+/** A node of a list grows up to this size (list-max-listpack-size -2). */
+const nodeBytesMax = 8192;
+/** Redis expects this size for the header of the next entry. */
+const entryOverheadBytes = 8;
+const emptyListpackBytes = 7;
+/** The kind of a node that contains a listpack. */
+const packedNode = 2;
+
+/** Views of all elements of a key. The data does not change during DUMP. */
+class Elements {
+  /** Of a hash: fields and values. */
+  readonly values: Buffer[] = [];
+  readonly scores: number[] = [];
+  private bytes = 0;
+
+  /** @throws CommandError if the payload would be too long for a string. */
+  readonly add = (buffer: Buffer, start: number, end: number): void => {
+    this.bytes += end - start;
+    checkStringLength(this.bytes, 0);
+    this.values.push(buffer.subarray(start, end));
+  };
+}
+
+function elementsOf(db: Database, key: Buffer, type: ValueType): Elements {
+  const found = new Elements();
+  const { add } = found;
+  if (type === "hash") {
+    const hash = db.hash(key);
+    hash.visit(0, hash.length, (field, start, end, value, valueStart, valueEnd) => {
+      add(field, start, end);
+      add(value, valueStart, valueEnd);
+    });
+  } else if (type === "zset") {
+    const sorted = db.sortedSet(key);
+    sorted.visit(0, sorted.length, (buffer, start, end, score) => {
+      add(buffer, start, end);
+      found.scores.push(score);
+    });
+  } else {
+    const view = type === "list" ? db.list(key) : db.set(key);
+    view.visit(0, view.length, add);
+  }
+  return found;
+}
+
+const listpackOf = (values: readonly Buffer[]): Buffer =>
+  encodeString(joinEntries(values.map(encodeEntry)));
+
+function listPayload(values: readonly Buffer[]): Buffer {
+  const nodes: Buffer[][] = [];
+  let bytes = nodeBytesMax;
+  for (const value of values) {
+    if (bytes + value.length + entryOverheadBytes > nodeBytesMax) {
+      nodes.push([]);
+      bytes = emptyListpackBytes;
+    }
+    const entry = encodeEntry(value);
+    nodes.at(-1)?.push(entry);
+    bytes += entry.length;
+  }
+  const parts = nodes.flatMap((entries) => [
+    encodeLength(packedNode),
+    encodeString(joinEntries(entries)),
+  ]);
+  return sealPayload(rdbType.listNodes, [encodeLength(nodes.length), ...parts]);
+}
+
+function sortedSetPayload({ values, scores }: Elements, isCompact: boolean): Buffer {
+  if (isCompact) {
+    const rows = values.flatMap((member, n) => [
+      member,
+      Buffer.from(formatDouble(scores[n] as number)),
+    ]);
+    return sealPayload(rdbType.zsetListpack, [listpackOf(rows)]);
+  }
+  const parts = [encodeLength(values.length)];
+  for (let n = values.length - 1; n >= 0; n--) {
+    const score = Buffer.alloc(8);
+    score.writeDoubleLE(scores[n] as number);
+    parts.push(encodeString(values[n] as Buffer), score);
+  }
+  return sealPayload(rdbType.zset, parts);
+}
+
+/**
+ * The payload of a key; null if it is absent.
+ * @throws CommandError if it would be too long.
+ */
+export function payloadOf(db: Database, key: Buffer, type: ValueType | null): Buffer | null {
+  if (type === null) return null;
+  if (type === "string") return stringPayload(db.getString(key) ?? Buffer.alloc(0));
+  if (type === "stream") return streamPayload(db, key);
+  const elements = elementsOf(db, key, type);
+  const { values } = elements;
+  const encoding = db.encoding(key);
+  if (type === "list") return listPayload(values);
+  if (type === "zset") return sortedSetPayload(elements, encoding === "listpack");
+  if (encoding === "listpack") return sealPayload(rdbType.hashListpack, [listpackOf(values)]);
+  if (encoding === "intset")
+    return sealPayload(rdbType.setIntset, [encodeString(encodeIntset(values))]);
+  const [rdb, count] =
+    type === "set" ? [rdbType.set, values.length] : [rdbType.hash, values.length / 2];
+  return sealPayload(rdb, [encodeLength(count), ...values.map(encodeString)]);
+}

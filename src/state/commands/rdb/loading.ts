@@ -1,0 +1,191 @@
+/**
+ * Decodes DUMP payloads of all Redis versions up to 7.0, and stores their values. Hazard: a payload
+ * is untrusted, so it is decoded completely before anything changes, and a small payload must not
+ * fill the memory: its log entry would end the process again at each start.
+ * @module
+ */
+import type { Database } from "../../keyspace/api.ts";
+import { DistinctBytes } from "../distinct.ts";
+import { doubleOf } from "../doubles.ts";
+import { decodeIntset, decodeZiplist, decodeZipmap } from "./compact.ts";
+import { decodeListpack } from "./listpack.ts";
+import { footerBytes, rdbType } from "./payload.ts";
+import { type LoadedStream, readStream, storeStream } from "./stream-loading.ts";
+import { RdbReader } from "./strings.ts";
+
+export type LoadedValue =
+  | { readonly type: "string"; readonly value: Buffer }
+  /** Of a hash: fields and values. Of a sorted set: members, with their scores beside them. */
+  | { readonly type: "list" | "set" | "hash"; readonly values: Buffer[] }
+  | { readonly type: "zset"; readonly values: Buffer[]; readonly scores: number[] }
+  | LoadedStream;
+
+type LoadedElements = Extract<LoadedValue, { values: Buffer[] }>;
+
+type Decode = (bytes: Buffer) => Buffer[] | null;
+
+const { NaN: invalid } = Number;
+const plainNode = 1;
+const packedNode = 2;
+
+/** The elements of all nodes of a list. */
+function readNodes(reader: RdbReader, decode: Decode, hasKinds: boolean): Buffer[] | null {
+  const count = reader.length();
+  const found: Buffer[][] = [];
+  for (let n = 0; n < count; n++) {
+    const kind = hasKinds ? reader.length() : packedNode;
+    const bytes = reader.string();
+    if (bytes === null || (kind !== plainNode && kind !== packedNode)) return null;
+    const elements = kind === plainNode ? [bytes] : decode(bytes);
+    if (elements === null || !reader.admits(elements.length)) return null;
+    found.push(elements);
+  }
+  return found.flat();
+}
+
+/** A score as text, after its length. Three lengths stand for special values. NaN: invalid. */
+export function textScore(reader: RdbReader): number {
+  const length = reader.take(1)?.[0];
+  if (length === undefined || length === 253) return invalid;
+  if (length > 253) return length === 254 ? Infinity : -Infinity;
+  const text = reader.take(length);
+  return text === null ? invalid : doubleOf(text.toString("latin1"));
+}
+
+function sortedSet(values: Buffer[], scores: number[]): LoadedValue | null {
+  return scores.some(Number.isNaN) ? null : { type: "zset", values, scores };
+}
+
+function readScored(
+  reader: RdbReader,
+  readScore: (reader: RdbReader) => number,
+): LoadedValue | null {
+  const count = reader.length();
+  const values: Buffer[] = [];
+  const scores: number[] = [];
+  for (let n = 0; n < count; n++) {
+    const value = reader.string();
+    if (value === null) return null;
+    values.push(value);
+    scores.push(readScore(reader));
+  }
+  return sortedSet(values, scores);
+}
+
+/** Splits members and scores that follow each other. */
+function pairedScores(rows: Buffer[] | null): LoadedValue | null {
+  if (rows === null || rows.length % 2 !== 0) return null;
+  const scores = rows.filter((_, n) => n % 2 === 1);
+  return sortedSet(
+    rows.filter((_, n) => n % 2 === 0),
+    scores.map((score) => doubleOf(score.toString("latin1"))),
+  );
+}
+
+function decodeValue(type: number, reader: RdbReader): LoadedValue | null {
+  const packed = (decode: Decode): Buffer[] | null => {
+    const bytes = reader.string();
+    const elements = bytes && decode(bytes);
+    return elements !== null && reader.admits(elements.length) ? elements : null;
+  };
+  const as = (kind: "list" | "set" | "hash", values: Buffer[] | null): LoadedValue | null =>
+    values && { type: kind, values };
+  switch (type) {
+    case rdbType.string: {
+      const value = reader.string();
+      return value && { type: "string", value };
+    }
+    case rdbType.list:
+      return as("list", reader.strings(1));
+    case rdbType.listZiplist:
+      return as("list", packed(decodeZiplist));
+    case rdbType.listZiplists:
+      return as("list", readNodes(reader, decodeZiplist, false));
+    case rdbType.listNodes:
+      return as("list", readNodes(reader, decodeListpack, true));
+    case rdbType.set:
+      return as("set", reader.strings(1));
+    case rdbType.setIntset:
+      return as("set", packed(decodeIntset));
+    case rdbType.hash:
+      return as("hash", reader.strings(2));
+    case rdbType.hashZipmap:
+      return as("hash", packed(decodeZipmap));
+    case rdbType.hashZiplist:
+      return as("hash", packed(decodeZiplist));
+    case rdbType.hashListpack:
+      return as("hash", packed(decodeListpack));
+    case rdbType.zsetText:
+      return readScored(reader, textScore);
+    case rdbType.zset:
+      return readScored(reader, (from) => from.take(8)?.readDoubleLE(0) ?? invalid);
+    case rdbType.zsetZiplist:
+      return pairedScores(packed(decodeZiplist));
+    case rdbType.oldStream:
+    case rdbType.stream:
+      return readStream(reader, type === rdbType.stream);
+    case rdbType.zsetListpack:
+      return pairedScores(packed(decodeListpack));
+    default:
+      return null;
+  }
+}
+
+/** False if a collection is empty, or contains a field or member twice. */
+function isComplete(loaded: LoadedValue): boolean {
+  if (loaded.type === "string" || loaded.type === "stream") return true;
+  const { type, values } = loaded;
+  if (values.length === 0) return false;
+  if (type === "list") return true;
+  if (type === "hash" && values.length % 2 !== 0) return false;
+  const names = new DistinctBytes();
+  return values.every((value, n) => (type === "hash" && n % 2 === 1) || names.add(value));
+}
+
+/**
+ * The value of a valid payload (see `isPayload`); null if Redis 7.0 would refuse it, or if it is
+ * too large.
+ * @param bytesMax - Memory that the value may take.
+ */
+export function decodePayload(payload: Buffer, bytesMax?: number): LoadedValue | null {
+  const end = payload.length - footerBytes;
+  if (end < 2) return null;
+  const reader = new RdbReader(payload.subarray(0, end), 1, bytesMax);
+  const loaded = decodeValue(payload[0] as number, reader);
+  return loaded !== null && isComplete(loaded) ? loaded : null;
+}
+
+/** Replaces the value of a key. @param expireAt - 0: none. */
+export function storeLoaded(
+  db: Database,
+  key: Buffer,
+  loaded: LoadedValue,
+  expireAt: number,
+): void {
+  if (loaded.type === "string") {
+    db.setString(key, loaded.value, { expireAt });
+    return;
+  }
+  db.delete(key);
+  if (loaded.type === "stream") storeStream(db, key, loaded);
+  else storeElements(db, key, loaded);
+  if (expireAt !== 0) db.setExpireAt(key, expireAt);
+}
+
+function storeElements(db: Database, key: Buffer, loaded: LoadedElements): void {
+  const { values } = loaded;
+  if (loaded.type === "zset") {
+    const sorted = db.sortedSet(key);
+    for (const [n, value] of values.entries()) sorted.set(value, loaded.scores[n] as number);
+  } else if (loaded.type === "list") {
+    const list = db.list(key);
+    for (const value of values) list.insert(list.length, value);
+  } else if (loaded.type === "set") {
+    const set = db.set(key);
+    for (const value of values) set.add(value);
+  } else {
+    const hash = db.hash(key);
+    for (let n = 0; n < values.length; n += 2)
+      hash.set(values[n] as Buffer, values[n + 1] as Buffer);
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * Encodes a stream for DUMP as Redis 7.0 does (rdb.c, t_stream.c): its nodes as listpacks, then its
+ * state and its consumer groups. Redis keeps deleted entries in the listpacks; here they are gone.
+ * @module
+ */
+import type { Database } from "../../keyspace/api.ts";
+import { EntryReader } from "../../keyspace/streams/entry.ts";
+import { type Group, groupsOf, type Pending } from "../../keyspace/streams/groups.ts";
+import { idBefore, maxId, zeroId } from "../../keyspace/streams/ids.ts";
+import type { StreamNode } from "../../keyspace/streams/records.ts";
+import { openStream, type Stream } from "../../keyspace/streams/stream.ts";
+import { encodeEntry, joinEntries } from "./listpack.ts";
+import { rdbType, sealPayload } from "./payload.ts";
+import { encodeLength, encodeLong, encodeString } from "./strings.ts";
+
+const sameNames = 2;
+
+interface Entry {
+  readonly id: Buffer;
+  /** Name, value, name, value … */
+  readonly fields: Buffer[];
+}
+
+/** Copies of the entries of a node. */
+function entriesOf(stream: Stream, { id: first }: StreamNode, next: Buffer | null): Entry[] {
+  const { from, count } = stream.range(first, next === null ? maxId : (idBefore(next) as Buffer));
+  const found: Entry[] = [];
+  stream.records.visit(from, count, (key, start, end, value, at) => {
+    const reader = new EntryReader(value, at);
+    const fields: Buffer[] = [];
+    const add = (buffer: Buffer, begin: number, to: number): void => {
+      fields.push(Buffer.from(buffer.subarray(begin, to)));
+    };
+    for (let n = 0; n < reader.count; n++) reader.next(add);
+    found.push({ id: Buffer.from(key.subarray(start, end)), fields });
+  });
+  return found;
+}
+
+const namesOf = ({ fields }: Entry): Buffer[] => fields.filter((_, n) => n % 2 === 0);
+
+/** The names that the entries of the node are compared with. */
+function masterNames(node: StreamNode, first: Entry): Buffer[] {
+  const names: Buffer[] = [];
+  if (node.names.length === 0) return namesOf(first);
+  new EntryReader(node.names, 0).names((buffer, start, end) =>
+    names.push(Buffer.from(buffer.subarray(start, end))),
+  );
+  return names;
+}
+
+function packEntry(node: StreamNode, names: readonly Buffer[], entry: Entry): Buffer[] {
+  const { id, fields } = entry;
+  const own = namesOf(entry);
+  const isSame = own.length === names.length && own.every((name, n) => name.equals(names[n]!));
+  const distance = (at: number): Buffer =>
+    integer(BigInt.asIntN(64, id.readBigUInt64BE(at) - node.id.readBigUInt64BE(at)));
+  const content = isSame
+    ? fields.filter((_, n) => n % 2 === 1).map(encodeEntry)
+    : [integer(own.length), ...fields.map(encodeEntry)];
+  const start = [integer(isSame ? sameNames : 0), distance(0), distance(8)];
+  return [...start, ...content, integer(3 + content.length)];
+}
+
+const integer = (value: number | bigint): Buffer => encodeEntry(Buffer.from(String(value)));
+
+function packNode(node: StreamNode, entries: readonly Entry[]): Buffer[] {
+  const names = masterNames(node, entries[0] as Entry);
+  const header = [integer(entries.length), integer(0), integer(names.length)];
+  const parts = [...header, ...names.map(encodeEntry), integer(0)];
+  const pack = joinEntries([...parts, ...entries.flatMap((each) => packEntry(node, names, each))]);
+  return [encodeString(node.id), encodeString(pack)];
+}
+
+function encodeId(id: Buffer): Buffer[] {
+  return [encodeLong(id.readBigUInt64BE(0)), encodeLong(id.readBigUInt64BE(8))];
+}
+
+function encodeTime(ms: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigInt64LE(BigInt(ms));
+  return bytes;
+}
+
+function encodeGroup(group: Group): Buffer[] {
+  const ids = group.pendingFrom(zeroId, Number.POSITIVE_INFINITY);
+  const consumers = group.consumers();
+  return [
+    encodeString(group.name),
+    ...encodeId(group.lastId),
+    encodeLong(BigInt.asUintN(64, group.entriesRead)),
+    encodeLength(ids.length),
+    ...ids.flatMap((id) => {
+      const { deliveredMs, deliveries } = group.pending(id) as Pending;
+      return [id, encodeTime(deliveredMs), encodeLong(BigInt.asUintN(64, deliveries))];
+    }),
+    encodeLength(consumers.length),
+    ...consumers.flatMap(({ name, number, seenMs }) => {
+      const owned = group.pendingIds(number);
+      return [encodeString(name), encodeTime(seenMs), encodeLength(owned.length), ...owned];
+    }),
+  ];
+}
+
+/** The payload of an existing stream. */
+export function streamPayload(db: Database, key: Buffer): Buffer {
+  const stream = openStream(db.stream(key)) as Stream;
+  const { header } = stream;
+  const nodes: StreamNode[] = [];
+  stream.visitNodes((node) => nodes.push(node) > 0);
+  const packed = nodes
+    .map((node, n) => ({ node, entries: entriesOf(stream, node, nodes[n + 1]?.id ?? null) }))
+    .filter(({ entries }) => entries.length > 0);
+  const groups = groupsOf(stream);
+  return sealPayload(rdbType.stream, [
+    encodeLength(packed.length),
+    ...packed.flatMap(({ node, entries }) => packNode(node, entries)),
+    encodeLength(stream.length),
+    ...encodeId(header.lastId),
+    ...encodeId(stream.firstId),
+    ...encodeId(header.maxDeletedId),
+    encodeLong(header.entriesAdded),
+    encodeLength(groups.length),
+    ...groups.flatMap(encodeGroup),
+  ]);
+}

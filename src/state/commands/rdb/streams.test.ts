@@ -1,0 +1,81 @@
+// Goal: RESTORE refuses damaged streams without a change, and never fails in a way that would halt
+// a node. The sizes of listpack elements are those of the encoder.
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { RespWriter } from "../../../resp/writer.ts";
+import { packedBytes } from "../../keyspace/streams/packed.ts";
+import { Args } from "../args.ts";
+import { runCommand } from "../dispatch.ts";
+import { commandNamed } from "../table.ts";
+import { OracleKeyspace } from "../testing/oracle.ts";
+import { encodeEntry } from "./listpack.ts";
+import { footerBytes, sealPayload } from "./payload.ts";
+
+const keyspace = new OracleKeyspace();
+
+function call(name: string, ...args: (string | Buffer)[]): Buffer {
+  const writer = new RespWriter();
+  const spec = commandNamed(name);
+  if (spec === undefined) throw new Error(`no command ${name}`);
+  runCommand(spec, { keyspace, db: keyspace.database(0) }, Args.of(...args), writer);
+  return writer.take();
+}
+
+for (const id of ["1-1", "2-1", "3-1"]) call("xadd", "s", id, "f", "v", "g", id);
+call("xadd", "s", "4-1", "other", "v");
+call("xgroup", "create", "s", "g", "0");
+call("xreadgroup", "group", "g", "c", "count", "2", "streams", "s", ">");
+const reply = call("dump", "s");
+const payload = reply.subarray(reply.indexOf("\r\n") + 2, -2);
+const body = payload.subarray(1, -footerBytes);
+
+const restore = (changed: Buffer): string =>
+  call("restore", "t", "0", sealPayload(payload[0] as number, [changed]), "replace").toString();
+
+test("streams: every truncation of a payload is refused", () => {
+  for (let size = 0; size < body.length; size++)
+    expect(restore(body.subarray(0, size))).toBe("-ERR Bad data format\r\n");
+  expect(restore(body)).toBe("+OK\r\n");
+});
+
+test("streams: a payload with a changed bit is refused or restored", () => {
+  for (let bit = 0; bit < body.length * 8; bit++) {
+    const changed = Buffer.from(body);
+    changed[bit >> 3] = (changed[bit >> 3] as number) ^ (1 << (bit & 7));
+    expect(["+OK\r\n", "-ERR Bad data format\r\n"]).toContain(restore(changed));
+    for (const line of ["xinfo stream t full", "xrange t - +", "xadd t * f v", "xtrim t maxlen 1"])
+      expect(call(...(line.split(" ") as [string])).length).toBeGreaterThan(0);
+  }
+});
+
+test("streams: the sizes of listpack elements are those of the encoder", () => {
+  const integer = fc.bigInt({ min: -(2n ** 64n), max: 2n ** 64n }).map(String);
+  const near = fc
+    .tuple(fc.constantFrom(7, 12, 15, 23, 31, 63), fc.integer({ min: -2, max: 2 }), fc.boolean())
+    .map(([bits, more, negative]) =>
+      String((2n ** BigInt(bits) + BigInt(more)) * (negative ? -1n : 1n)),
+    );
+  const long = fc
+    .constantFrom(63, 64, 125, 127, 4095, 4096, 16_380, 20_000)
+    .map((n) => "x".repeat(n));
+  const value = fc.oneof(integer, near, long, fc.string(), fc.constantFrom("-0", "00", "-", "+1"));
+  fc.assert(
+    fc.property(value, (text) => {
+      const bytes = Buffer.from(text);
+      expect(packedBytes(bytes)).toBe(encodeEntry(bytes).length);
+    }),
+    { numRuns: 1000 },
+  );
+});
+
+test("streams: a payload with a node that has only deleted entries is refused", () => {
+  call("xadd", "n", "50-0", "f", "v");
+  const dumped = call("dump", "n");
+  const changed = Buffer.from(dumped.subarray(dumped.indexOf("\r\n") + 3, -2 - footerBytes));
+  // The node has no entry and a deleted one, and the stream's last id is lower than the node's.
+  const [pack, packBytes] = [19, changed[18] as number];
+  changed.set([0, 1, 1, 1], pack + 6);
+  changed[pack + 17] = 3;
+  changed.set([0, 5], pack + packBytes);
+  expect(restore(changed)).toBe("-ERR Bad data format\r\n");
+});

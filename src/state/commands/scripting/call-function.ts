@@ -1,0 +1,58 @@
+/**
+ * Runs a function for FCALL and FCALL_RO.
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import type { LibraryFunction } from "../../lua/register-function.ts";
+import type { Args } from "../args.ts";
+import type { CommandContext } from "../command.ts";
+import { innerOf, runScript } from "./evaluate.ts";
+import { findFunction, openLibrary } from "./libraries.ts";
+import { ScriptValues } from "./values.ts";
+
+export interface FunctionCall {
+  readonly name: Buffer;
+  /** Or the error of the number of keys. Redis first checks whether the function exists. */
+  readonly values: ScriptValues | CommandError;
+}
+
+function valuesOrError(args: Args): ScriptValues | CommandError {
+  try {
+    return new ScriptValues(args, 1, "ERR Bad number of keys provided");
+  } catch (error) {
+    if (error instanceof CommandError) return error;
+    throw error;
+  }
+}
+
+export const functionParts = {
+  arity: -3,
+  keys: { first: 0, last: 0, step: 0 },
+  group: "scripting",
+  since: "7.0.0",
+  complexity: "Depends on the function that is executed.",
+  parse: (args: Args): FunctionCall => ({ name: args.bytes(0), values: valuesOrError(args) }),
+} as const;
+
+/** @param isReadOnly - FCALL_RO, which refuses functions that may write. */
+export function callFunction(
+  context: CommandContext,
+  call: FunctionCall,
+  isReadOnly: boolean,
+  reply: Reply,
+): void {
+  const { keyspace } = context;
+  const { scripts, isRead } = innerOf(context);
+  const name = call.name.toString("latin1");
+  const found = findFunction(keyspace, name);
+  if (found === null) throw new CommandError("ERR Function not found");
+  if (call.values instanceof CommandError) throw call.values;
+  if (isReadOnly && !found.isReadOnly)
+    throw new CommandError("ERR Can not execute a script with write flag using *_ro command.");
+  const { image, functions } = openLibrary(keyspace, scripts, found.library);
+  const { reference } = functions.get(name) as LibraryFunction;
+  const loaded = { name, image, reference, isFunction: true };
+  runScript(context, loaded, call.values, !found.isReadOnly && !isRead, reply);
+}

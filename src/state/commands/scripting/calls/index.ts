@@ -1,0 +1,73 @@
+/**
+ * Commands that the server answers for clients, and that scripts may call as well: PING, ECHO,
+ * SELECT, TIME, PUBLISH. Their results must not depend on the node.
+ * @module
+ */
+
+import type { Reply } from "../../../../resp/reply.ts";
+import type { Keyspace } from "../../../keyspace/api.ts";
+import type { Args } from "../../args.ts";
+import type { InnerCommands } from "../../command.ts";
+import { wrongArity } from "../../errors.ts";
+import { databaseAt } from "../../keys/database.ts";
+import { nextMicros } from "./clock.ts";
+
+/** The parts of a running script that these commands use. */
+export interface ScriptSession {
+  readonly keyspace: Keyspace;
+  readonly inner: InnerCommands;
+  database: number;
+}
+
+export interface SessionCommand {
+  /** Counts the name; a negative number is a minimum. */
+  readonly arity: number;
+  /** Read-only scripts cannot call it. */
+  readonly publishes?: true;
+  /** @throws CommandError instead of a reply. */
+  run(session: ScriptSession, args: Args, reply: Reply): void;
+}
+
+/** The number of subscribers depends on the node, so the reply is always 0. */
+function publishing(isShard: boolean): SessionCommand {
+  return {
+    arity: 3,
+    publishes: true,
+    run({ inner }, args, reply) {
+      inner.publish(Buffer.from(args.bytes(0)), Buffer.from(args.bytes(1)), isShard);
+      reply.integer(0);
+    },
+  };
+}
+
+export const sessionCommands: ReadonlyMap<string, SessionCommand> = new Map<string, SessionCommand>(
+  Object.entries({
+    ping: {
+      arity: -1,
+      run(_session, args, reply) {
+        if (args.count > 1) throw wrongArity("ping");
+        if (args.count === 0) reply.simple("PONG");
+        else reply.bulk(args.bytes(0));
+      },
+    },
+    echo: { arity: 2, run: (_session, args, reply) => reply.bulk(args.bytes(0)) },
+    select: {
+      arity: 2,
+      run(session, args, reply) {
+        session.database = databaseAt(args, 0);
+        reply.ok();
+      },
+    },
+    time: {
+      arity: 1,
+      run({ keyspace, inner }, _args, reply) {
+        const micros = nextMicros(keyspace, inner.isRead);
+        reply.array(2);
+        reply.bulkText(String(Math.floor(micros / 1_000_000)));
+        reply.bulkText(String(micros % 1_000_000));
+      },
+    },
+    publish: publishing(false),
+    spublish: publishing(true),
+  } satisfies Record<string, SessionCommand>),
+);

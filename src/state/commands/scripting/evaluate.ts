@@ -1,0 +1,92 @@
+/**
+ * Runs a script for EVAL, EVALSHA and their read-only variants.
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { type LoadedScript, ScriptError } from "../../lua/engine.ts";
+import type { ScriptRuntime } from "../../lua/runtime.ts";
+import type { CommandContext, InnerCommands } from "../command.ts";
+import { ScriptCommands } from "./host.ts";
+import { promisesNoWrites, readShebang } from "./shebang.ts";
+import { findScript, storeScript } from "./stored-scripts.ts";
+import type { ScriptValues } from "./values.ts";
+
+/** A call with the source, or with its digest in hexadecimal. */
+export interface ScriptCommand {
+  readonly script: Buffer;
+  readonly values: ScriptValues;
+}
+
+const randomBound = 2 ** 32;
+const none = Buffer.alloc(0);
+
+export const noScript = (): CommandError =>
+  new CommandError("NOSCRIPT No matching script. Please use EVAL.");
+
+/** @throws CommandError outside of the places that can run scripts. */
+export function innerOf({ inner }: CommandContext): InnerCommands {
+  if (inner === undefined) throw new CommandError("ERR scripts cannot run here");
+  return inner;
+}
+
+/** Compiles a script if it is not in memory. @throws CommandError */
+export function loadScript(runtime: ScriptRuntime, name: string, source: Buffer): LoadedScript {
+  try {
+    return runtime.load(name, () => withoutShebang(source));
+  } catch (error) {
+    if (!(error instanceof ScriptError)) throw error;
+    throw new CommandError(`ERR ${error.message}`);
+  }
+}
+
+/** Errors name the lines of the whole source. */
+function withoutShebang(source: Buffer): Buffer {
+  return source.subarray(readShebang(source)?.length ?? 0);
+}
+
+/** Whether a script promises to write nothing. @throws CommandError */
+export function isReadOnly(source: Buffer): boolean {
+  const shebang = readShebang(source);
+  return shebang !== null && promisesNoWrites(shebang);
+}
+
+/** EVAL. Its script remains available for EVALSHA. */
+export function evaluate(context: CommandContext, call: ScriptCommand, reply: Reply): void {
+  const { keyspace } = context;
+  const inner = innerOf(context);
+  const name = inner.scripts.sha1(call.script);
+  const readOnly = isReadOnly(call.script);
+  const script = loadScript(inner.scripts, name, call.script);
+  if (!inner.isRead) storeScript(keyspace, name, call.script, false);
+  runScript(context, script, call.values, !readOnly && !inner.isRead, reply);
+}
+
+/** EVALSHA. */
+export function evaluateStored(context: CommandContext, call: ScriptCommand, reply: Reply): void {
+  const { scripts, isRead } = innerOf(context);
+  const name = call.script.toString("latin1").toLowerCase();
+  const source = findScript(context.keyspace, name);
+  // EVAL_RO cannot store its script, but it remains in memory.
+  if (source === null && !(isRead && scripts.has(name))) throw noScript();
+  const script = loadScript(scripts, name, source ?? none);
+  const mayWrite = !isRead && source !== null && !isReadOnly(source);
+  runScript(context, script, call.values, mayWrite, reply);
+}
+
+/** Runs loaded code with the commands that the context allows. */
+export function runScript(
+  context: CommandContext,
+  script: LoadedScript,
+  values: ScriptValues,
+  mayWrite: boolean,
+  reply: Reply,
+): void {
+  const { keyspace, db } = context;
+  const inner = innerOf(context);
+  const host = new ScriptCommands(keyspace, inner, db.number, mayWrite);
+  const call = { args: values, keyCount: values.keyCount, fuel: inner.fuel, host };
+  const used = inner.scripts.run(script, { ...call, seed: keyspace.random(randomBound) }, reply);
+  inner.spent?.(used);
+}

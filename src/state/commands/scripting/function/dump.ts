@@ -1,0 +1,36 @@
+/**
+ * FUNCTION DUMP
+ *
+ * Reply: all libraries in Redis's serialization, for FUNCTION RESTORE. Complexity: O(N) for N
+ * libraries. https://redis.io/docs/latest/commands/function-dump/
+ * @module
+ */
+import { defineCommand } from "../../command.ts";
+import { sealParts } from "../../rdb/payload.ts";
+import { encodeString } from "../../rdb/strings.ts";
+import { innerOf } from "../evaluate.ts";
+import { allLibraries } from "../libraries.ts";
+
+/** RDB_OPCODE_FUNCTION2 of rdb.h: the source of a library follows as a string. */
+export const libraryOpcode = 245;
+
+export const dump = defineCommand<null>({
+  name: "function|dump",
+  code: 0,
+  arity: 2,
+  flags: ["noscript"],
+  keys: { first: 0, last: 0, step: 0 },
+  group: "scripting",
+  since: "7.0.0",
+  summary: "Dump all functions into a serialized binary payload",
+  complexity: "O(N) where N is the number of functions",
+  parse: () => null,
+  run(context, _parsed, reply) {
+    const libraries = allLibraries(context.keyspace, innerOf(context).scripts);
+    const parts = libraries.flatMap(({ source }) => [
+      Buffer.of(libraryOpcode),
+      encodeString(source),
+    ]);
+    reply.bulk(sealParts(parts));
+  },
+});

@@ -1,0 +1,92 @@
+/**
+ * Writes or deletes keys of slots that move between groups. The nodes propose this write. Clients
+ * cannot call it. Arguments: name, expected text and new text of a row of the slots; then for each
+ * key its name, its expiry in ms since 1970 (0: none) and its payload. Nothing changes if the row
+ * has another text by then, so a write that comes late or twice has no effect.
+ * @module
+ */
+import { StrongroomError } from "../../../base/errors.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { applyEdits, areEdits, decodeEdits, type ValueEdits } from "../../keyspace/slots/edits.ts";
+import type { RowChange } from "../../keyspace/stored-rows.ts";
+import { Args } from "../args.ts";
+import { defineCommand } from "../command.ts";
+import { decodePayload, type LoadedValue, storeLoaded } from "../rdb/loading.ts";
+import { isPayload } from "../rdb/payload.ts";
+import { rowsChanged } from "./change-rows.ts";
+
+/** The state of one key. */
+export interface MovedKey {
+  readonly key: Buffer;
+  /** In ms since 1970; 0: none. */
+  readonly expireAt: number;
+  /** A DUMP payload, or edits of the present value. Empty: the key does not exist. */
+  readonly payload: Buffer;
+}
+
+interface Parsed {
+  readonly row: RowChange;
+  readonly keys: readonly MovedKey[];
+}
+
+export function movedKeysArgs({ name, from, to }: RowChange, keys: readonly MovedKey[]): Args {
+  const parts = keys.flatMap(({ key, expireAt, payload }) => [
+    key,
+    Buffer.from(String(expireAt)),
+    payload,
+  ]);
+  return Args.from([...[name, from, to].map((text) => Buffer.from(text, "latin1")), ...parts]);
+}
+
+/** @throws StrongroomError FORMAT_RANGE. Replicas must not differ, so the node halts. */
+function parse(args: Args): Parsed {
+  if (args.count % 3 !== 0) throw new StrongroomError("FORMAT_RANGE", "keys of a moved slot");
+  const keys: MovedKey[] = [];
+  for (let at = 3; at < args.count; at += 3) {
+    const expireAt = Number(args.text(at + 1));
+    keys.push({ key: args.bytes(at), expireAt, payload: args.bytes(at + 2) });
+  }
+  return { row: { name: args.text(0), from: args.text(1), to: args.text(2) }, keys };
+}
+
+/** Null: the key does not exist. @throws CommandError */
+function loadedFrom({ payload }: MovedKey): LoadedValue | ValueEdits | null {
+  if (payload.length === 0) return null;
+  if (areEdits(payload)) return decodeEdits(payload);
+  const value = isPayload(payload) ? decodePayload(payload) : null;
+  if (value === null) throw new CommandError("ERR the value of a moved key is invalid");
+  return value;
+}
+
+export const movedKeys = defineCommand<Parsed>({
+  name: "movedkeys",
+  code: 0x0407,
+  arity: -4,
+  flags: ["write"],
+  // The node that proposes values checks its disk space.
+  frees: true,
+  keys: { first: 0, last: 0, step: 0 },
+  group: "server",
+  since: "7.0.0",
+  summary: "Write keys of slots that move between groups",
+  complexity: "O(N) where N is the size of the keys",
+  parse,
+  preload({ keyspace }, { keys }, needs) {
+    for (const { key } of keys) needs.deletes(keyspace.database(0), key);
+  },
+  run({ keyspace }, { row, keys }, reply) {
+    if (keyspace.slots.all.get(row.name) !== row.from) throw new CommandError(rowsChanged);
+    const values = keys.map(loadedFrom);
+    const db = keyspace.database(0);
+    for (const [n, { key, expireAt }] of keys.entries()) {
+      const value = values[n] ?? null;
+      if (value === null || (expireAt !== 0 && expireAt <= db.nowMs)) db.delete(key);
+      else if ("edits" in value) {
+        applyEdits(db, key, value);
+        if (expireAt !== 0) db.setExpireAt(key, expireAt);
+      } else storeLoaded(db, key, value, expireAt);
+    }
+    if (row.to !== row.from) keyspace.slots.set(row.name, row.to);
+    reply.ok();
+  },
+});

@@ -1,0 +1,11 @@
+/**
+ * Changes ACL users. ACL SETUSER, DELUSER and LOAD propose this write. A row has the rules of a
+ * user.
+ * @module
+ */
+import { changeRows } from "./change-rows.ts";
+
+export const userRules = changeRows(
+  { name: "userrules", code: 0x0405, summary: "Change ACL users" },
+  (keyspace) => keyspace.users,
+);

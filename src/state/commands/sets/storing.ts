@@ -1,0 +1,58 @@
+/**
+ * Shared code of SINTERSTORE, SUNIONSTORE and SDIFFSTORE. The destination may be one of the
+ * sources.
+ * @module
+ */
+import type { Reply } from "../../../resp/reply.ts";
+import type { Args } from "../args.ts";
+import type { CommandContext, KeyPreload, KeySpec } from "../command.ts";
+import { countingHits } from "../counted.ts";
+import { keysFrom } from "../key-args.ts";
+import { rehearse } from "../rehearsal.ts";
+import { type Operation, setsAt } from "./operations.ts";
+
+export interface Storing {
+  readonly target: Buffer;
+  readonly sources: readonly Buffer[];
+}
+
+export const sourceKeys: KeySpec = { flags: "RO access", keys: { first: 2, last: -1, step: 1 } };
+
+export function parseStoring(args: Args): Storing {
+  return { target: args.bytes(0), sources: keysFrom(args, 1) };
+}
+
+export interface StoringCommand {
+  readonly operation: Operation;
+  /** The keyspace event. */
+  readonly event: string;
+}
+
+export function preloadStoring(
+  { db, keyspace }: CommandContext,
+  { target, sources }: Storing,
+  { operation }: StoringCommand,
+  needs: KeyPreload,
+): void {
+  for (const source of sources) needs.read(db, source);
+  needs.deletes(db, target);
+  rehearse(keyspace, () => operation(setsAt(db, sources)));
+}
+
+/** Replaces the destination with the result. An empty result deletes it. */
+export function storeResult(
+  { keyspace, db }: CommandContext,
+  { target, sources }: Storing,
+  { operation, event }: StoringCommand,
+  reply: Reply,
+): void {
+  const views = countingHits(keyspace, () => operation(setsAt(db, sources)));
+  const members = views.map((view) => Buffer.from(view));
+  const replaced = db.delete(target);
+  if (members.length > 0) {
+    const set = db.set(target);
+    for (const member of members) set.add(member);
+    db.notify("s", event, target);
+  } else if (replaced) db.notify("g", "del", target);
+  reply.integer(members.length);
+}

@@ -1,0 +1,26 @@
+/**
+ * SUNION key [key ...]
+ *
+ * Reply: the members of all sets. Complexity: O(members of all sets).
+ * https://redis.io/docs/latest/commands/sunion/
+ * @module
+ */
+import { defineCommand } from "../command.ts";
+import { keysFrom } from "../key-args.ts";
+import { writeResult } from "./combined.ts";
+import { union } from "./operations.ts";
+
+export const sunion = defineCommand<Buffer[]>({
+  name: "sunion",
+  code: 0,
+  arity: -2,
+  flags: ["readonly"],
+  keys: { first: 1, last: -1, step: 1 },
+  tips: ["nondeterministic_output_order"],
+  group: "set",
+  since: "1.0.0",
+  summary: "Add multiple sets",
+  complexity: "O(N) where N is the total number of elements in all given sets.",
+  parse: (args) => keysFrom(args, 0),
+  run: (context, keys, reply) => writeResult(context, keys, union, reply),
+});

@@ -1,0 +1,93 @@
+/**
+ * Union, intersection and difference of sorted sets. Scores are added in the order of Redis, from
+ * the smallest input to the largest, because the order affects rounding.
+ * @module
+ */
+import type { Reply } from "../../../resp/reply.ts";
+import type { Aggregate, Elements, Input, Inputs } from "./inputs.ts";
+import type { Row } from "./rows.ts";
+
+/** Infinity - Infinity and 0 * Infinity count as 0, as in Redis. */
+const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score);
+
+function aggregated(one: number, other: number, aggregate: Aggregate): number {
+  if (aggregate === "sum") return orZero(one + other);
+  if (aggregate === "min") return other < one ? other : one;
+  return other > one ? other : one;
+}
+
+function bySize(inputs: readonly Input[]): Input[] {
+  return [...inputs].sort((a, b) => a.elements.length - b.elements.length);
+}
+
+function sorted(scores: ReadonlyMap<string, number>): Row[] {
+  return [...scores].sort(
+    ([member, score], [other, otherScore]) => score - otherScore || (member < other ? -1 : 1),
+  );
+}
+
+export function unionOf({ inputs, aggregate }: Inputs): Row[] {
+  const scores = new Map<string, number>();
+  for (const { elements, weight } of bySize(inputs))
+    elements.each((buffer, start, end, given) => {
+      const member = buffer.toString("latin1", start, end);
+      const score = orZero(weight * given);
+      const old = scores.get(member);
+      scores.set(member, old === undefined ? score : aggregated(old, score, aggregate));
+    });
+  return sorted(scores);
+}
+
+/** Calls `found` for each common member until it returns false. */
+function eachCommon(
+  { inputs, aggregate }: Inputs,
+  found: (member: Buffer, score: number) => unknown,
+): void {
+  const [smallest, ...others] = bySize(inputs) as [Input, ...Input[]];
+  smallest.elements.each((buffer, start, end, given) => {
+    const member = buffer.subarray(start, end);
+    let score = orZero(smallest.weight * given);
+    for (const { elements, weight } of others) {
+      const other = elements.score(member);
+      if (Number.isNaN(other)) return true;
+      score = aggregated(score, other * weight, aggregate);
+    }
+    return found(member, score);
+  });
+}
+
+export function intersectionOf(inputs: Inputs): Row[] {
+  const scores = new Map<string, number>();
+  eachCommon(inputs, (member, score) => scores.set(member.toString("latin1"), score));
+  return sorted(scores);
+}
+
+/** @param limit - The count ends here; 0: no limit. */
+export function intersectionSize(all: readonly Elements[], limit: number): number {
+  const inputs = all.map((elements) => ({ elements, weight: 1 }));
+  let size = 0;
+  eachCommon({ inputs, aggregate: "sum", withScores: false }, () => ++size !== limit);
+  return size;
+}
+
+/** The elements of the first input whose members are in no other one. */
+export function differenceOf({ inputs }: Inputs): Row[] {
+  const [first, ...others] = inputs.map(({ elements }) => elements) as [Elements, ...Elements[]];
+  const scores = new Map<string, number>();
+  first.each((buffer, start, end, score) => {
+    const member = buffer.subarray(start, end);
+    if (others.every((other) => Number.isNaN(other.score(member))))
+      scores.set(member.toString("latin1"), score);
+  });
+  return sorted(scores);
+}
+
+/** The reply of ZUNION, ZINTER and ZDIFF. */
+export function writeRows(rows: readonly Row[], withScores: boolean, reply: Reply): void {
+  reply.array(withScores && !reply.resp3 ? rows.length * 2 : rows.length);
+  for (const [member, score] of rows) {
+    if (withScores && reply.resp3) reply.array(2);
+    reply.bulk(Buffer.from(member, "latin1"));
+    if (withScores) reply.double(score);
+  }
+}

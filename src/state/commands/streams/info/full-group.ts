@@ -1,0 +1,63 @@
+/**
+ * Writes a consumer group for XINFO STREAM FULL.
+ * @module
+ */
+
+import type { Reply } from "../../../../resp/reply.ts";
+import type { Consumer, Group, Pending } from "../../../keyspace/streams/groups.ts";
+import { idText, zeroId } from "../../../keyspace/streams/ids.ts";
+import { writeId, writeName, writeNumber, writeProgress } from "./replies.ts";
+
+/** @param count - Most pending entries that are written for the group and for each consumer. */
+export function writeFullGroup(group: Group, count: number, reply: Reply): void {
+  const consumers = group.consumers();
+  reply.map(7);
+  writeName(group.name, reply);
+  writeId("last-delivered-id", group.lastId, reply);
+  writeProgress(group, reply);
+  writeNumber("pel-count", group.pendingCount(), reply);
+  reply.bulkText("pending");
+  writePending(group, consumers, count, reply);
+  reply.bulkText("consumers");
+  reply.array(consumers.length);
+  for (const consumer of consumers) writeConsumer(group, consumer, count, reply);
+}
+
+function writePending(
+  group: Group,
+  consumers: readonly Consumer[],
+  count: number,
+  reply: Reply,
+): void {
+  const names = new Map(consumers.map(({ number, name }) => [number, name]));
+  const ids = group.pendingFrom(zeroId, count);
+  reply.array(ids.length);
+  for (const id of ids) {
+    const pending = group.pending(id) as Pending;
+    reply.array(4);
+    reply.bulkText(idText(id));
+    reply.bulk(names.get(pending.consumer) as Buffer);
+    writeDelivery(pending, reply);
+  }
+}
+
+function writeDelivery({ deliveredMs, deliveries }: Pending, reply: Reply): void {
+  reply.integer(deliveredMs);
+  reply.integer(deliveries);
+}
+
+function writeConsumer(group: Group, consumer: Consumer, count: number, reply: Reply): void {
+  const { name, number, seenMs } = consumer;
+  reply.map(4);
+  writeName(name, reply);
+  writeNumber("seen-time", seenMs, reply);
+  writeNumber("pel-count", group.pendingCount(number), reply);
+  reply.bulkText("pending");
+  const ids = group.pendingIds(number, zeroId, count);
+  reply.array(ids.length);
+  for (const id of ids) {
+    reply.array(3);
+    reply.bulkText(idText(id));
+    writeDelivery(group.pending(id) as Pending, reply);
+  }
+}

@@ -1,0 +1,41 @@
+/**
+ * Shared code of the subcommands of XINFO.
+ * @module
+ */
+
+import type { Reply } from "../../../../resp/reply.ts";
+import type { Database } from "../../../keyspace/api.ts";
+import type { Group } from "../../../keyspace/streams/groups.ts";
+import { idText } from "../../../keyspace/streams/ids.ts";
+import { ReadCounter } from "../../../keyspace/streams/reads.ts";
+import { openStream, type Stream } from "../../../keyspace/streams/stream.ts";
+import { noSuchKey } from "../../errors.ts";
+
+/** @throws CommandError if the key is absent. */
+export function existingStream(db: Database, key: Buffer): Stream {
+  const stream = openStream(db.stream(key));
+  if (stream === null) throw noSuchKey();
+  return stream;
+}
+
+export function writeNumber(name: string, value: number | bigint | null, reply: Reply): void {
+  reply.bulkText(name);
+  if (value === null) reply.nil();
+  else reply.integer(value);
+}
+
+export function writeId(name: string, id: Buffer, reply: Reply): void {
+  reply.bulkText(name);
+  reply.bulkText(idText(id));
+}
+
+export function writeName(name: Buffer, reply: Reply): void {
+  reply.bulkText("name");
+  reply.bulk(name);
+}
+
+/** Writes how far a group has read: entries-read and lag. */
+export function writeProgress(group: Group, reply: Reply): void {
+  writeNumber("entries-read", group.hasUnknownReads ? null : group.entriesRead, reply);
+  writeNumber("lag", new ReadCounter(group.stream).lag(group), reply);
+}

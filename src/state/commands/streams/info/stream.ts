@@ -1,0 +1,82 @@
+/**
+ * XINFO STREAM key [FULL [COUNT count]]
+ *
+ * Reply: the state of a stream. FULL adds `count` entries and all groups, with `count` pending
+ * entries each; 0 means all. Complexity: O(log N + count).
+ * https://redis.io/docs/latest/commands/xinfo-stream/
+ * @module
+ */
+
+import type { Reply } from "../../../../resp/reply.ts";
+import { groupsOf } from "../../../keyspace/streams/groups.ts";
+import { maxId, zeroId } from "../../../keyspace/streams/ids.ts";
+import type { Stream } from "../../../keyspace/streams/stream.ts";
+import type { Args } from "../../args.ts";
+import { defineCommand } from "../../command.ts";
+import { subcommandSyntax } from "../../container.ts";
+import { part, writeEntries, writeRange } from "../writing.ts";
+import { writeFullGroup } from "./full-group.ts";
+import { existingStream, writeId, writeNumber } from "./replies.ts";
+
+const defaultCount = 10;
+
+/** Number of entries for FULL; null without FULL. @throws CommandError */
+function fullCount(args: Args): number | null {
+  if (args.count === 1) return null;
+  const hasCount = args.count === 4;
+  if ((args.count !== 2 && !hasCount) || !args.is(1, "full") || (hasCount && !args.is(2, "count")))
+    throw subcommandSyntax("xinfo", "stream");
+  const count = hasCount ? args.long(3) : defaultCount;
+  if (count === 0) return Number.POSITIVE_INFINITY;
+  return count < 0 ? defaultCount : count;
+}
+
+function writeState(stream: Stream, reply: Reply): void {
+  const { header, length, nodeCount } = stream;
+  writeNumber("length", length, reply);
+  writeNumber("radix-tree-keys", nodeCount, reply);
+  writeNumber("radix-tree-nodes", nodeCount + 1, reply);
+  writeId("last-generated-id", header.lastId, reply);
+  writeId("max-deleted-entry-id", header.maxDeletedId, reply);
+  writeNumber("entries-added", BigInt.asIntN(64, header.entriesAdded), reply);
+  writeId("recorded-first-entry-id", stream.firstId, reply);
+}
+
+/** Writes the first or the last entry, or nil. */
+function writeEdge(stream: Stream, reverse: boolean, reply: Reply): void {
+  reply.bulkText(reverse ? "last-entry" : "first-entry");
+  if (stream.length === 0) reply.nil();
+  else writeEntries(stream, part(stream.range(zeroId, maxId), 1, reverse), reply);
+}
+
+export const stream = defineCommand<Args>({
+  name: "xinfo|stream",
+  code: 0,
+  arity: -3,
+  flags: ["readonly"],
+  keys: { first: 2, last: 2, step: 1 },
+  group: "stream",
+  since: "5.0.0",
+  summary: "Get information about a stream",
+  complexity: "O(1)",
+  // Redis checks the options only if the key exists.
+  parse: (args) => args,
+  run({ db }, args, reply) {
+    const found = existingStream(db, args.bytes(0));
+    const count = fullCount(args);
+    reply.map(count === null ? 10 : 9);
+    writeState(found, reply);
+    if (count === null) {
+      writeNumber("groups", groupsOf(found).length, reply);
+      writeEdge(found, false, reply);
+      writeEdge(found, true, reply);
+      return;
+    }
+    reply.bulkText("entries");
+    writeRange(found, part(found.range(zeroId, maxId), count), reply);
+    reply.bulkText("groups");
+    const groups = groupsOf(found);
+    reply.array(groups.length);
+    for (const group of groups) writeFullGroup(group, count, reply);
+  },
+});

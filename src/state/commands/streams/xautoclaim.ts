@@ -1,0 +1,99 @@
+/**
+ * XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]
+ *
+ * Gives pending entries from `start` on to another consumer. Reply: the id at which the next call
+ * continues (0-0 at the end), the entries or their ids, and the ids of deleted entries, which are
+ * not pending any more. Complexity: O(log N) per entry.
+ * https://redis.io/docs/latest/commands/xautoclaim/
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import type { Database } from "../../keyspace/api.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { idText, zeroId } from "../../keyspace/streams/ids.ts";
+import type { Args } from "../args.ts";
+import { defineCommand } from "../command.ts";
+import { countingHits } from "../counted.ts";
+import { syntaxError } from "../errors.ts";
+import { Claim } from "./claiming.ts";
+import { startAt } from "./ids.ts";
+import { groupOrError } from "./lookup.ts";
+
+interface Parsed {
+  readonly key: Buffer;
+  readonly group: Buffer;
+  readonly consumer: Buffer;
+  readonly minIdleMs: number;
+  readonly start: Buffer;
+  readonly count: number;
+  readonly justIds: boolean;
+}
+
+/** Redis examines at most so many pending entries for each entry that is wanted. */
+const attemptsPerEntry = 10;
+
+/** Redis allocates 16 bytes for each. */
+const countMax = 2n ** 59n - 1n;
+const notPositive = "ERR COUNT must be > 0";
+
+function parse(args: Args): Parsed {
+  const minIdleMs = args.long(3, "ERR Invalid min-idle-time argument for XAUTOCLAIM");
+  const start = startAt(args, 4);
+  let count = 100;
+  let justIds = false;
+  for (let at = 5; at < args.count; at++)
+    if (args.is(at, "count") && at + 1 < args.count) {
+      const given = args.int64(++at, notPositive);
+      if (given < 1n || given > countMax) throw new CommandError(notPositive);
+      count = Number(given);
+    } else if (args.is(at, "justid")) justIds = true;
+    else throw syntaxError();
+  const [key, group, consumer] = [args.bytes(0), args.bytes(1), args.bytes(2)];
+  return { key, group, consumer, minIdleMs: Math.max(0, minIdleMs), start, count, justIds };
+}
+
+function run(db: Database, parsed: Parsed, reply: Reply): void {
+  const { key, minIdleMs, start, count, justIds } = parsed;
+  const group = groupOrError(db, key, parsed.group);
+  const options = { minIdleMs, deliveredMs: db.nowMs, justIds };
+  const claim = new Claim(db, key, group, parsed.consumer, options);
+  const deleted: Buffer[] = [];
+  let next: Buffer | null = start;
+  let attempts = count * attemptsPerEntry;
+  while (next !== null && attempts > 0 && claim.count + deleted.length < count) {
+    const wanted = Math.min(attempts, count - claim.count - deleted.length);
+    attempts -= wanted;
+    const ids = group.pendingFrom(next, wanted + 1);
+    next = ids[wanted] ?? null;
+    for (const id of ids.slice(0, wanted))
+      if (group.stream.has(id)) claim.take(id, group.pending(id));
+      else if (group.acknowledge(id)) deleted.push(id);
+  }
+  reply.array(3);
+  reply.bulkText(idText(next ?? zeroId));
+  claim.write(reply);
+  reply.array(deleted.length);
+  for (const id of deleted) reply.bulkText(idText(id));
+}
+
+export const xautoclaim = defineCommand<Parsed>({
+  name: "xautoclaim",
+  code: 0x0a0d,
+  arity: -6,
+  flags: ["write", "fast"],
+  keys: { first: 1, last: 1, step: 1 },
+  keySpecs: [{ flags: "RW delete" }],
+  tips: ["nondeterministic_output"],
+  group: "stream",
+  since: "6.2.0",
+  summary:
+    "Changes (or acquires) ownership of messages in a consumer group, as if the messages were " +
+    "delivered to the specified consumer.",
+  complexity: "O(1) if COUNT is small.",
+  parse,
+  run: ({ db, keyspace }, parsed, reply) => {
+    countingHits(keyspace, () => db.exists(parsed.key));
+    run(db, parsed, reply);
+  },
+});

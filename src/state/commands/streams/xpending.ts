@@ -1,0 +1,132 @@
+/**
+ * XPENDING key group [[IDLE min-idle-time] start end count [consumer]]
+ *
+ * Reply: number, lowest and highest id of the group's pending entries, and their number for each
+ * consumer. With a range: id, consumer, idle time and number of deliveries for each entry.
+ * Complexity: O(log N + M) for M entries that are examined.
+ * https://redis.io/docs/latest/commands/xpending/
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import type { Database } from "../../keyspace/api.ts";
+import type { Group, Pending } from "../../keyspace/streams/groups.ts";
+import { idText } from "../../keyspace/streams/ids.ts";
+import type { Args } from "../args.ts";
+import { defineCommand } from "../command.ts";
+import { syntaxError } from "../errors.ts";
+import { endAt, startAt } from "./ids.ts";
+import { groupOrError } from "./lookup.ts";
+
+interface Rows {
+  readonly minIdleMs: number;
+  readonly start: Buffer;
+  readonly end: Buffer;
+  readonly count: number;
+  /** Null: all consumers. */
+  readonly consumer: Buffer | null;
+}
+
+interface Parsed {
+  readonly key: Buffer;
+  readonly group: Buffer;
+  /** Null: a summary. */
+  readonly rows: Rows | null;
+}
+
+function parse(args: Args): Parsed {
+  const [key, group] = [args.bytes(0), args.bytes(1)];
+  if (args.count === 2) return { key, group, rows: null };
+  if (args.count < 5 || args.count > 8) throw syntaxError();
+  const hasIdle = args.is(2, "idle");
+  const minIdleMs = hasIdle ? args.long(3) : 0;
+  if (hasIdle && args.count < 7) throw syntaxError();
+  const at = hasIdle ? 4 : 2;
+  const count = Math.max(0, args.long(at + 2));
+  const start = startAt(args, at);
+  const end = endAt(args, at + 1);
+  const consumer = at + 3 < args.count ? args.bytes(at + 3) : null;
+  return { key, group, rows: { minIdleMs, start, end, count, consumer } };
+}
+
+function writeSummary(group: Group, reply: Reply): void {
+  const count = group.pendingCount();
+  reply.array(4);
+  reply.integer(count);
+  if (count === 0) {
+    reply.nil();
+    reply.nil();
+    reply.nilArray();
+    return;
+  }
+  reply.bulkText(idText(group.pendingIdAt(0)));
+  reply.bulkText(idText(group.pendingIdAt(count - 1)));
+  const owners = group
+    .consumers()
+    .map(({ name, number }) => ({ name, owned: group.pendingCount(number) }))
+    .filter(({ owned }) => owned > 0);
+  reply.array(owners.length);
+  for (const { name, owned } of owners) {
+    reply.array(2);
+    reply.bulk(name);
+    reply.bulkText(String(owned));
+  }
+}
+
+/** The pending entries of a range, until `visit` returns false. */
+function visitRows(group: Group, rows: Rows, visit: (id: Buffer, row: Pending) => unknown): void {
+  const { start, end, consumer } = rows;
+  if (consumer === null) {
+    group.visitPending(start, (id, row) => id.compare(end) <= 0 && visit(id, row));
+    return;
+  }
+  const number = group.consumer(consumer)?.number;
+  if (number === undefined) return;
+  for (const id of group.pendingIds(number, start))
+    if (id.compare(end) > 0 || visit(id, group.pending(id) as Pending) === false) return;
+}
+
+function writeRows(db: Database, group: Group, rows: Rows, reply: Reply): void {
+  const { count, minIdleMs } = rows;
+  const found: [Buffer, Pending][] = [];
+  if (count > 0)
+    visitRows(group, rows, (id, row) => {
+      if (minIdleMs === 0 || db.nowMs - row.deliveredMs >= minIdleMs) found.push([id, row]);
+      return found.length < count;
+    });
+  const names = found.length > 0 ? group.consumerNames() : new Map<number, Buffer>();
+  reply.array(found.length);
+  for (const [id, { consumer, deliveredMs, deliveries }] of found) {
+    reply.array(4);
+    reply.bulkText(idText(id));
+    reply.bulk(names.get(consumer) as Buffer);
+    reply.integer(Math.max(0, db.nowMs - deliveredMs));
+    reply.integer(deliveries);
+  }
+}
+
+export const xpending = defineCommand<Parsed>({
+  name: "xpending",
+  code: 0,
+  arity: -3,
+  flags: ["readonly"],
+  keys: { first: 1, last: 1, step: 1 },
+  tips: ["nondeterministic_output"],
+  group: "stream",
+  since: "5.0.0",
+  summary:
+    "Return information and entries from a stream consumer group pending entries list, that are " +
+    "messages fetched but never acknowledged.",
+  complexity:
+    "O(N) with N being the number of elements returned, so asking for a small fixed number of " +
+    "entries per call is O(1). O(M), where M is the total number of entries scanned when used " +
+    "with the IDLE filter. When the command returns just the summary and the list of consumers " +
+    "is small, it runs in O(1) time; otherwise, an additional O(N) time for iterating every " +
+    "consumer.",
+  parse,
+  run({ db }, { key, group: name, rows }, reply) {
+    const group = groupOrError(db, key, name);
+    if (rows === null) writeSummary(group, reply);
+    else writeRows(db, group, rows, reply);
+  },
+});

@@ -1,0 +1,123 @@
+/**
+ * XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]
+ *
+ * Reply: each key that has entries with higher ids, with `count` of them; a nil array if there is
+ * none. `$` stands for the highest id so far. Complexity: O(log N + M) per key for M entries.
+ * https://redis.io/docs/latest/commands/xread/
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import type { Database } from "../../keyspace/api.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { idAfter, idText, maxId, zeroId } from "../../keyspace/streams/ids.ts";
+import { openStream, type Stream } from "../../keyspace/streams/stream.ts";
+import type { Args } from "../args.ts";
+import { defineBlocking } from "../blocking.ts";
+import { defineCommand } from "../command.ts";
+import { idAt } from "./ids.ts";
+import { openedOnce } from "./lookup.ts";
+import {
+  findStreamKeys,
+  isBlocking,
+  parseRead,
+  type ReadCall,
+  waitedCount,
+} from "./read-arguments.ts";
+import { type Found, writeFound } from "./replying.ts";
+
+type Open = (key: Buffer) => Stream | null;
+
+const opener = (db: Database): Open => openedOnce((key) => openStream(db.stream(key)));
+
+/** The id after which a client reads each key. @throws CommandError */
+function idsOf(open: Open, { args, keys, idsAt }: ReadCall): Buffer[] {
+  return keys.map((key, n) => {
+    const stream = open(key);
+    if (args.is(idsAt + n, "$")) return stream?.header.lastId ?? zeroId;
+    if (args.is(idsAt + n, ">"))
+      throw new CommandError(
+        "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> " +
+          "<consumer> option.",
+      );
+    return idAt(args, idsAt + n);
+  });
+}
+
+function read(db: Database, call: ReadCall, reply: Reply): boolean {
+  const open = opener(db);
+  const ids = idsOf(open, call);
+  const found: Found[] = [];
+  for (const [n, key] of call.keys.entries()) {
+    const start = idAfter(ids[n] as Buffer);
+    const stream = open(key);
+    if (start === null || stream === null) continue;
+    const available = stream.range(start).count;
+    const count = call.count === 0 ? available : Math.min(available, call.count);
+    if (count > 0) found.push({ key, stream, start, count, history: null });
+  }
+  if (found.length > 0) writeFound(found, reply);
+  return found.length > 0;
+}
+
+const parts = {
+  name: "xread",
+  arity: -4,
+  flags: ["readonly", "blocking", "movablekeys"],
+  keys: { first: 0, last: 0, step: 0 },
+  keySpecs: [{ flags: "RO access", keys: { keyword: "STREAMS", startFrom: 1, half: true } }],
+  group: "stream",
+  since: "5.0.0",
+  summary:
+    "Return never seen elements in multiple streams, with IDs greater than the ones reported by " +
+    "the caller for each stream. Can block.",
+  complexity:
+    "For each stream mentioned: O(N) with N being the number of elements being returned, it " +
+    "means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is used, " +
+    "XADD will pay O(M) time in order to serve the M clients blocked on the stream getting new " +
+    "data.",
+  parse: (args: Args) => parseRead(args, false),
+  findKeys: findStreamKeys,
+} as const;
+
+/** The id after which a waiting client reads a key. */
+const idFor = ({ args, keys, idsAt }: ReadCall, key: Buffer): Buffer =>
+  idAt(args, idsAt + keys.findIndex((each) => each.equals(key)));
+
+/** XREAD with BLOCK. */
+const xreadBlocking = defineBlocking<ReadCall>({
+  ...parts,
+  code: 0x0a0e,
+  // The command changes no data. So it is accepted while the disk is full.
+  frees: true,
+  waits: {
+    type: "stream",
+    keys: ({ keys }) => keys,
+    timeoutMs: ({ blockMs }) => blockMs ?? 0,
+    begin: ({ db }, call, reply) => read(db, call, reply),
+    settled({ db }, call, args) {
+      const ids = idsOf(opener(db), call).map((id) => Buffer.from(idText(id)));
+      return [...args.slice(0, call.idsAt), ...ids];
+    },
+    isServed({ db }, call, key) {
+      if (db.typeOf(key) !== "stream") return false;
+      const stream = openStream(db.stream(key));
+      return stream !== null && stream.header.lastId.compare(idFor(call, key)) > 0;
+    },
+    serve({ db }, call, key, reply) {
+      const start = idAfter(idFor(call, key)) ?? maxId;
+      const count = call.count === 0 ? waitedCount : call.count;
+      const stream = openStream(db.stream(key)) as Stream;
+      writeFound([{ key, stream, start, count, history: null }], reply);
+    },
+  },
+});
+
+export const xread = defineCommand<ReadCall>({
+  ...parts,
+  code: 0,
+  blocking: { spec: xreadBlocking, isMeant: isBlocking },
+  run({ db }, call, reply) {
+    if (!read(db, call, reply)) reply.nilArray();
+  },
+});

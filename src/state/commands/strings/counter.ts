@@ -1,0 +1,19 @@
+/**
+ * Shared code of INCR, DECR, INCRBY and DECRBY.
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import type { Database } from "../../keyspace/api.ts";
+import { integerText } from "../errors.ts";
+import { sumBytes, sumOf } from "../sums.ts";
+
+const keepTtl = { keepTtl: true } as const;
+
+/** @param by - A number of at most 15 digits, or a bigint. */
+export function increment(db: Database, key: Buffer, by: number | bigint, reply: Reply): void {
+  const sum = sumOf(db.getString(key), by, integerText);
+  db.setString(key, sumBytes(sum), keepTtl);
+  db.notify("$", "incrby", key);
+  reply.integer(sum);
+}

@@ -1,0 +1,36 @@
+/**
+ * MGET key [key ...]
+ *
+ * Reply: an array of the values; nil for keys that are absent or hold another type.
+ * Complexity: O(keys). https://redis.io/docs/latest/commands/mget/
+ * @module
+ */
+import { defineCommand } from "../command.ts";
+import { eachKey, keysFrom } from "../key-args.ts";
+
+export const mget = defineCommand<Buffer[]>({
+  name: "mget",
+  code: 0,
+  arity: -2,
+  flags: ["readonly", "fast"],
+  keys: { first: 1, last: -1, step: 1 },
+  tips: ["request_policy:multi_shard"],
+  group: "string",
+  since: "1.0.0",
+  summary: "Get the values of all the given keys",
+  complexity: "O(N) where N is the number of keys to retrieve.",
+  parse: (args) => keysFrom(args, 0),
+  run({ keyspace, db }, keys, reply) {
+    const strings: boolean[] = [];
+    // Read all keys first: after the start of the array an error could not be reported.
+    eachKey(db, keys, (key) => strings.push(db.typeOf(key) === "string"));
+    // `typeOf` has already counted the look-ups.
+    keyspace.counting = keyspace.accesses.noting = false;
+    reply.array(keys.length);
+    for (let n = 0; n < keys.length; n++) {
+      const value = strings[n] === true ? db.getString(keys[n] as Buffer) : null;
+      if (value === null) reply.nil();
+      else reply.bulk(value);
+    }
+  },
+});

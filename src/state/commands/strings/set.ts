@@ -1,0 +1,97 @@
+/**
+ * SET key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds |
+ * PXAT unix-time-milliseconds | KEEPTTL]
+ *
+ * Reply: OK; nil if NX or XX prevented the write; with GET always the old value or nil.
+ * Complexity: O(1). https://redis.io/docs/latest/commands/set/
+ * @module
+ */
+
+import type { Reply } from "../../../resp/reply.ts";
+import type { Database } from "../../keyspace/api.ts";
+import { Args } from "../args.ts";
+import { type CommandContext, defineCommand } from "../command.ts";
+import { countingHits } from "../counted.ts";
+import { unitExat, unitPxat } from "../expiry.ts";
+import { optionExpireAt, parseStringOptions, type StringOptions } from "./options.ts";
+
+interface Parsed {
+  args: Args;
+  /** Undefined for a plain SET. */
+  options: StringOptions | undefined;
+}
+
+/** Reused, because most writes are plain SETs. */
+const parsed: Parsed = { args: new Args(), options: undefined };
+
+function runPlain(db: Database, args: Args, reply: Reply): void {
+  db.setPlain(args.buffer, args.start(0), args.end(0), args.start(1), args.end(1));
+  db.notify("$", "set", args.bytes(0));
+  reply.ok();
+}
+
+function runWithOptions(
+  { keyspace, db }: CommandContext,
+  args: Args,
+  options: StringOptions,
+  reply: Reply,
+): void {
+  const key = args.bytes(0);
+  const value = args.bytes(1);
+  const expireAt = optionExpireAt(args, options, db.nowMs, "set");
+  const old = options.get ? countingHits(keyspace, () => db.getString(key)) : null;
+  const refused = options.onlyIfAbsent ? db.exists(key) : options.onlyIfPresent && !db.exists(key);
+  // Write the old value to the reply before any change, because it is a view.
+  if (old !== null) reply.bulk(old);
+  else if (options.get || refused) reply.nil();
+  else reply.ok();
+  if (refused) return;
+  if (expireAt !== undefined) db.setString(key, value, { expireAt });
+  else if (options.keepTtl) db.setString(key, value, { keepTtl: true });
+  else db.setString(key, value);
+  db.notify("$", "set", key);
+  if (expireAt === undefined) return;
+  db.notify("g", "expire", key);
+  if (expireAt <= db.nowMs) db.notify("x", "expired", key);
+}
+
+export const set = defineCommand<Parsed>({
+  name: "set",
+  code: 0x0201,
+  arity: -3,
+  flags: ["write", "denyoom"],
+  keys: { first: 1, last: 1, step: 1 },
+  keySpecs: [
+    {
+      flags: "RW access update variable_flags",
+      notes: "RW and ACCESS due to the optional `GET` argument",
+    },
+  ],
+  changes: "replaces",
+  group: "string",
+  since: "1.0.0",
+  summary: "Set the string value of a key",
+  complexity: "O(1)",
+  keyFlags(args) {
+    for (let i = 2; i < args.count; i++) if (args.is(i, "get")) return "RW access update";
+    return "OW update";
+  },
+  parse(args) {
+    parsed.args = args;
+    parsed.options = args.count === 2 ? undefined : parseStringOptions(args, 2, "set");
+    return parsed;
+  },
+  readsNothing: ({ options }) => options === undefined,
+  preload({ db }, { args, options }, needs) {
+    if (options === undefined) return;
+    const key = args.bytes(0);
+    const { onlyIfAbsent, onlyIfPresent, get, keepTtl, unit } = options;
+    if (onlyIfAbsent || onlyIfPresent || get || keepTtl) needs.read(db, key);
+    // A time in the past deletes the key.
+    else if (unit === unitExat || unit === unitPxat) needs.deletes(db, key);
+  },
+  run(context, { args, options }, reply) {
+    if (options === undefined) runPlain(context.db, args, reply);
+    else runWithOptions(context, args, options, reply);
+  },
+});

@@ -1,0 +1,201 @@
+/**
+ * The data interface of the commands. Keys and values are bytes. Every method is synchronous and
+ * deterministic: a result depends on the applied log entries and on `nowMs`, never on which keys
+ * are resident in memory. A key whose expiry is at or before `nowMs` is absent for every method.
+ *
+ * Returned views point into the resident set. They are valid only until the next call that changes
+ * data.
+ * @module
+ */
+
+import type {
+  EventClass,
+  HashView,
+  ListView,
+  SetView,
+  SortedSetView,
+  StreamView,
+} from "./collections.ts";
+import type { EncodingLimits } from "./encoding-limits.ts";
+import type { TextRows } from "./stored-rows.ts";
+
+export type ValueType = "string" | "list" | "hash" | "set" | "zset" | "stream";
+
+/**
+ * Log position of a key's last change: log index, and position in that entry. WATCH compares it.
+ */
+export interface Modified {
+  readonly index: number;
+  readonly ordinal: number;
+}
+
+export interface SetOptions {
+  /** Absolute expiry in ms since 1970; 0: none. Default: none, or the old one with `keepTtl`. */
+  readonly expireAt?: number;
+  readonly keepTtl?: boolean;
+}
+
+/** Reply methods that GET needs. */
+export interface BulkReply {
+  nil(): void;
+  bulkFrom(buffer: Buffer, start: number, end: number): void;
+}
+
+/** Accesses of a key on this node. Depending on `maxmemory-policy`, only one number is known. */
+export interface Accesses {
+  /** Whole seconds since the last access (OBJECT IDLETIME); null: accesses are counted. */
+  readonly idleSeconds: number | null;
+  /** Logarithmic counter, 0 to 255 (OBJECT FREQ); null: accesses are not counted. */
+  readonly frequency: number | null;
+}
+
+/** Accesses of a new key, as COPY makes it. */
+export const accessesOfNew: Accesses = { idleSeconds: 0, frequency: 5 };
+
+export interface AccessNotes {
+  /** Note look-ups as accesses. Set for each command; false for TYPE, TTL and others. */
+  noting: boolean;
+}
+
+/** Maximum number of keys that `Database.prefetch` prepares in one call. */
+export const prefetchKeysMax = 16;
+
+/** One of the 16 databases at one moment. Do not keep it over an await. */
+export interface Database {
+  readonly number: number;
+  /** Milliseconds since 1970. Writes see the entry's time, reads max(applied, local clock). */
+  readonly nowMs: number;
+
+  /**
+   * Announces that the next calls will read keys[from], keys[from + 1] …, at most `prefetchKeysMax`
+   * keys. The call is a hint: it prepares several look-ups together and changes no result.
+   */
+  prefetch(keys: readonly Uint8Array[], from: number): void;
+
+  exists(key: Uint8Array): boolean;
+  typeOf(key: Uint8Array): ValueType | null;
+  /** Removes the key. @returns whether it existed. */
+  delete(key: Uint8Array): boolean;
+  /** 0: no expiry. -1: the key does not exist. */
+  expireAt(key: Uint8Array): number;
+  /**
+   * Sets the expiry; 0 removes it. A time at or before nowMs deletes the key. False: no such key.
+   */
+  setExpireAt(key: Uint8Array, expireAt: number): boolean;
+  /** Moves value and expiry to `to` and replaces its value. @returns false if `from` is absent. */
+  rename(from: Uint8Array, to: Uint8Array): boolean;
+  /** Copies value, expiry and accesses to `to` in `target`. @returns false if `from` is absent. */
+  copy(from: Uint8Array, target: Database, to: Uint8Array): boolean;
+  modified(key: Uint8Array): Modified | null;
+
+  /** View of a string's bytes, or null. @throws CommandError WRONGTYPE for other types. */
+  getString(key: Uint8Array): Buffer | null;
+  /** Length of a string, or -1. @throws CommandError WRONGTYPE for other types. */
+  stringLength(key: Uint8Array): number;
+  /**
+   * GET: writes the string with the key buffer[start, end), or nil. While memory is full, a value
+   * becomes resident only when it is read again soon.
+   * @throws CommandError WRONGTYPE for other types.
+   */
+  replyWithString(reply: BulkReply, buffer: Buffer, start: number, end: number): void;
+  /**
+   * SET without options: key and value are ranges of `buffer`. Its bytes do not count for the
+   * limit of an entry, because a node may apply many SETs at once.
+   */
+  setPlain(buffer: Buffer, key: number, keyEnd: number, value: number, valueEnd: number): void;
+  /** Replaces the value of any type. The value is copied. */
+  setString(key: Uint8Array, value: Uint8Array, options?: SetOptions): void;
+  /**
+   * Resizes the string to exactly `length` bytes and returns a writable view of it. New bytes are
+   * zero. An absent key is created; the expiry is kept. The key counts as changed, its encoding
+   * becomes raw.
+   * @throws CommandError WRONGTYPE.
+   */
+  editString(key: Uint8Array, length: number): Buffer;
+
+  /**
+   * Views of collections. src/state/keyspace/collections.ts.
+   * @throws CommandError WRONGTYPE for a key of another type.
+   */
+  hash(key: Uint8Array): HashView;
+  set(key: Uint8Array): SetView;
+  list(key: Uint8Array): ListView;
+  sortedSet(key: Uint8Array): SortedSetView;
+  stream(key: Uint8Array): StreamView;
+
+  /**
+   * Reports a keyspace event, such as "hset". Commands call it where Redis 7.0 does, in the same
+   * order. It changes no data.
+   */
+  notify(type: EventClass, event: string, key: Uint8Array): void;
+
+  /**
+   * Clients that wait for this key may get a reply now. Not needed for a new key, which wakes them
+   * in any case.
+   */
+  wake(key: Uint8Array): void;
+
+  /** Encoding as OBJECT ENCODING of Redis 7.0 names it (int, embstr, raw …), or null. */
+  encoding(key: Uint8Array): string | null;
+  /** Node-local, and not an access itself: what is known about the accesses of a key. */
+  accesses(key: Uint8Array): Accesses | null;
+  /** Replaces the part of it that the node keeps. No effect on a key that is not resident. */
+  setAccesses(key: Uint8Array, known: Partial<Accesses>): void;
+  /** Memory of a resident entry in bytes, with overhead (MEMORY USAGE); -1 if absent. */
+  memoryBytes(key: Uint8Array): number;
+}
+
+/** One page of SCAN. */
+export interface ScanPage {
+  /** 0n: the iteration is complete. Otherwise below 2^64. */
+  readonly cursor: bigint;
+  readonly keys: Buffer[];
+}
+
+/** All keys, resident or not. Node-local: only reads may use it, never writes. */
+export interface KeyCatalog {
+  /** DBSIZE. */
+  count(database: number): number;
+  /** Keys with an expiry. Expired keys that are not deleted yet are included. */
+  expiring(database: number): number;
+  /**
+   * Visits at least `count` slots, or fewer at the end. Expired keys are left out, and so are
+   * damaged records, except with `isStrict`.
+   */
+  scan(database: number, cursor: bigint, count: number, isStrict?: boolean): ScanPage;
+  /** RANDOMKEY. */
+  random(database: number): Buffer | null;
+}
+
+/** All databases of a group. */
+export interface Keyspace {
+  readonly databaseCount: number;
+  /** Call it before each command. */
+  beginCommand(isRead: boolean): void;
+  /** Count look-ups as hits and misses. `beginCommand` sets it for reads. */
+  counting: boolean;
+  readonly accesses: AccessNotes;
+  readonly directory: KeyCatalog;
+  /** Thresholds of the compact encodings. Only a write may change them. */
+  readonly limits: EncodingLimits;
+  readonly users: TextRows;
+  /** The hash slots of this group. See `commands/server/slotrows.ts`. */
+  readonly slots: TextRows;
+  /**
+   * A pseudorandom integer in [0, bound). In a write, every replica gets the same sequence, which
+   * nobody can predict without the keys.
+   */
+  random(bound: number): number;
+  database(number: number): Database;
+  /** Replicated data that no client can reach, such as scripts. */
+  readonly internal: Database;
+  /**
+   * Elements and blocks of 64 bytes that commands have read or written, the same on every replica.
+   * Scripts pay for them.
+   */
+  work: number;
+  /** FLUSHDB: empties the database in O(1). */
+  flush(database: number): void;
+  /** SWAPDB, O(1). */
+  swap(one: number, other: number): void;
+}

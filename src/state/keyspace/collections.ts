@@ -1,0 +1,126 @@
+/**
+ * The elements of collections and the records of streams, as commands see them.
+ * `Database.hash(key)` and the similar methods return a view of one key. A view of an absent key
+ * has length 0. Its first element creates the key, and the key disappears with its last element.
+ * The expiry stays.
+ *
+ * A view is valid until the end of the command, or until its key changes in another way (DEL,
+ * RENAME, a second view of the same key). A returned Buffer and the positions that a visitor gets
+ * are valid until the next call that changes data. A visitor must not change data. It ends the
+ * visit by returning false.
+ *
+ * The order of elements is part of the replicated state. It never depends on which data is
+ * resident.
+ * @module
+ */
+
+/** Gets the element `buffer[start, end)`. */
+export type MemberVisitor = (buffer: Buffer, start: number, end: number) => unknown;
+
+export type ScoredVisitor = (buffer: Buffer, start: number, end: number, score: number) => unknown;
+
+/** Gets a field and its value, which may lie in different buffers. */
+export type FieldVisitor = (
+  field: Buffer,
+  fieldStart: number,
+  fieldEnd: number,
+  value: Buffer,
+  valueStart: number,
+  valueEnd: number,
+) => unknown;
+
+interface Collection<Visitor> {
+  /** Number of elements; 0: the key does not exist. */
+  readonly length: number;
+  /** Visits `count` elements from position `from` on, or fewer at the end. */
+  visit(from: number, count: number, visitor: Visitor): void;
+}
+
+interface Scannable<Visitor> extends Collection<Visitor> {
+  /**
+   * One step of HSCAN, SSCAN or ZSCAN, with the guarantees of Redis: an element that is present
+   * during the whole iteration is visited at least once.
+   * @param cursor - 0n starts the iteration.
+   * @param count - Approximate number of elements. A collection in its compact encoding is visited
+   * as a whole.
+   * @returns the next cursor; 0n: the iteration is complete.
+   */
+  scan(cursor: bigint, count: number, visitor: Visitor): bigint;
+}
+
+export interface HashView extends Scannable<FieldVisitor> {
+  get(field: Uint8Array): Buffer | null;
+  /** Length of the field's value in bytes; -1: no such field. */
+  valueLength(field: Uint8Array): number;
+  /** Call it before several changes, with the length of the longest field or value. */
+  beginSets(bytesMax: number): void;
+  /** @returns whether the field is new. */
+  set(field: Uint8Array, value: Uint8Array): boolean;
+  /** @returns whether the field existed. */
+  delete(field: Uint8Array): boolean;
+}
+
+export interface SetView extends Scannable<MemberVisitor> {
+  has(member: Uint8Array): boolean;
+  /** @returns whether the member is new. */
+  add(member: Uint8Array): boolean;
+  /** @returns whether the member existed. */
+  delete(member: Uint8Array): boolean;
+}
+
+/** Positions count from 0 and are below `length`, except for `insert`. */
+export interface ListView extends Collection<MemberVisitor> {
+  get(index: number): Buffer | null;
+  set(index: number, value: Uint8Array): void;
+  /** Inserts before the element at `index`; `length` appends. */
+  insert(index: number, value: Uint8Array): void;
+  /** Removes `count` elements from `index` on. */
+  delete(index: number, count: number): void;
+  /** Visits `count` elements from position `from` on towards the first one. */
+  visitBackwards(from: number, count: number, visitor: MemberVisitor): void;
+}
+
+/** Ordered by score, then by the bytes of the member. */
+export interface SortedSetView extends Scannable<ScoredVisitor> {
+  /** NaN: no such member. */
+  score(member: Uint8Array): number;
+  /** @param score - Not NaN. @returns whether the member is new. */
+  set(member: Uint8Array, score: number): boolean;
+  /** @returns whether the member existed. */
+  delete(member: Uint8Array): boolean;
+  /** Position of a member, from 0; -1: no such member. */
+  rank(member: Uint8Array): number;
+  /** Number of elements with a lower score; with `orEqual`, with a lower or equal score. */
+  countBelow(score: number, orEqual: boolean): number;
+  /** The same for members, for a sorted set in which all scores are equal (ZRANGEBYLEX). */
+  countBelowMember(member: Uint8Array, orEqual: boolean): number;
+  /** Removes `count` elements from position `from` on. */
+  deleteRange(from: number, count: number): void;
+  /** Visits `count` elements from position `from` on towards the first one. */
+  visitBackwards(from: number, count: number, visitor: ScoredVisitor): void;
+}
+
+/**
+ * The records of a stream, ordered by section and then by the bytes of their key. The module
+ * src/state/keyspace/streams gives them their meaning. An empty stream has one record, so its key
+ * exists.
+ */
+export interface StreamView extends Collection<FieldVisitor> {
+  get(section: number, key: Uint8Array): Buffer | null;
+  /** @returns whether the record is new. */
+  set(section: number, key: Uint8Array, value: Uint8Array): boolean;
+  /** @returns whether the record existed. */
+  delete(section: number, key: Uint8Array): boolean;
+  /** Number of records before this place; with `orEqual`, also a record at it. */
+  countBelow(section: number, key: Uint8Array, orEqual?: boolean): number;
+  /** Removes `count` records from position `from` on. */
+  deleteRange(from: number, count: number): void;
+  /** Visits `count` records from position `from` on towards the first one. */
+  visitBackwards(from: number, count: number, visitor: FieldVisitor): void;
+}
+
+/**
+ * Classes of keyspace events, with the letters of `notify-keyspace-events`: g generic, $ string,
+ * l list, s set, h hash, z sorted set, t stream, x expired, e evicted, m miss, n new key, d module.
+ */
+export type EventClass = "g" | "$" | "l" | "s" | "h" | "z" | "t" | "x" | "e" | "m" | "n" | "d";

@@ -1,0 +1,167 @@
+/**
+ * The databases of a group. SELECT numbers map to keyspace ids. SWAPDB exchanges two ids and
+ * FLUSHDB assigns a new id, so both take O(1) whatever the number of keys.
+ * @module
+ */
+import { assertInteger } from "../../base/assert.ts";
+import type { KeyCatalog, Keyspace } from "./api.ts";
+import { Draws } from "./draws.ts";
+import { EncodingLimits } from "./encoding-limits.ts";
+import { ImpliedEvents, type KeyEventListener } from "./implied-events.ts";
+import { InternalDatabase, internalKeyspace } from "./internal-database.ts";
+import { hashSecret } from "./pages/hash.ts";
+import { AccessRecorder } from "./resident/access.ts";
+import type { CommandSpan } from "./resident/bulk-entries.ts";
+import { isAmong } from "./resident/eviction.ts";
+import { KeyPrefetch } from "./resident/key-prefetch.ts";
+import type { ResidentSet } from "./resident/resident.ts";
+import { ResidentDatabase, type SharedState } from "./resident-database.ts";
+import { ScriptCatalog } from "./script-catalog.ts";
+import { SlotState } from "./slots/state.ts";
+import { dropCopies } from "./slots/steps.ts";
+import { StoredRows } from "./stored-rows.ts";
+import { Collections } from "./types/collections.ts";
+
+export const databaseCount = 16;
+/** Bytes that count as one unit of work. */
+const workBytes = 64;
+
+export class Databases implements Keyspace, SharedState {
+  readonly databaseCount = databaseCount;
+  /** All keys that this node knows. */
+  private readonly catalog: KeyCatalog;
+  /** The same for scripts in log entries. */
+  private readonly scriptCatalog: KeyCatalog;
+  /**
+   * True while a script of a log entry runs. Its reads, too, must have the same results on every
+   * replica.
+   */
+  isScripted = false;
+  readonly resident: ResidentSet;
+  readonly prefetch: KeyPrefetch;
+  /** Keyspace id of each database. */
+  readonly ids: Uint32Array = Uint32Array.from({ length: databaseCount }, (_, n) => n + 1);
+  nextId = databaseCount + 1;
+  /** Ids that FLUSHDB replaced. Their records are not reclaimed yet. */
+  droppedKeyspaces: number[] = [];
+  /**
+   * True after a change of the mapping. The node makes the mapping durable, then clears the flag.
+   */
+  changed = true;
+  /** True if the next command is the first one of the current entry. Set before each command. */
+  firstInEntry = false;
+  /** Time that commands see. Set before each entry and each read. */
+  nowMs = 0;
+  counting = false;
+  /** If the resident set is larger, GET keeps a value in memory only if it is read again soon. */
+  fullBytes = Number.POSITIVE_INFINITY;
+  readonly accesses: AccessRecorder;
+  /** Counted look-ups that found a key, and counted look-ups that did not. */
+  hits = 0;
+  misses = 0;
+  private readonly views: ResidentDatabase[] = [];
+  /** Replicated data that no command can reach. */
+  readonly internal: ResidentDatabase;
+  /**
+   * Called after SWAPDB with the two databases, and after FLUSHDB with one, twice. Null if nobody
+   * waits for keys.
+   */
+  remappedKeys: ((one: number, other: number) => void) | null = null;
+
+  readonly limits = new EncodingLimits();
+  readonly users: StoredRows;
+  readonly slots: StoredRows;
+  readonly collections: Collections;
+  /** Receives keyspace events; null if nobody wants them. */
+  listener: KeyEventListener | null = null;
+  readonly implied = new ImpliedEvents(this);
+  private readonly draws: Draws;
+
+  /** @param orderSeed - 32 secret bits, the same for all replicas and forever. */
+  constructor(resident: ResidentSet, directory: KeyCatalog, orderSeed = 0) {
+    const secret = hashSecret(orderSeed);
+    this.accesses = new AccessRecorder(resident.entries);
+    this.collections = new Collections(resident, secret, this);
+    this.draws = new Draws(secret);
+    this.resident = resident;
+    this.catalog = directory;
+    this.scriptCatalog = new ScriptCatalog(directory, this);
+    this.prefetch = new KeyPrefetch(resident, this.ids);
+    for (let n = 0; n < databaseCount; n++) this.views.push(new ResidentDatabase(this, n));
+    this.internal = new InternalDatabase(this, -1);
+    const begin = (): void => this.beginCommand(false);
+    this.users = new StoredRows("users", this.internal, begin);
+    this.slots = new StoredRows("slots", this.internal, begin);
+  }
+
+  get directory(): KeyCatalog {
+    return this.isScripted ? this.scriptCatalog : this.catalog;
+  }
+
+  get work(): number {
+    return this.resident.work + this.resident.entryBytes / workBytes;
+  }
+  set work(value: number) {
+    this.resident.work += value - this.work;
+  }
+
+  database(number: number): ResidentDatabase {
+    return this.views[number] as ResidentDatabase;
+  }
+
+  /** `ResidentSet.applySets` at the current time. It cannot count accesses. */
+  applySets(run: CommandSpan, code: number, max: number): number {
+    if (this.accesses.policy.counts) return 0;
+    return this.resident.applySets(run, code, max, this.nowMs, this.ids);
+  }
+
+  beginCommand(isRead: boolean): void {
+    this.counting = isRead;
+    this.accesses.noting = true;
+    this.collections.reset();
+    this.implied.removed = null;
+    this.draws.begin(isRead && !this.isScripted, this.resident.index, this.resident.ordinal);
+  }
+
+  random(bound: number): number {
+    return this.draws.next(bound);
+  }
+
+  count(found: boolean): void {
+    if (found) this.hits++;
+    else this.misses++;
+  }
+
+  isLive(keyspace: number): boolean {
+    return keyspace === internalKeyspace || isAmong(this.ids, keyspace);
+  }
+
+  flush(database: number): void {
+    assertInteger(database, { min: 0, max: databaseCount - 1 });
+    this.droppedKeyspaces.push(this.ids[database] as number);
+    this.ids[database] = this.nextId++;
+    for (const { name, to } of dropCopies(new SlotState(this.slots.all))) this.slots.set(name, to);
+    this.remapped();
+    this.remappedKeys?.(database, database);
+  }
+
+  swap(one: number, other: number): void {
+    const id = this.ids[one] as number;
+    this.ids[one] = this.ids[other] as number;
+    this.ids[other] = id;
+    this.remapped();
+    this.remappedKeys?.(one, other);
+  }
+
+  /**
+   * Marks every key as possibly deleted, because FLUSHDB and SWAPDB log no deletion per key. If the
+   * command is the first of its entry, the previous index is enough: a key that was absent before
+   * the entry is still absent, and no value was visible in between.
+   */
+  private remapped(): void {
+    const { deletions, index } = this.resident;
+    deletions.noteAll(this.firstInEntry ? index - 1 : index);
+    this.changed = true;
+    this.resident.changeObservers.allChanged();
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * Thresholds of the compact encodings, under the names of their CONFIG parameters. A value that
+ * exceeds one leaves its compact encoding for good. They are replicated state, because the encoding
+ * determines the order of the elements of a collection, and the bytes of a HyperLogLog.
+ * @module
+ */
+import { memberOffset } from "./pages/order.ts";
+import { fieldBytesMax, slotsMax } from "./pages/page/layout.ts";
+
+/** Stored records contain the values in this order, so new names come last. */
+export const limitNames = [
+  "hash-max-listpack-entries",
+  "hash-max-listpack-value",
+  "zset-max-listpack-entries",
+  "zset-max-listpack-value",
+  "set-max-intset-entries",
+  "hll-sparse-max-bytes",
+] as const;
+
+export type LimitName = (typeof limitNames)[number];
+
+/** A larger compact collection is converted in any case, because it is one record. */
+export const compactBytesMax = 1 << 20;
+
+export class EncodingLimits {
+  /** The values that CONFIG GET shows, below 2^63, with the defaults of Redis 7.0. */
+  readonly values: Record<LimitName, bigint> = {
+    "hash-max-listpack-entries": 512n,
+    "hash-max-listpack-value": 64n,
+    "zset-max-listpack-entries": 128n,
+    "zset-max-listpack-value": 64n,
+    "set-max-intset-entries": 512n,
+    "hll-sparse-max-bytes": 3000n,
+  };
+  /** True if the store does not have these values yet. */
+  changed = false;
+  /** Limits for the code: entries, and bytes of a field, value or member. */
+  hashEntries = 0;
+  hashValue = 0;
+  sortedSetEntries = 0;
+  sortedSetValue = 0;
+  intsetEntries = 0;
+  /** Length of a HyperLogLog in the sparse encoding, in bytes. */
+  hyperLogLogSparse = 0;
+
+  constructor() {
+    this.apply();
+  }
+
+  set(name: LimitName, value: bigint): void {
+    this.values[name] = value;
+    this.changed = true;
+    this.apply();
+  }
+
+  /** A page cannot hold more or longer elements, even if the parameter allows them. */
+  private apply(): void {
+    const { values } = this;
+    const entries = (name: LimitName): number => Math.min(Number(values[name]), slotsMax - 1);
+    const bytes = (name: LimitName): number =>
+      Math.min(Number(values[name]), fieldBytesMax - memberOffset);
+    this.hashEntries = entries("hash-max-listpack-entries");
+    this.hashValue = bytes("hash-max-listpack-value");
+    this.sortedSetEntries = entries("zset-max-listpack-entries");
+    this.sortedSetValue = bytes("zset-max-listpack-value");
+    this.intsetEntries = entries("set-max-intset-entries");
+    this.hyperLogLogSparse = Number(values["hll-sparse-max-bytes"]);
+  }
+}

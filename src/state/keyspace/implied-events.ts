@@ -1,0 +1,141 @@
+/**
+ * Reports the keyspace events that follow from the data: "new" for a created key, "expired" when a
+ * write finds an expired key, and "keymiss". Commands report all other events. It works only while
+ * somebody listens, and never changes the replicated state.
+ * @module
+ */
+import { isStrongroomError } from "../../base/errors.ts";
+import type { EventClass } from "./collections.ts";
+import { existsByIndex, unreadable } from "./removal.ts";
+import type { ResidentSet } from "./resident/resident.ts";
+
+export interface KeyEventListener {
+  /** Whether somebody wants events of this class. */
+  wants(type: EventClass): boolean;
+  /** @param database - Number of the database. */
+  keyEvent(type: EventClass, event: string, database: number, key: Uint8Array): void;
+}
+
+/** The state of the databases that the events depend on. */
+interface Observed {
+  readonly resident: ResidentSet;
+  /** Keyspace id of each database. */
+  readonly ids: Uint32Array;
+  readonly nowMs: number;
+  readonly counting: boolean;
+  readonly listener: KeyEventListener | null;
+}
+
+/** Expired keys that were reported and still have to be deleted. */
+const reportedMax = 10_000;
+
+export class ImpliedEvents {
+  /** True while a write command runs. */
+  writing = false;
+  /** The key that the current command has deleted last, with its keyspace id. */
+  removed: Buffer | null = null;
+  private removedFrom = 0;
+  private readonly owner: Observed;
+  private readonly reported = new Set<string>();
+
+  constructor(owner: Observed) {
+    this.owner = owner;
+  }
+
+  /** A look-up has found no key. */
+  missed(database: number, buffer: Buffer, start: number, end: number): void {
+    const { owner } = this;
+    if (database < 0) return;
+    if (this.writing) this.findExpired(database, buffer, start, end);
+    if (owner.counting) this.report("m", "keymiss", database, buffer.subarray(start, end));
+  }
+
+  /** The value of a key will be replaced, whatever it is. */
+  replacing(database: number, buffer: Buffer, start: number, end: number): void {
+    const { listener } = this.owner;
+    if (listener?.wants("n") !== true && listener?.wants("x") !== true) return;
+    if (this.isLive(database, buffer, start, end)) return;
+    this.findExpired(database, buffer, start, end);
+    this.created(database, buffer.subarray(start, end));
+  }
+
+  /** A command deletes a key if it exists, and creates it again. */
+  recreating(database: number, key: Buffer): void {
+    this.findExpired(database, key, 0, key.length);
+    this.created(database, key);
+  }
+
+  /** A command creates a key. */
+  created(database: number, key: Buffer): void {
+    this.reported.delete(nameOf(this.owner.ids[database] as number, key));
+    this.report("n", "new", database, key);
+  }
+
+  /**
+   * A command adds the first element to a key. The key is not new if the same command has deleted
+   * it, because commands such as SINTERSTORE replace a value in this way.
+   */
+  createdCollection(keyspace: number, key: Buffer): void {
+    if (this.removedFrom === keyspace && this.removed?.equals(key) === true) return;
+    this.created(this.owner.ids.indexOf(keyspace), key);
+  }
+
+  /** A command has deleted a key. */
+  deleted(keyspace: number, key: Buffer): void {
+    this.removed = key;
+    this.removedFrom = keyspace;
+  }
+
+  /** The state machine has deleted an expired key. */
+  expired(database: number, buffer: Buffer, start: number, end: number): void {
+    const key = buffer.subarray(start, end);
+    if (this.reported.delete(nameOf(this.owner.ids[database] as number, key))) return;
+    this.report("x", "expired", database, key);
+  }
+
+  /** Reports a key that has expired and is not deleted yet, once. */
+  private findExpired(database: number, buffer: Buffer, start: number, end: number): void {
+    const { ids, nowMs, resident } = this.owner;
+    const keyspace = ids[database] as number;
+    let expireAt = 0;
+    try {
+      const id = resident.lookup(keyspace, buffer, start, end, 0);
+      if (id !== 0) expireAt = resident.entries.expireAt(id);
+    } catch (error) {
+      // The key counts as deleted, and its record is lost.
+      if (!isStrongroomError(error, ...unreadable)) throw error;
+    }
+    if (expireAt === 0 || expireAt > nowMs) return;
+    const key = buffer.subarray(start, end);
+    const name = nameOf(keyspace, key);
+    if (this.reported.has(name)) return;
+    if (this.reported.size >= reportedMax) this.reported.clear();
+    this.reported.add(name);
+    this.report("x", "expired", database, key);
+  }
+
+  /** Whether a key exists. Loads its record only if the store's index cannot decide. */
+  private isLive(database: number, buffer: Buffer, start: number, end: number): boolean {
+    const { ids, nowMs, resident } = this.owner;
+    const keyspace = ids[database] as number;
+    const id = resident.peek(keyspace, buffer, start, end, nowMs);
+    if (id !== 0) return id > 0;
+    const known = existsByIndex(resident, keyspace, buffer, start, end, nowMs, nowMs);
+    if (known !== null) return known;
+    try {
+      return resident.lookup(keyspace, buffer, start, end, nowMs) !== 0;
+    } catch (error) {
+      if (!isStrongroomError(error, ...unreadable)) throw error;
+      return true;
+    }
+  }
+
+  private report(type: EventClass, event: string, database: number, key: Buffer): void {
+    // The internal database has the number -1 and no events.
+    if (database >= 0) this.owner.listener?.keyEvent(type, event, database, key);
+  }
+}
+
+function nameOf(keyspace: number, key: Buffer): string {
+  return `${keyspace} ${key.toString("latin1")}`;
+}

@@ -1,0 +1,36 @@
+/**
+ * Overflow pages: the byte `overflow`, then the bytes of one long key, value or separator.
+ * @module
+ */
+import { StrongroomError } from "../../../../base/errors.ts";
+import type { PageStore } from "../ports.ts";
+import { copyBytes, getU48, isReference, overflow } from "./layout.ts";
+
+export const overflowHeaderBytes = 1;
+
+/** Opens an overflow page with `length` bytes behind its header. */
+export function openOverflow(store: PageStore, page: number, length: number): void {
+  store.open(store.read(page));
+  const isValid = store.buffer[store.start] === overflow;
+  if (!isValid || store.length !== overflowHeaderBytes + length)
+    throw new StrongroomError("FORMAT_RANGE", "a collection refers to a wrong overflow page");
+}
+
+/** Writes buffer[start, end) to a new overflow page. */
+export function writeOverflow(
+  store: PageStore,
+  page: number,
+  buffer: Buffer,
+  start: number,
+  end: number,
+): void {
+  const id = store.create(page, overflowHeaderBytes + end - start);
+  store.open(id);
+  store.buffer[store.start] = overflow;
+  copyBytes(store.buffer, store.start + overflowHeaderBytes, buffer, start, end);
+}
+
+/** Deletes the overflow page of the key or value at buffer[at], if it has one. */
+export function deleteOverflow(store: PageStore, buffer: Buffer, view: DataView, at: number): void {
+  if (isReference(buffer, at)) store.delete(getU48(view, at + 2));
+}

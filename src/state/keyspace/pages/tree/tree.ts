@@ -1,0 +1,335 @@
+/**
+ * A counted B+ tree of a collection. Trees of hashes, sets and sorted sets are ordered by key
+ * (order.ts), lists by position. A small tree is a single page inside the collection's root.
+ *
+ * Call `find` or `at` to go to an element, and `element` to read it. Positions, views and elements
+ * are valid until the collection changes. The bytes that a caller passes must not be in a page of
+ * the same collection.
+ * @module
+ */
+import { assert } from "../../../../base/assert.ts";
+import { noRoom } from "../page/editor.ts";
+import { Element, type Field } from "../page/element.ts";
+import {
+  childCountOffset,
+  copyBytes,
+  countOffset,
+  fieldBytes,
+  fieldBytesMax,
+  headerBytes,
+  innerSlotBytes,
+  keyed,
+  putLength,
+  putReference,
+  referenceBytes,
+  valued,
+} from "../page/layout.ts";
+import { shrink } from "./merge.ts";
+import { split } from "./split.ts";
+import { TreeState } from "./state.ts";
+
+const none = Buffer.alloc(0);
+
+/** Return false to end the walk. Other collections may be used and changed during the call. */
+export type Visitor = (element: Element) => unknown;
+
+export class Tree extends TreeState {
+  private readonly found = new Element(this.collection.store);
+
+  /** Id of the top page or of the root, 0 for an empty tree without a page. */
+  private get topId(): number {
+    const { collection } = this;
+    if (collection.isSinglePage) return collection.root;
+    return this.top === 0 ? 0 : collection.store.find(this.top);
+  }
+
+  /**
+   * Goes to a key, or to the first element behind it.
+   * @param prefix - First 4 bytes of the sort key as a signed number. key[start, end) is the rest.
+   * @returns whether the key exists.
+   */
+  find(prefix: number, key: Buffer, start: number, end: number): boolean {
+    const nearby = this.path.toKeyNearby(prefix, key, start, end);
+    if (nearby !== null) return nearby;
+    const top = this.topId;
+    return top !== 0 && this.path.toKey(top, prefix, key, start, end);
+  }
+
+  /** Position of the element to which `find` went: the number of elements before it. */
+  get position(): number {
+    return this.count === 0 ? 0 : this.path.position();
+  }
+
+  /** The element to which `find` went. It must exist. */
+  get element(): Element {
+    const { path, found } = this;
+    const { store } = this.collection;
+    store.open(path.leaf);
+    found.read(store.buffer, store.view, store.start, path.slot);
+    return found;
+  }
+
+  /** The element at a position, 0 ≤ position < count. */
+  at(position: number): Element {
+    assert(position >= 0 && position < this.count, "no element has this position");
+    this.path.toPosition(this.topId, this.count, position, false);
+    return this.element;
+  }
+
+  /**
+   * Visits up to `count` elements from a position on, forwards. Values are loaded when the visitor
+   * reads them.
+   */
+  walk(position: number, count: number, visit: Visitor): void {
+    this.walkLeaves(position, Math.min(count, this.count - position), 1, visit);
+  }
+
+  /** Visits up to `count` elements from a position on, backwards. */
+  walkBack(position: number, count: number, visit: Visitor): void {
+    this.walkLeaves(position, Math.min(count, position + 1), -1, visit);
+  }
+
+  private walkLeaves(position: number, count: number, step: 1 | -1, visit: Visitor): void {
+    if (count <= 0) return;
+    assert(position >= 0 && position < this.count, "no element has this position");
+    const { path, found } = this;
+    const { store } = this.collection;
+    path.toPosition(this.topId, this.count, position, false);
+    for (let left = count; ; ) {
+      store.open(path.leaf);
+      const { buffer, view, start } = store;
+      const end = step === 1 ? view.getUint16(start + countOffset) : -1;
+      for (let slot = path.slot; slot !== end; slot += step) {
+        found.read(buffer, view, start, slot);
+        if (visit(found) === false || --left === 0) {
+          store.visited(count - left);
+          return;
+        }
+      }
+      if (!(step === 1 ? path.nextLeaf() : path.previousLeaf())) return;
+    }
+  }
+
+  /**
+   * Adds an element, or replaces the value of an existing one.
+   * @returns whether the key is new.
+   */
+  set(
+    prefix: number,
+    key: Buffer,
+    keyStart: number,
+    keyEnd: number,
+    value: Buffer = none,
+    valueStart = 0,
+    valueEnd = value.length,
+  ): boolean {
+    const exists = this.find(prefix, key, keyStart, keyEnd);
+    const { wanted } = this;
+    wanted.prefix = prefix;
+    wanted.key.set(key, keyStart, keyEnd);
+    wanted.value.set(value, valueStart, valueEnd);
+    const change = exists ? "replace" : "insert";
+    this.collection.observerOf(this)?.changing(change, this.position, wanted);
+    if (!exists) this.insert();
+    else if ((this.kind & valued) !== 0) this.replace();
+    return !exists;
+  }
+
+  /** Adds a copy of an element: by its key, or at the end of a list. */
+  add({ prefix, key, value }: Element): void {
+    const { buffer, start, end } = value;
+    if ((this.kind & keyed) === 0) this.insertAt(this.count, buffer, start, end);
+    else this.set(prefix, key.buffer, key.start, key.end, buffer, start, end);
+  }
+
+  /** Removes a key. @returns whether it existed. */
+  remove(prefix: number, key: Buffer, start: number, end: number): boolean {
+    if (!this.find(prefix, key, start, end)) return false;
+    this.removeFound();
+    return true;
+  }
+
+  /** Removes the element to which `find` or `at` went. It must exist. */
+  removeFound(): void {
+    this.removeSlots(1);
+  }
+
+  /** Inserts a value into a list, so that it gets a position from 0 to `count`. */
+  insertAt(position: number, value: Buffer, start = 0, end = value.length): void {
+    assert(position >= 0 && position <= this.count, "a position behind the end of a list");
+    this.wanted.setItem(value, start, end);
+    this.collection.observerOf(this)?.changing("insert", position, this.wanted);
+    this.seekPosition(position);
+    this.insert(position);
+  }
+
+  /** Replaces the value at a position of a list. */
+  replaceAt(position: number, value: Buffer, start = 0, end = value.length): void {
+    this.at(position);
+    this.wanted.setItem(value, start, end);
+    this.collection.observerOf(this)?.changing("replace", position, this.wanted);
+    this.replace(position);
+  }
+
+  /** Removes up to `count` elements from a position on. */
+  removeAt(position: number, count = 1): void {
+    for (let left = Math.min(count, this.count - position); left > 0; ) {
+      this.path.toPosition(this.topId, this.count, position, false);
+      const { store } = this.collection;
+      const inLeaf = store.view.getUint16(store.start + countOffset) - this.path.slot;
+      const removed = Math.min(left, inLeaf);
+      this.removeSlots(removed);
+      left -= removed;
+    }
+  }
+
+  private seekPosition(position: number): void {
+    const top = this.topId;
+    if (top !== 0) this.path.toPosition(top, this.count, position, true);
+  }
+
+  /** Inserts `wanted` at the slot to which the path leads. */
+  private insert(position = 0): void {
+    const { collection, path, wanted } = this;
+    for (;;) {
+      if (!collection.isSinglePage && this.top === 0) this.createTop();
+      path.keepLeaf();
+      if (this.write()) break;
+      if (!collection.editor.packForInsert(path.leaf)) {
+        if (collection.isSinglePage) collection.moveToPages();
+        else split(this);
+      }
+      if ((this.kind & keyed) === 0) this.seekPosition(position);
+      else this.find(wanted.prefix, wanted.key.buffer, wanted.key.start, wanted.key.end);
+    }
+    this.addToCounts(1);
+    collection.save(this);
+  }
+
+  /** Creates the only page of an empty tree. */
+  private createTop(): void {
+    const { collection, kind, path } = this;
+    this.top = collection.takePage();
+    path.start(collection.editor.create(this.top, kind, 0));
+  }
+
+  private replace(position = 0): void {
+    const { collection, path, wanted } = this;
+    const { store } = collection;
+    path.keepLeaf();
+    const { value } = this.element;
+    if (value.length === wanted.value.length && !this.isLong(value)) {
+      store.beforeUpdate(path.leaf);
+      copyBytes(
+        value.buffer,
+        value.start,
+        wanted.value.buffer,
+        wanted.value.start,
+        wanted.value.end,
+      );
+      collection.save(this);
+      return;
+    }
+    this.release(1);
+    collection.editor.removeSlots(path.leaf, path.slot, 1);
+    if (this.write()) {
+      collection.save(this);
+      return;
+    }
+    this.addToCounts(-1);
+    this.insert(position);
+  }
+
+  private removeSlots(number: number): void {
+    const { collection, path } = this;
+    path.keepLeaf();
+    this.reportRemoval(number);
+    this.release(number);
+    collection.editor.removeSlots(path.leaf, path.slot, number);
+    this.addToCounts(-number);
+    if (!collection.isSinglePage) shrink(this);
+    collection.save(this);
+  }
+
+  private reportRemoval(number: number): void {
+    const observer = this.collection.observerOf(this);
+    if (observer === undefined) return;
+    const { found, path, position } = this;
+    const { store } = this.collection;
+    for (let slot = path.slot; slot < path.slot + number; slot++) {
+      store.open(path.leaf);
+      found.read(store.buffer, store.view, store.start, slot);
+      observer.changing("remove", position, found);
+    }
+  }
+
+  /** Prepares the removal of `number` elements: deletes their overflow pages. */
+  private release(number: number): void {
+    const { collection, found, path } = this;
+    if (collection.isSinglePage) return;
+    const { store } = collection;
+    store.open(path.leaf);
+    const { buffer, view, start } = store;
+    for (let slot = path.slot; slot < path.slot + number; slot++) {
+      found.read(buffer, view, start, slot);
+      const { key, value } = found;
+      collection.addContentBytes(-key.length - value.length);
+      if (key.page !== 0) store.delete(key.page);
+      if (value.page !== 0) store.delete(value.page);
+    }
+  }
+
+  /** Whether a key or value needs a page of its own. */
+  private isLong(field: Field): boolean {
+    const { collection } = this;
+    return !collection.isSinglePage && field.length > collection.editor.limits.fieldBytesMax;
+  }
+
+  /** Writes `wanted` to a new slot of the leaf. @returns false if the leaf is full. */
+  private write(): boolean {
+    const { collection, kind, path, wanted } = this;
+    const { key, value } = wanted;
+    const isLongKey = this.isLong(key);
+    const isLongValue = this.isLong(value);
+    let bytes = 0;
+    if ((kind & keyed) !== 0) bytes = isLongKey ? referenceBytes : fieldBytes(key.length);
+    if ((kind & valued) !== 0) bytes += isLongValue ? referenceBytes : fieldBytes(value.length);
+    const at = collection.editor.insertSlot(path.leaf, path.slot, wanted.prefix, bytes);
+    if (at === noRoom) return false;
+    // New overflow pages do not move the leaf.
+    const { buffer, view } = collection.store;
+    let next = at;
+    if ((kind & keyed) !== 0) next = this.putField(buffer, view, at, key, isLongKey);
+    if ((kind & valued) !== 0) this.putField(buffer, view, next, value, isLongValue);
+    collection.addContentBytes(key.length + value.length);
+    return true;
+  }
+
+  /** Writes a key or value to a heap. @returns the offset behind it. */
+  private putField(buffer: Buffer, view: DataView, at: number, field: Field, isLong: boolean) {
+    const { length } = field;
+    if (isLong) {
+      const page = this.collection.writeOverflow(field.buffer, field.start, field.end);
+      return putReference(view, at, page, length);
+    }
+    assert(length <= fieldBytesMax, "a key or value is too long for a single page");
+    const start = putLength(buffer, at, length);
+    copyBytes(buffer, start, field.buffer, field.start, field.end);
+    return start + length;
+  }
+
+  /** Changes the number of elements in the tree and below each inner page of the path. */
+  private addToCounts(change: number): void {
+    const { path } = this;
+    const { store } = this.collection;
+    this.count += change;
+    for (let depth = 0; depth < path.depth; depth++) {
+      const id = path.ids[depth] as number;
+      store.beforeUpdate(id);
+      store.open(id);
+      const slot = store.start + headerBytes + (path.slots[depth] as number) * innerSlotBytes;
+      const count = store.view.getUint32(slot + childCountOffset);
+      store.view.setUint32(slot + childCountOffset, count + change);
+    }
+  }
+}

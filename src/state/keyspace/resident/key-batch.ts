@@ -1,0 +1,55 @@
+/**
+ * A few keys that will be looked up soon, and their hashes, in the layout that the addon's
+ * `cachePrefetchKeys` takes: the hash secret in three integers and the number of keys; then start,
+ * end, tweak and hash of each key. The addon fills in the hashes.
+ * @module
+ */
+import { type HashSecret, hashKey, tweakOf } from "../pages/hash.ts";
+
+const head = 4;
+const row = 4;
+
+export class KeyBatch {
+  private readonly secret: HashSecret;
+  private readonly rows: Int32Array;
+
+  /** @param max - Maximum number of keys. */
+  constructor(secret: HashSecret, max: number) {
+    this.secret = secret;
+    this.rows = new Int32Array(head + max * row);
+    this.rows.set([secret.seed, secret.first, secret.second]);
+  }
+
+  /** Sets key `n` to [start, end) of the buffer that is passed later. */
+  add(n: number, keyspace: number, start: number, end: number): void {
+    const at = head + n * row;
+    this.rows[at] = start;
+    this.rows[at + 1] = end;
+    this.rows[at + 2] = tweakOf(keyspace);
+  }
+
+  /** Hashes key `n` in JavaScript. */
+  hashHere(n: number, buffer: Buffer): number {
+    const { rows, secret } = this;
+    const at = head + n * row;
+    const [start, end, tweak] = [
+      rows[at] as number,
+      rows[at + 1] as number,
+      rows[at + 2] as number,
+    ];
+    const hash = hashKey(secret, tweak, buffer, start, end);
+    rows[at + 3] = hash;
+    return hash;
+  }
+
+  /** Hash of key `n`, after the prefetch. */
+  hash(n: number): number {
+    return this.rows[head + n * row + 3] as number;
+  }
+
+  /** Layout with the first `count` keys. */
+  of(count: number): Int32Array {
+    this.rows[head - 1] = count;
+    return this.rows;
+  }
+}

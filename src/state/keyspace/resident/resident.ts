@@ -1,0 +1,399 @@
+/**
+ * The resident set: the part of a group's databases that is in memory. It tracks which entries are
+ * dirty and which may be evicted. A deleted entry stays until its tombstone is durable. A frozen
+ * entry is encoded before anything changes it. Reads change only which entries are resident, never
+ * their contents.
+ * @module
+ */
+import { assert } from "../../../base/assert.ts";
+import { DeletionFilter } from "../deletions.ts";
+import { treesForm } from "../pages/page/layout.ts";
+import { RecentMisses } from "./admission.ts";
+import { BulkEntries, type CommandSpan, recordOverheadBytes } from "./bulk-entries.ts";
+import { ChangeObservers } from "./change-observers.ts";
+import { DroppedCollections } from "./dropped.ts";
+import { EntryTable, entryBytes, flag, pageBit, physicalBytes, pinned } from "./entries.ts";
+import { typePage, typeString } from "./entry-types.ts";
+import { Eviction } from "./eviction.ts";
+import { IdList } from "./idlist.ts";
+import { PageIndex } from "./page-index.ts";
+import type {
+  EntriesNative,
+  FrozenEntryObserver,
+  KeyObserver,
+  LoadedRoot,
+  RecordSource,
+} from "./ports.ts";
+
+export * from "./entry-types.ts";
+
+export class ResidentSet {
+  readonly entries: EntryTable;
+  readonly bulk: BulkEntries;
+  readonly pages: PageIndex;
+  private readonly eviction: Eviction;
+  readonly deletions = new DeletionFilter();
+  private readonly misses = new RecentMisses();
+  /** Hash of the last key that `peek` did not find. */
+  private peeked = 0;
+  /** Log position of the current entry. Stamped on every key that the entry changes. */
+  index = 0;
+  ordinal = 0;
+  /**
+   * Bytes of the values that the current entry has created or edited so far, without plain SETs.
+   * The count does not depend on which keys are resident, so every replica gets the same number.
+   */
+  entryBytes = 0;
+  /** `all` records of the store are in memory, or they are being loaded. Evictions end both. */
+  holds: "some" | "loading" | "all" = "some";
+  /** Elements that were visited, and blocks of 64 bytes that were read, on every replica. */
+  work = 0;
+  dirty = new IdList();
+  /** Estimated size of a flush of the dirty set, in bytes. */
+  dirtyBytes = 0;
+  /** Part of `dirtyBytes`: entries that the current flush keeps in memory anyway. */
+  sharedBytes = 0;
+  /** Upper bound of the encoded size of the last frozen set, in bytes. */
+  frozenBytes = 0;
+  /** Number of changes since the last freeze. Repeated changes of a key count each time. */
+  changes = 0;
+  readonly source: RecordSource;
+  /** Collections without a key. Their pages are deleted in the background. */
+  readonly dropped = new DroppedCollections();
+  /** Number of collections with pages that the current log entry has created. */
+  private created = 0;
+  private createdAt = 0;
+  private watcher: FrozenEntryObserver | null = null;
+  /** Null if nobody waits for keys. */
+  observer: KeyObserver | null = null;
+  readonly changeObservers = new ChangeObservers();
+  /** Ids of the last frozen set. The memory serves the dirty set after the next freeze. */
+  private frozen = new IdList();
+
+  /** @param seed - 32 secret bits. @param native - Null: JavaScript handles entries one by one. */
+  constructor(source: RecordSource, seed: number, native: EntriesNative | null = null) {
+    this.source = source;
+    this.entries = new EntryTable(seed);
+    this.bulk = new BulkEntries(this.entries, native);
+    this.pages = new PageIndex(this.entries);
+    this.eviction = new Eviction(this.entries, this.bulk, this.pages);
+  }
+
+  /** Sets the observer that encodes frozen entries before they change. */
+  watchFreeze(watcher: FrozenEntryObserver): void {
+    this.watcher = watcher;
+  }
+
+  get bytes(): number {
+    return this.entries.bytes;
+  }
+
+  /**
+   * The entry of a key, loaded from the store if necessary. 0 if the key does not exist at `nowMs`.
+   */
+  lookup(keyspace: number, buffer: Buffer, start: number, end: number, nowMs: number): number {
+    const entries = this.entries;
+    const hash = entries.hashOf(keyspace, buffer, start, end);
+    let id = entries.find(hash, keyspace, buffer, start, end);
+    if (id === 0) {
+      id = this.load(hash, keyspace, buffer, start, end);
+      if (id === 0) return 0;
+    }
+    const flags = entries.flags(id);
+    if ((flags & flag.deleted) !== 0) return 0;
+    const expireAt = entries.expireAt(id);
+    if (expireAt !== 0 && expireAt <= nowMs) return 0;
+    entries.setFlags(id, flags | flag.used);
+    return id;
+  }
+
+  /**
+   * The entry of a key if it is resident. Loads nothing.
+   * @returns 0 if the key is not resident; -1 if the key is known not to exist at `nowMs`.
+   */
+  peek(keyspace: number, buffer: Buffer, start: number, end: number, nowMs: number): number {
+    const { entries } = this;
+    const hash = entries.hashOf(keyspace, buffer, start, end);
+    const id = entries.find(hash, keyspace, buffer, start, end);
+    if (id === 0) {
+      this.peeked = hash;
+      return 0;
+    }
+    const flags = entries.flags(id);
+    const expireAt = entries.expireAt(id);
+    if ((flags & flag.deleted) !== 0 || (expireAt !== 0 && expireAt <= nowMs)) return -1;
+    entries.setFlags(id, flags | flag.used);
+    return id;
+  }
+
+  /** Whether a full cache admits the key that the last `peek` did not find. */
+  admits(): boolean {
+    return this.misses.again(this.peeked);
+  }
+
+  /** Reads a root from the store without making it resident. Null if it is absent or expired. */
+  readThrough(
+    keyspace: number,
+    buffer: Buffer,
+    start: number,
+    end: number,
+    nowMs: number,
+  ): LoadedRoot | null {
+    const root = this.source.load(keyspace, buffer, start, end);
+    if (root === null || (root.expireAt !== 0 && root.expireAt <= nowMs)) return null;
+    return root;
+  }
+
+  private load(hash: number, keyspace: number, buffer: Buffer, start: number, end: number): number {
+    const root = this.source.load(keyspace, buffer, start, end);
+    if (root === null) return 0;
+    const entries = this.entries;
+    const length = root.valueEnd - root.valueStart;
+    const id = entries.insert(hash, keyspace, buffer, start, end, length);
+    entries.setFlags(id, root.type | flag.physical | (root.raw ? flag.raw : 0));
+    entries.setExpireAt(id, root.expireAt);
+    entries.setModified(id, root.index, root.ordinal);
+    const own = entries.buffer(id);
+    const at = entries.physicalAt(id);
+    own.set(root.physical, at);
+    root.buffer.copy(own, entries.valueAt(id), root.valueStart, root.valueEnd);
+    return id;
+  }
+
+  /** The entry of a key whose value will be replaced. Created if not resident; loads nothing. */
+  replace(
+    keyspace: number,
+    buffer: Buffer,
+    start: number,
+    end: number,
+    type: number,
+    length: number,
+  ): number {
+    const entries = this.entries;
+    const hash = entries.hashOf(keyspace, buffer, start, end);
+    let id = entries.find(hash, keyspace, buffer, start, end);
+    if (id === 0) {
+      id = entries.insert(hash, keyspace, buffer, start, end, length);
+      entries.setFlags(id, flag.unseen);
+      this.markChanged(id);
+    } else {
+      this.dropPages(id);
+      this.markChanged(id);
+      this.resize(id, length);
+      this.pages.forget(id);
+    }
+    const kept = flag.dirty | flag.flushing | flag.physical | flag.countedPresent | flag.unseen;
+    entries.setFlags(id, (entries.flags(id) & kept) | type | flag.used);
+    const { observer } = this;
+    if (observer !== null && (type !== typeString || observer.wantsRemovals))
+      observer.changed(keyspace, buffer, start, end);
+    return id;
+  }
+
+  /**
+   * Applies the plain SETs of the current entry in bulk, from command `ordinal` on, with the same
+   * result as `replace` for each. Stops at the first command that cannot be applied in bulk.
+   * @param code - Command code of SET.
+   * @returns the number of applied commands, at most `max`. `run.at` points behind them.
+   */
+  applySets(
+    run: CommandSpan,
+    code: number,
+    max: number,
+    nowMs: number,
+    keyspaces: Uint32Array,
+  ): number {
+    const { bulk, index, ordinal } = this;
+    const done = bulk.applySets(run, code, max, { index, ordinal, nowMs }, keyspaces);
+    if (done === 0) return 0;
+    this.ordinal = ordinal + done - 1;
+    this.changes += done;
+    this.dirtyBytes += bulk.dirtiedBytes;
+    this.sharedBytes += bulk.dirtiedSharedBytes;
+    bulk.takeDirty(this.dirty);
+    return done;
+  }
+
+  /** Call this before a change that keeps or edits the value. */
+  beforeUpdate(id: number): void {
+    const { entries } = this;
+    if (entries.index(id) !== this.index) this.entryBytes += entries.valueLength(id);
+    this.markChanged(id);
+  }
+
+  /** Changes the length of a value that is being edited. */
+  stretch(id: number, length: number): void {
+    this.entryBytes += Math.max(0, length - this.entries.valueLength(id));
+    this.resize(id, length);
+  }
+
+  /** Changes the length of a value. Call `markChanged` first. */
+  resize(id: number, length: number): void {
+    this.dirtyBytes += length - this.entries.valueLength(id);
+    this.entries.resize(id, length);
+  }
+
+  /** Number of a new collection with pages within the current log entry, from 0. */
+  countCollection(): number {
+    if (this.createdAt !== this.index) this.created = 0;
+    this.createdAt = this.index;
+    return this.created++;
+  }
+
+  /** Notes the pages of an entry whose value will be replaced or deleted. */
+  private dropPages(id: number): void {
+    const { entries } = this;
+    if (!hasPages(entries, id)) return;
+    const at = entries.valueAt(id);
+    const root = entries.buffer(id).subarray(at, at + entries.valueLength(id));
+    this.dropped.add(entries.keyspace(id), root);
+  }
+
+  /**
+   * Call this before any change of an entry. A frozen entry is encoded first. Does not count for
+   * `entryBytes`.
+   */
+  markChanged(id: number): void {
+    const entries = this.entries;
+    const flags = entries.flags(id);
+    if ((flags & flag.frozen) !== 0) {
+      assert(this.watcher !== null);
+      this.watcher.beforeChange(id);
+    }
+    entries.setModified(id, this.index, this.ordinal);
+    this.changes++;
+    entries.version++;
+    if (this.changeObservers.size > 0) this.report(this.changeObservers, id);
+    if ((flags & flag.dirty) !== 0) return;
+    entries.setFlags(id, entries.flags(id) | flag.dirty);
+    this.dirty.push(id);
+    const bytes = this.recordBytes(id);
+    this.dirtyBytes += bytes;
+    if ((flags & (flag.frozen | flag.flushing)) !== 0) this.sharedBytes += bytes;
+  }
+
+  private recordBytes(id: number): number {
+    const { entries } = this;
+    return recordOverheadBytes + entries.keyLength(id) + entries.valueLength(id);
+  }
+
+  /** Marks an existing entry as deleted. The pages of a collection are deleted later. */
+  markDeleted(id: number): void {
+    this.dropPages(id);
+    this.markMoved(id);
+  }
+
+  /** Marks an entry as deleted whose value, with its pages, now belongs to another key. */
+  markMoved(id: number): void {
+    this.markChanged(id);
+    const entries = this.entries;
+    this.noteDeletion(id);
+    this.resize(id, 0);
+    entries.setExpireAt(id, 0);
+    const kept = flag.dirty | flag.flushing | flag.physical | flag.countedDeleted | flag.unseen;
+    entries.setFlags(id, (entries.flags(id) & kept) | flag.deleted);
+    if (this.observer?.wantsRemovals === true) this.report(this.observer, id);
+  }
+
+  private report(observer: Pick<KeyObserver, "changed">, id: number): void {
+    const { entries } = this;
+    const key = entries.keyAt(id);
+    observer.changed(entries.keyspace(id), entries.buffer(id), key, key + entries.keyLength(id));
+  }
+
+  /** Sets the expiry and notes a possible deletion, because a key expires without a log entry. */
+  setExpiry(id: number, expireAt: number): void {
+    this.entries.setExpireAt(id, expireAt);
+    if (expireAt !== 0) this.noteDeletion(id);
+  }
+
+  private noteDeletion(id: number): void {
+    const { entries } = this;
+    if (entries.keyspace(id) >= pageBit) return;
+    const at = entries.keyAt(id);
+    const end = at + entries.keyLength(id);
+    this.deletions.note(entries.keyspace(id), entries.buffer(id), at, end, this.index);
+  }
+
+  /**
+   * Takes the dirty set as the next set to flush. Its entries do not change before they are
+   * encoded. The previous flush must have ended, because the flags of an entry cannot tell two
+   * flushes apart.
+   * @returns the ids, valid until the next freeze.
+   */
+  freeze(): Int32Array {
+    const { dirty } = this;
+    const frozen = dirty.view;
+    let bytes = 0;
+    this.dirty = this.frozen;
+    this.dirty.clear();
+    this.frozen = dirty;
+    this.dirtyBytes = 0;
+    this.sharedBytes = 0;
+    this.changes = 0;
+    const { entries } = this;
+    for (const id of frozen) {
+      const old = entries.flags(id);
+      assert((old & (flag.frozen | flag.flushing)) === 0, "frozen while a run is under way");
+      entries.setFlags(id, (old & ~flag.dirty) | flag.frozen);
+      bytes += this.recordBytes(id);
+    }
+    this.frozenBytes = bytes;
+    return frozen;
+  }
+
+  /** Marks a frozen entry as encoded. It stays resident until its run is in the store's index. */
+  markEncoded(id: number): void {
+    const { entries } = this;
+    entries.setFlags(id, (entries.flags(id) & ~flag.frozen) | flag.flushing);
+  }
+
+  /** Marks an entry as flushed: its run is durable and in the index. */
+  markFlushed(id: number): void {
+    const { entries } = this;
+    const ended = flag.flushing | flag.countedPresent | flag.countedDeleted | flag.unseen;
+    const now = entries.flags(id) & ~ended;
+    entries.setFlags(id, now);
+    if ((now & flag.deleted) !== 0 && (now & pinned) === 0) entries.remove(id);
+  }
+
+  /** Makes an entry dirty again after its flush failed. */
+  markFlushFailed(id: number): void {
+    const { entries } = this;
+    entries.setFlags(id, entries.flags(id) & ~(flag.flushing | flag.frozen));
+    if ((entries.flags(id) & flag.dirty) !== 0) return;
+    entries.setFlags(id, entries.flags(id) | flag.dirty);
+    this.dirty.push(id);
+    this.dirtyBytes += this.recordBytes(id);
+  }
+
+  /** Evicts clean entries, see eviction.ts. @param live - Keyspaces that belong to a database. */
+  evict(limit: number, live: Uint32Array): void {
+    if (this.entries.bytes > limit) this.holds = "some";
+    this.eviction.evict(limit, live);
+  }
+
+  /** Evicts every clean entry. For tests of determinism. */
+  evictAll(): void {
+    this.holds = "some";
+    this.pages.evicted();
+    this.entries.version++;
+    for (let id = 1; id <= this.entries.top; id++) {
+      const flags = this.entries.flags(id);
+      if (flags !== 0 && (flags & pinned) === 0) this.entries.remove(id);
+    }
+  }
+
+  /** Bytes that one entry takes, with overhead. */
+  bytesOf(id: number): number {
+    const entries = this.entries;
+    return entryBytes + physicalBytes + entries.keyLength(id) + entries.valueLength(id);
+  }
+}
+
+/** True for the key of a collection that has pages of its own. */
+export function hasPages(entries: EntryTable, id: number): boolean {
+  const type = entries.flags(id) & flag.type;
+  if (type <= typeString || type === typePage || entries.valueLength(id) === 0) return false;
+  return entries.buffer(id)[entries.valueAt(id)] === treesForm;
+}

@@ -1,0 +1,108 @@
+/**
+ * Copies a large collection in parts while clients change it. The edits so far always give exactly
+ * the first `copied` elements. A change among these becomes an edit at once. A change behind them
+ * needs none, because the copy reads those elements later.
+ *
+ * Hazard: a key can get another value, and a value can get another key. So the copy observes the id
+ * of the collection, and the caller checks after each change that the key still has this id.
+ * @module
+ */
+import { isStrongroomError } from "../../../base/errors.ts";
+import type { ValueType } from "../api.ts";
+import { Collection } from "../pages/collection.ts";
+import type { ElementChange, ElementObserver, Span } from "../pages/ports.ts";
+import { ResidentPages } from "../resident/page-store.ts";
+import { hasPages, type ResidentSet } from "../resident/resident.ts";
+import type { Edit } from "./edits.ts";
+
+type ChangedElement = Parameters<ElementObserver["changing"]>[2];
+
+/** A collection with pages. It is valid until data changes or is evicted. */
+export interface PagedCollection {
+  readonly id: string;
+  readonly collection: Collection;
+}
+
+const nothing = Buffer.alloc(0);
+const copyOf = ({ buffer, start, end }: Span): Buffer => Buffer.from(buffer.subarray(start, end));
+
+/** Null if the key is absent or has no pages. @throws STORE_RECORD_DAMAGED. */
+export function openPaged(
+  resident: ResidentSet,
+  keyspace: number,
+  key: Buffer,
+  nowMs: number,
+): PagedCollection | null {
+  const root = resident.lookup(keyspace, key, 0, key.length, nowMs);
+  if (root === 0 || !hasPages(resident.entries, root)) return null;
+  const pages = new ResidentPages(resident);
+  const collection = new Collection(pages);
+  collection.open(keyspace, root);
+  return { id: pages.selected, collection };
+}
+
+export class CollectionCopy implements ElementObserver {
+  readonly type: ValueType;
+  /** Number of elements that are not copied yet. */
+  remaining: number;
+  private copied = 0;
+  private readonly id: string;
+  private readonly observers: Map<string, ElementObserver>;
+  private readonly emit: (edit: Edit) => void;
+
+  /** Ends an earlier copy of the same collection. @param emit - Gets all edits, in order. */
+  constructor(
+    { changeObservers }: ResidentSet,
+    { id, collection }: PagedCollection,
+    type: ValueType,
+    emit: (edit: Edit) => void,
+  ) {
+    this.type = type;
+    this.remaining = collection.tree.count;
+    this.id = id;
+    this.observers = changeObservers.ofElements;
+    this.emit = emit;
+    this.observers.set(id, this);
+  }
+
+  /** True if this is a copy of that collection, and has seen all of its changes. */
+  follows({ id }: PagedCollection): boolean {
+    return this.observers.get(id) === this;
+  }
+
+  /** Copies at least one element, and more while `hasRoom`. @throws STORE_RECORD_DAMAGED. */
+  copyMore({ collection }: PagedCollection, hasRoom: () => boolean): void {
+    collection.tree.walk(this.copied, this.remaining, (element) => {
+      this.emit(this.editOf("insert", this.copied++, element));
+      this.remaining--;
+      return hasRoom();
+    });
+  }
+
+  changing(change: ElementChange, position: number, element: ChangedElement): void {
+    const growth = { insert: 1, replace: 0, remove: -1 }[change];
+    if (position >= this.copied && this.remaining > 0) {
+      this.remaining += growth;
+      return;
+    }
+    this.copied += growth;
+    try {
+      this.emit(this.editOf(change, position, element));
+    } catch (error) {
+      // The page of a long name is damaged. The write itself does not need it.
+      if (!isStrongroomError(error)) throw error;
+      this.stop();
+    }
+  }
+
+  private editOf(change: ElementChange, position: number, element: ChangedElement): Edit {
+    const section = this.type === "stream" ? element.prefix : 0;
+    const place = this.type === "list" ? position : section;
+    const value = change === "remove" ? nothing : copyOf(element.value);
+    return { change, place, name: copyOf(element.key), value };
+  }
+
+  stop(): void {
+    if (this.observers.get(this.id) === this) this.observers.delete(this.id);
+  }
+}

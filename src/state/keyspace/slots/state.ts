@@ -1,0 +1,130 @@
+/**
+ * The slots of a group and their moves to and from other groups. This state consists of replicated
+ * rows of text (`StoredRows`). A step of a move is a list of changes of these rows, and is applied
+ * only if all of them still have the expected texts. So a step that comes late or twice has no
+ * effect.
+ *
+ *   owned      the slots that the group owns. Absent: all, because there was no other group
+ *   out        "number state target slots problem" of the last move to another group
+ *   in:GROUP   "number state slots parts" of the last move from that group
+ *   leftover   slots that the group does not own, and of which it may still have keys
+ * @module
+ */
+import { StrongroomError } from "../../../base/errors.ts";
+import { allSlots, formatSlots, parseSlots } from "../../../base/slots.ts";
+import type { RowChange } from "../stored-rows.ts";
+
+/** One byte per slot: 1 if the set contains it. */
+export type SlotTable = Uint8Array;
+
+const outgoingStates = ["copying", "given", "undone", "ended"] as const;
+const incomingStates = ["receiving", "complete", "taken", "dropped"] as const;
+
+export interface Outgoing {
+  /** Counts the moves of the source. */
+  readonly number: number;
+  /**
+   * `copying`: the source owns the slots. `given`: the target owns them, or will. `undone`: it
+   * never will. `ended`: the target knows the result.
+   */
+  readonly state: (typeof outgoingStates)[number];
+  readonly target: number;
+  readonly slots: SlotTable;
+  /** Why the move was undone; else "". */
+  readonly problem: string;
+}
+
+export interface Incoming {
+  readonly number: number;
+  /**
+   * `receiving`: the target gets copies of keys. `complete`: it has all. `taken`: it owns the
+   * slots. `dropped`: it never will.
+   */
+  readonly state: (typeof incomingStates)[number];
+  readonly slots: SlotTable;
+  /** Counts the writes with copies, so that each is applied once. */
+  readonly parts: number;
+}
+
+export const leftoverRow = "leftover";
+/** The row of the last move from a group. */
+const incomingRow = (source: number): string => `in:${source}`;
+const noSlots = "none";
+
+function oneOf<State extends string>(states: readonly State[], text: string | undefined): State {
+  const state = states.find((known) => known === text);
+  if (state === undefined) throw new StrongroomError("FORMAT_RANGE", "the state of a move");
+  return state;
+}
+
+/** Reads the rows, and prepares their changes. */
+export class SlotState {
+  readonly rows: ReadonlyMap<string, string>;
+
+  constructor(rows: ReadonlyMap<string, string>) {
+    this.rows = rows;
+  }
+
+  get owned(): SlotTable {
+    return parseSlots(this.rows.get("owned") ?? allSlots);
+  }
+
+  get leftover(): SlotTable {
+    return parseSlots(this.rows.get(leftoverRow) ?? noSlots);
+  }
+
+  get outgoing(): Outgoing | null {
+    const text = this.rows.get("out");
+    if (text === undefined) return null;
+    const [number, state, target, slots = "", ...words] = text.split(" ");
+    return {
+      number: Number(number),
+      state: oneOf(outgoingStates, state),
+      target: Number(target),
+      slots: parseSlots(slots),
+      problem: words.join(" "),
+    };
+  }
+
+  incoming(source: number): Incoming | null {
+    const text = this.rows.get(incomingRow(source));
+    if (text === undefined) return null;
+    const [number, state, slots = "", parts = 0] = text.split(" ");
+    return {
+      number: Number(number),
+      state: oneOf(incomingStates, state),
+      slots: parseSlots(slots),
+      parts: Number(parts),
+    };
+  }
+
+  /** The groups from which slots came. */
+  get sources(): number[] {
+    return [...this.rows.keys()].flatMap((name) => {
+      const [kind, source] = name.split(":");
+      return kind === "in" ? [Number(source)] : [];
+    });
+  }
+
+  private change(name: string, to: string): RowChange {
+    return { name, from: this.rows.get(name) ?? "", to };
+  }
+
+  setOwned(slots: SlotTable): RowChange {
+    return this.change("owned", formatSlots(slots));
+  }
+
+  setLeftover(slots: SlotTable): RowChange {
+    const text = formatSlots(slots);
+    return this.change(leftoverRow, text === noSlots ? "" : text);
+  }
+
+  setOutgoing({ number, state, target, slots, problem }: Outgoing): RowChange {
+    const text = `${number} ${state} ${target} ${formatSlots(slots)} ${problem}`;
+    return this.change("out", text.trimEnd());
+  }
+
+  setIncoming(source: number, { number, state, slots, parts }: Incoming): RowChange {
+    return this.change(incomingRow(source), `${number} ${state} ${formatSlots(slots)} ${parts}`);
+  }
+}

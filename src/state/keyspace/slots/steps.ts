@@ -1,0 +1,83 @@
+/**
+ * The steps of a move of slots, as changes of the rows of its two groups.
+ *
+ *   source    target      where the keys are
+ *   copying   receiving   at the source. The target gets copies
+ *   copying   complete    equal on both sides. Clients wait
+ *   given     complete    at the target, which must take the slots, whichever nodes lead
+ *   ended     taken       at the target. The source deletes its own
+ *
+ * Before `given`, the source can undo the move: `undone`. Then the target notes `dropped`, also if
+ * it knows nothing of the move yet. So no late request of this move can have an effect.
+ * @module
+ */
+import { difference, union } from "../../../base/slots.ts";
+import type { RowChange } from "../stored-rows.ts";
+import type { Incoming, Outgoing, SlotState, SlotTable } from "./state.ts";
+
+/** Source: the first step. The last move must have ended. */
+export function beginMove(state: SlotState, target: number, slots: SlotTable): RowChange[] {
+  const number = (state.outgoing?.number ?? 0) + 1;
+  return [state.setOutgoing({ number, state: "copying", target, slots, problem: "" })];
+}
+
+/** Source: changes nothing, but fails unless the move is still the present one. */
+export function confirmMove(state: SlotState, move: Outgoing): RowChange[] {
+  return [state.setOutgoing(move)];
+}
+
+/** Source: gives the slots up. The target must be `complete`. */
+export function giveSlots(state: SlotState, move: Outgoing): RowChange[] {
+  return [
+    state.setOutgoing({ ...move, state: "given" }),
+    state.setOwned(difference(state.owned, move.slots)),
+    state.setLeftover(union(state.leftover, move.slots)),
+  ];
+}
+
+export function undoMove(state: SlotState, move: Outgoing, problem: string): RowChange[] {
+  return [state.setOutgoing({ ...move, state: "undone", problem })];
+}
+
+export function endMove(state: SlotState, move: Outgoing): RowChange[] {
+  return [state.setOutgoing({ ...move, state: "ended" })];
+}
+
+/** Target: expects keys. It must not have any of these slots now. */
+export function receiveSlots(state: SlotState, source: number, move: Outgoing): RowChange[] {
+  const { number, slots } = move;
+  return [
+    state.setIncoming(source, { number, state: "receiving", slots, parts: 0 }),
+    state.setLeftover(state.leftover),
+  ];
+}
+
+export function completeMove(state: SlotState, source: number, move: Incoming): RowChange[] {
+  return [state.setIncoming(source, { ...move, state: "complete" })];
+}
+
+/** Target: owns the slots from now on. */
+export function takeSlots(state: SlotState, source: number, move: Incoming): RowChange[] {
+  return [
+    state.setIncoming(source, { ...move, state: "taken" }),
+    state.setOwned(union(state.owned, move.slots)),
+  ];
+}
+
+/** Target: will not take the slots, and deletes the keys that it has of them. */
+export function dropMove(state: SlotState, source: number, move: Outgoing): RowChange[] {
+  const { number, slots } = move;
+  return [
+    state.setIncoming(source, { number, state: "dropped", slots, parts: 0 }),
+    state.setLeftover(union(state.leftover, slots)),
+  ];
+}
+
+/** Target: FLUSHALL has deleted copies that the source believes to be here. */
+export function dropCopies(state: SlotState): RowChange[] {
+  return state.sources.flatMap((source) => {
+    const move = state.incoming(source);
+    if (move?.state !== "receiving") return [];
+    return [state.setIncoming(source, { ...move, state: "dropped" })];
+  });
+}

@@ -1,0 +1,140 @@
+/**
+ * The sections of a stream's records, and the record that describes the whole stream.
+ * docs/formats/streams.md contains all layouts.
+ * @module
+ */
+import { getSafe64, putSafe64, putU32 } from "../../../base/bytes.ts";
+import { idBytes, zeroId } from "./ids.ts";
+
+export const section = {
+  header: 0,
+  /** Full nodes, by their id. The header contains the last node. */
+  nodes: 1,
+  /** Consumer groups, by name. */
+  groups: 2,
+  /** Consumers, by group and name. */
+  consumers: 3,
+  /** Entries that were delivered and not acknowledged, by group and id. */
+  pending: 4,
+  /** The same, by group, consumer and id. */
+  owned: 5,
+  /** The last section, because new entries are added at the end of the tree. */
+  entries: 6,
+} as const;
+
+export const noKey: Buffer = Buffer.alloc(0);
+
+/** Offsets in the header. */
+const at = { last: 0, deleted: 16, added: 32, length: 40, group: 48, node: 52 } as const;
+
+/**
+ * The header that was written last. Programs often add several entries to one stream, and reading
+ * the record again costs more than comparing it.
+ */
+let written: StreamHeader | null = null;
+
+/** The record that describes the whole stream. */
+export class StreamHeader {
+  /** The record that `write` returned. */
+  private record: Buffer = noKey;
+  /** Highest id that was ever used. */
+  lastId: Buffer = zeroId;
+  /** Highest id that XDEL has deleted. */
+  maxDeletedId: Buffer = zeroId;
+  /** Number of entries that were ever added, u64. */
+  entriesAdded = 0n;
+  /** Number of entries. */
+  length = 0;
+  /** Number of the newest consumer group. Numbers are not used again. */
+  lastGroup = 0;
+  /** The last node; null if there is none. */
+  tail: StreamNode | null = null;
+
+  static read(bytes: Buffer): StreamHeader {
+    const known = written;
+    if (known?.record.equals(bytes)) {
+      // Its new owner may change it.
+      written = null;
+      return known;
+    }
+    const header = new StreamHeader();
+    header.lastId = copyOf(bytes, at.last);
+    header.maxDeletedId = copyOf(bytes, at.deleted);
+    header.entriesAdded = bytes.readBigUInt64BE(at.added);
+    header.length = getSafe64(bytes, at.length);
+    header.lastGroup = bytes.readUInt32BE(at.group);
+    if (bytes.length > at.node)
+      header.tail = readNode(copyOf(bytes, at.node), bytes, at.node + idBytes);
+    return header;
+  }
+
+  /** @returns the record, valid until the next call. */
+  write(): Buffer {
+    const { tail } = this;
+    const nodeBytes = tail === null ? 0 : idBytes + fixedNodeBytes + tail.names.length;
+    const length = at.node + nodeBytes;
+    if (this.record.length !== length) this.record = Buffer.allocUnsafe(length);
+    written = this;
+    const bytes = this.record;
+    this.lastId.copy(bytes, at.last);
+    this.maxDeletedId.copy(bytes, at.deleted);
+    bytes.writeBigUInt64BE(this.entriesAdded, at.added);
+    putSafe64(bytes, this.length, at.length);
+    putU32(bytes, this.lastGroup, at.group);
+    if (tail !== null) putNode(tail, bytes, at.node + tail.id.copy(bytes, at.node));
+    return bytes;
+  }
+}
+
+/**
+ * Entries that Redis would store in one listpack. XTRIM with `~` removes only whole nodes. The node
+ * keeps its id and its size when entries are deleted.
+ */
+export interface StreamNode {
+  /** Id of its first entry. */
+  readonly id: Buffer;
+  /** Id of its last entry, which may be deleted. */
+  lastId: Buffer;
+  /** Size of the listpack. */
+  bytes: number;
+  /** Number of entries. */
+  live: number;
+  /** Number of deleted entries. */
+  deleted: number;
+  /** Number and names of the fields of the first entry, as in an entry. Empty for a full node. */
+  readonly names: Buffer;
+}
+
+const fixedNodeBytes = 24;
+
+function copyOf(bytes: Buffer, start: number): Buffer {
+  const id = Buffer.allocUnsafe(idBytes);
+  for (let n = 0; n < idBytes; n++) id[n] = bytes[start + n] as number;
+  return id;
+}
+
+export function readNode(id: Buffer, bytes: Buffer, start = 0): StreamNode {
+  const rest = start + idBytes;
+  return {
+    id,
+    lastId: copyOf(bytes, start),
+    bytes: bytes.readUInt32BE(rest),
+    live: bytes.readUInt16BE(rest + 4),
+    deleted: bytes.readUInt16BE(rest + 6),
+    names: Buffer.from(bytes.subarray(start + fixedNodeBytes)),
+  };
+}
+
+function putNode(node: StreamNode, bytes: Buffer, start: number): void {
+  const rest = start + node.lastId.copy(bytes, start);
+  putU32(bytes, node.bytes, rest);
+  bytes.writeUInt16BE(node.live, rest + 4);
+  bytes.writeUInt16BE(node.deleted, rest + 6);
+  node.names.copy(bytes, start + fixedNodeBytes);
+}
+
+export function writeNode(node: StreamNode): Buffer {
+  const bytes = Buffer.allocUnsafe(fixedNodeBytes + node.names.length);
+  putNode(node, bytes, 0);
+  return bytes;
+}

@@ -1,0 +1,92 @@
+/**
+ * Creates the views of collections. Views are large objects, so later commands use those of earlier
+ * commands again.
+ * @module
+ */
+import { wrongType } from "../errors.ts";
+import type { HashSecret } from "../pages/hash.ts";
+import { flag } from "../resident/entries.ts";
+import type { ResidentSet } from "../resident/resident.ts";
+import { StoredHash } from "./hash.ts";
+import { StoredList } from "./list.ts";
+import { OpenCollections, type ViewOwner } from "./open-collections.ts";
+import { StoredSet } from "./set.ts";
+import { StoredSortedSet } from "./sorted-set.ts";
+import { StoredStream } from "./stream.ts";
+import type { CollectionView } from "./view.ts";
+
+/** Views that a command may leave behind for the next ones. */
+const keptViewsMax = 64;
+
+export class ViewPool<View extends CollectionView> {
+  private readonly make: () => View;
+  private readonly views: View[] = [];
+  private used = 0;
+
+  constructor(make: () => View) {
+    this.make = make;
+  }
+
+  /** All views may be used again. */
+  reset(): void {
+    this.used = 0;
+    if (this.views.length > keptViewsMax) this.views.length = keptViewsMax;
+  }
+
+  next(): View {
+    const { views, used } = this;
+    if (used === views.length) views.push(this.make());
+    this.used++;
+    return views[used] as View;
+  }
+}
+
+export class Collections {
+  readonly hashes: ViewPool<StoredHash>;
+  readonly lists: ViewPool<StoredList>;
+  readonly sets: ViewPool<StoredSet>;
+  readonly sortedSets: ViewPool<StoredSortedSet>;
+  readonly streams: ViewPool<StoredStream>;
+  private readonly resident: ResidentSet;
+  private readonly shared: OpenCollections;
+
+  /** @param secret - The same for all replicas of a database, forever. */
+  constructor(resident: ResidentSet, secret: HashSecret, owner: ViewOwner) {
+    this.resident = resident;
+    const shared = new OpenCollections(resident, secret, owner);
+    this.shared = shared;
+    this.hashes = new ViewPool(() => new StoredHash(shared));
+    this.lists = new ViewPool(() => new StoredList(shared));
+    this.sets = new ViewPool(() => new StoredSet(shared));
+    this.sortedSets = new ViewPool(() => new StoredSortedSet(shared));
+    this.streams = new ViewPool(() => new StoredStream(shared));
+  }
+
+  /** Ends the life of all views. Call it before each command. */
+  reset(): void {
+    this.shared.reset();
+    this.hashes.reset();
+    this.lists.reset();
+    this.sets.reset();
+    this.sortedSets.reset();
+    this.streams.reset();
+  }
+
+  /**
+   * Opens the next view of a pool.
+   * @param id - Entry of the key; 0 if it does not exist.
+   * @throws CommandError WRONGTYPE.
+   */
+  open<View extends CollectionView>(
+    pool: ViewPool<View>,
+    keyspace: number,
+    key: Buffer,
+    id: number,
+    nowMs: number,
+  ): View {
+    const view = pool.next();
+    if (id !== 0 && (this.resident.entries.flags(id) & flag.type) !== view.type) throw wrongType();
+    view.open(keyspace, key, id, nowMs);
+    return view;
+  }
+}

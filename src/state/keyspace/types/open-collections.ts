@@ -1,0 +1,104 @@
+/**
+ * Opens the trees of the views. An open collection is a large object, and a command may use a
+ * million views, so the views share a few. A view whose collection was taken opens its key again.
+ * @module
+ */
+
+import type { EncodingLimits } from "../encoding-limits.ts";
+import type { ImpliedEvents, KeyEventListener } from "../implied-events.ts";
+import { Collection } from "../pages/collection.ts";
+import type { HashSecret } from "../pages/hash.ts";
+import { NumberKey } from "../pages/order.ts";
+import type { AccessRecorder } from "../resident/access.ts";
+import { ResidentPages } from "../resident/page-store.ts";
+import type { ResidentSet } from "../resident/resident.ts";
+import { ChangedPages } from "./changed-pages.ts";
+
+const sharedMax = 16;
+
+/** The state of the databases that the views need. */
+export interface ViewOwner {
+  readonly limits: EncodingLimits;
+  readonly listener: KeyEventListener | null;
+  readonly implied: ImpliedEvents;
+  readonly accesses: AccessRecorder;
+}
+
+export interface OpenCollection {
+  readonly collection: Collection;
+  /** The view that uses the collection. */
+  owner: object | null;
+  /** Number of visits in progress. Their collection cannot be taken. */
+  visits: number;
+  /** See `keep`. */
+  version: number;
+}
+
+export class OpenCollections {
+  readonly resident: ResidentSet;
+  /** Orders members by their hashes, in the same way on every replica. */
+  readonly secret: HashSecret;
+  readonly owner: ViewOwner;
+  readonly changed: ChangedPages;
+  /** For sort keys that are used at once. */
+  readonly number = new NumberKey();
+  private readonly open: OpenCollection[] = [];
+  private next = 0;
+  private kept: OpenCollection | null = null;
+  private isUsed = false;
+
+  constructor(resident: ResidentSet, secret: HashSecret, owner: ViewOwner) {
+    this.resident = resident;
+    this.owner = owner;
+    this.secret = secret;
+    this.changed = new ChangedPages(resident);
+  }
+
+  /** Returns a collection that no visit uses. The caller must open its key. */
+  take(owner: object): OpenCollection {
+    const { open } = this;
+    this.isUsed = true;
+    for (let tries = 0; tries < open.length; tries++) {
+      this.next = (this.next + 1) % open.length;
+      const taken = open[this.next] as OpenCollection;
+      // The first views of a command find the collections of earlier commands free.
+      if (taken.visits > 0 || (taken.owner !== null && open.length < sharedMax)) continue;
+      taken.owner = owner;
+      return taken;
+    }
+    const collection = new Collection(new ResidentPages(this.resident));
+    const made = { collection, owner, visits: 0, version: 0 };
+    open.push(made);
+    return made;
+  }
+
+  /**
+   * Keeps a collection open for the next command. A client that uses a list as a queue then finds
+   * the end of the list without a search. Call it after a change.
+   */
+  keep(used: OpenCollection): void {
+    used.version = this.resident.entries.version;
+    this.kept = used;
+  }
+
+  /** Returns the collection that was kept if it has this root and nothing has changed since. */
+  takeKept(owner: object, root: number): OpenCollection | null {
+    const { kept, resident } = this;
+    if (kept === null || kept.owner !== null || kept.collection.root !== root) return null;
+    if (kept.version !== resident.entries.version) return null;
+    this.isUsed = true;
+    kept.owner = owner;
+    return kept;
+  }
+
+  /** Ends all views. */
+  reset(): void {
+    if (!this.isUsed) return;
+    this.isUsed = false;
+    if (this.open.length > sharedMax) this.open.length = sharedMax;
+    for (const each of this.open) {
+      each.owner = null;
+      each.visits = 0;
+    }
+  }
+}

@@ -1,0 +1,349 @@
+/**
+ * Runs scripts. A run depends only on its inputs: it starts from a copy of the memory that was made
+ * when the script was loaded, and it ends at the latest when its fuel is used up.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Reply } from "../../resp/reply.ts";
+import { globalsIndex, registryIndex } from "./api.ts";
+import { JsonOptions } from "./cjson/options.ts";
+import { heapEnd, imageBytes, type MemoryImage, restoreImage, takeImage } from "./image.ts";
+import { ScriptStopped, type StopReason } from "./imports.ts";
+import { LuaInstance } from "./instance.ts";
+import { addFunctions, type LibraryState, openLibraries } from "./libraries.ts";
+import { ScriptRandom } from "./random.ts";
+import type { ScriptHost } from "./redis-api.ts";
+import {
+  type LibraryFunction,
+  type LibraryFunctions,
+  registerFunction,
+} from "./register-function.ts";
+import { ReplyTape } from "./reply-tape.ts";
+import { takeResult } from "./values.ts";
+import { isTrap, type WasmModule } from "./webassembly.ts";
+
+/** Names that libraries of functions need. */
+const fieldNames = ["callback", "redis", "@user_function"];
+/** Fuel for compiling a script, which does not count for its runs. */
+const compileFuel = 1_000_000_000;
+/** Fuel for the code of a library, about half a second as in Redis. */
+const libraryFuel = 100_000_000;
+export const fuelMax = 2 ** 31 - 1;
+/**
+ * A script that was expensive to load costs as much for each run, because memory keeps only some of
+ * them. Most scripts take less than this.
+ */
+const freeLoadFuel = 2_000_000;
+/** Bytes of an image that are copied for one unit of fuel. */
+const imageBytesPerFuel = 8;
+/** An instance whose heap has become larger is replaced, to free its memory. */
+const heapKeptBytesMax = 8 << 20;
+const sourceName = "@user_script";
+const librarySourceName = "@user_function";
+/** Functions of `redis` that libraries do not have. */
+const scriptOnly = ["replicate_commands", "breakpoint", "debug"];
+
+/** Values for `KEYS` and `ARGV`: value n is `buffer[start(n), end(n))`. */
+export interface ScriptArguments {
+  readonly buffer: Buffer;
+  readonly count: number;
+  start(n: number): number;
+  end(n: number): number;
+}
+
+export interface ScriptCall {
+  readonly args: ScriptArguments;
+  /** The first values are keys. */
+  readonly keyCount: number;
+  readonly fuel: number;
+  /** First seed of `math.random`, 32 bits. */
+  readonly seed: number;
+  readonly host: ScriptHost;
+}
+
+/** A script or a function that is ready to run. */
+export interface LoadedScript {
+  /** SHA-1 of the source in hexadecimal, or the name of the function. */
+  readonly name: string;
+  readonly image: MemoryImage;
+  readonly reference: number;
+  /** A function gets keys and values as arguments, and a script as `KEYS` and `ARGV`. */
+  readonly isFunction: boolean;
+}
+
+export interface LoadedLibrary {
+  readonly image: MemoryImage;
+  readonly functions: ReadonlyMap<string, LibraryFunction>;
+}
+
+/** The source cannot be compiled. The message is the reason without an error code. */
+export class ScriptError extends Error {
+  override readonly name = "ScriptError";
+}
+
+const stopText = (reason: StopReason): string => {
+  const codes = {
+    fuel: "SCRIPT_TOO_LONG",
+    depth: "SCRIPT_TOO_DEEP",
+    memory: "SCRIPT_TOO_LARGE",
+    crash: "SCRIPT_CRASHED",
+  } as const;
+  return new StrongroomError(codes[reason]).explain();
+};
+
+/**
+ * The reason why a script was stopped; null for an error that is not the script's. An invalid
+ * access to the memory depends only on the script, so it happens on every replica.
+ */
+function stopReason(error: unknown, thrown: unknown): StopReason | null {
+  if (error instanceof ScriptStopped) return error.reason;
+  return isTrap(error) && error !== thrown ? "crash" : null;
+}
+
+export class LuaEngine {
+  private readonly module: WasmModule;
+  private readonly state: LibraryState;
+  private lua!: LuaInstance;
+  /** Place of the error handler in the module's table. */
+  private handler = 0;
+  private register = 0;
+  /** Functions of the library that is being loaded; null at other times. */
+  private registered: LibraryFunctions | null = null;
+  /** The memory before any script was loaded. */
+  private base!: MemoryImage;
+  private isRunning = false;
+
+  /** @param sha1 - Returns the digest in hexadecimal. */
+  constructor(module: WasmModule, sha1: (data: Uint8Array) => string) {
+    this.module = module;
+    this.state = {
+      sha1,
+      host: null,
+      thrown: null,
+      tape: new ReplyTape(),
+      json: new JsonOptions(),
+      random: new ScriptRandom(),
+    };
+    this.begin();
+  }
+
+  /** Creates an instance. Each one has the same memory. */
+  private begin(): void {
+    this.lua = new LuaInstance(this.module);
+    openLibraries(this.lua, this.state);
+    const { lua } = this;
+    for (const name of fieldNames) lua.name(name);
+    this.handler = addFunctions(lua.api, [(L) => this.describeError(L)]);
+    this.register = addFunctions(lua.api, [registerFunction(lua, () => this.registered)]);
+    this.lua.isComplete = true;
+    this.base = takeImage(this.lua);
+  }
+
+  /** Size of the heap that scripts have used. */
+  get heapBytes(): number {
+    return heapEnd(this.lua) - this.lua.api.emscripten_stack_get_base();
+  }
+
+  private restore(image: MemoryImage, fuel: number): void {
+    // The functions of the module need fuel, too.
+    this.lua.fuel = fuelMax;
+    if (this.heapBytes > heapKeptBytesMax) this.begin();
+    restoreImage(this.lua, image);
+    this.lua.fuel = Math.min(fuel, fuelMax);
+    this.state.json = new JsonOptions();
+    this.state.tape.resp3 = false;
+    // A library may draw numbers while it is loaded.
+    this.state.random.seed(0);
+  }
+
+  /**
+   * Compiles a script.
+   * @throws ScriptError
+   */
+  load(name: string, source: Buffer): LoadedScript {
+    return this.loading(() => {
+      this.compile(source, sourceName, "Error compiling script (new function): ");
+      const { api, main: L } = this.lua;
+      const reference = api.luaL_ref(L, registryIndex);
+      api.lua_settop(L, 0);
+      return {
+        name,
+        image: takeImage(this.lua, this.usedOf(compileFuel)),
+        reference,
+        isFunction: false,
+      };
+    });
+  }
+
+  /**
+   * Runs the code of a library, which registers its functions.
+   * @throws ScriptError
+   */
+  loadLibrary(source: Buffer): LoadedLibrary {
+    return this.loading(() => {
+      const { lua } = this;
+      const { api, main: L } = lua;
+      const registered: LibraryFunctions = new Map();
+      this.registered = registered;
+      for (const name of scriptOnly) this.setRedisField(name, 0);
+      this.setRedisField("register_function", this.register);
+      api.lua_pushcclosure(L, this.handler, 0);
+      this.compile(source, librarySourceName, "Error compiling function: ");
+      const compiling = this.usedOf(compileFuel);
+      lua.fuel = libraryFuel;
+      if (api.lua_pcall(L, 0, 0, 1) !== 0) {
+        if (lua.isType(L, -1, "table")) api.lua_getfield(L, -1, lua.name("err"));
+        throw new ScriptError(`Error registering functions: ${lua.text(L, -1)}`);
+      }
+      if (registered.size === 0) throw new ScriptError("No functions registered");
+      this.setRedisField("register_function", 0);
+      api.lua_settop(L, 0);
+      return { image: takeImage(lua, compiling + this.usedOf(libraryFuel)), functions: registered };
+    });
+  }
+
+  private usedOf(fuel: number): number {
+    return fuel - this.lua.fuel;
+  }
+
+  /** Sets a function in the library `redis`, or removes it if `code` is 0. */
+  private setRedisField(name: string, code: number): void {
+    const { lua } = this;
+    const { api, main: L } = lua;
+    api.lua_getfield(L, globalsIndex, lua.name("redis"));
+    lua.pushText(L, name);
+    if (code === 0) api.lua_pushnil(L);
+    else api.lua_pushcclosure(L, code, 0);
+    api.lua_rawset(L, -3);
+    lua.pop(L);
+  }
+
+  private loading<Result>(load: () => Result): Result {
+    assert(!this.isRunning, "a script loads another one");
+    this.restore(this.base, compileFuel);
+    try {
+      return load();
+    } catch (error) {
+      const reason = stopReason(error, null);
+      throw reason === null ? error : new ScriptError(stopText(reason));
+    } finally {
+      this.registered = null;
+    }
+  }
+
+  /** Pushes the compiled code. @throws ScriptError */
+  private compile(source: Buffer, name: string, prefix: string): void {
+    const { lua } = this;
+    const { main: L } = lua;
+    if (lua.compile(L, source, lua.name(name)) !== 0)
+      throw new ScriptError(prefix + lua.text(L, -1));
+  }
+
+  /**
+   * Runs a script and writes exactly one reply.
+   * @returns the fuel that it has used, and that to load an expensive script again.
+   * @throws what a command throws that the script has called, except errors for clients.
+   */
+  run(script: LoadedScript, call: ScriptCall, reply: Reply): number {
+    assert(!this.isRunning, "a script runs another one");
+    this.restore(script.image, call.fuel);
+    const { state } = this;
+    this.isRunning = true;
+    state.host = call.host;
+    state.thrown = null;
+    state.random.seed(call.seed);
+    try {
+      this.execute(script, call);
+    } catch (error) {
+      const reason = stopReason(error, state.thrown);
+      if (reason === null) throw error;
+      state.tape.clear();
+      state.tape.error(`ERR ${stopText(reason)}`);
+    } finally {
+      this.isRunning = false;
+      state.host = null;
+    }
+    const used = this.usedOf(call.fuel);
+    state.tape.replay(reply);
+    state.tape.clear();
+    const loading = script.image.fuel + imageBytes(script.image) / imageBytesPerFuel;
+    return used + Math.max(0, Math.ceil(loading) - freeLoadFuel);
+  }
+
+  private execute(script: LoadedScript, { args, keyCount }: ScriptCall): void {
+    const { lua, state } = this;
+    const { api, main: L } = lua;
+    const { name, reference, isFunction } = script;
+    if (!isFunction) {
+      this.setList("KEYS", args, 0, keyCount);
+      this.setList("ARGV", args, keyCount, args.count);
+    }
+    api.lua_pushcclosure(L, this.handler, 0);
+    api.lua_rawgeti(L, registryIndex, reference);
+    if (isFunction) {
+      this.pushList(args, 0, keyCount);
+      this.pushList(args, keyCount, args.count);
+    }
+    const failed = api.lua_pcall(L, isFunction ? 2 : 0, 1, 1) !== 0;
+    state.tape.clear();
+    if (failed) state.tape.error(this.errorText(name));
+    else takeResult(lua, L, state.tape);
+  }
+
+  private setList(name: string, args: ScriptArguments, from: number, to: number): void {
+    const { lua } = this;
+    const { api, main: L } = lua;
+    lua.pushText(L, name);
+    this.pushList(args, from, to);
+    api.lua_rawset(L, globalsIndex);
+  }
+
+  private pushList(args: ScriptArguments, from: number, to: number): void {
+    const { lua } = this;
+    const { api, main: L } = lua;
+    api.lua_createtable(L, to - from, 0);
+    for (let n = from; n < to; n++) {
+      lua.pushBytes(L, args.buffer, args.start(n), args.end(n));
+      api.lua_rawseti(L, -2, n - from + 1);
+    }
+  }
+
+  /** The error handler: makes a table of any error, and adds its place in the script. */
+  private describeError(L: number): number {
+    const { lua } = this;
+    const { api } = lua;
+    const position = lua.position(L);
+    if (!lua.isType(L, 1, "table")) {
+      lua.pushField(L, "err", `ERR ${lua.textInC(L, 1) ?? "nil"}`);
+      api.lua_replace(L, 1);
+    }
+    api.lua_settop(L, 1);
+    if (position === null) return 1;
+    lua.pushText(L, position.source);
+    api.lua_setfield(L, 1, lua.name("source"));
+    api.lua_pushnumber(L, position.line);
+    api.lua_setfield(L, 1, lua.name("line"));
+    return 1;
+  }
+
+  /** The error reply for the error on top of the stack. */
+  private errorText(name: string): string {
+    const { lua } = this;
+    const { main: L } = lua;
+    if (!lua.isType(L, -1, "table")) {
+      const text = lua.text(L, -1) ?? "execution failure";
+      return `ERR Error running script ${name}, ${text.slice(0, 100)}`;
+    }
+    const field = (key: string): string | null => {
+      lua.api.lua_getfield(L, -1, lua.name(key));
+      const text = lua.textInC(L, -1);
+      lua.pop(L);
+      return text;
+    };
+    const text = field("err") ?? "ERR unknown error";
+    const source = field("source");
+    const line = field("line");
+    return source === null ? text : `${text} script: ${name}, on ${source}:${line}.`;
+  }
+}

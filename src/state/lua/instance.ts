@@ -1,0 +1,260 @@
+/**
+ * One instance of the Lua module with its memory, and the functions that move values between
+ * TypeScript and Lua's stack. Texts are latin1, one character per byte.
+ *
+ * Hazard: an error of Lua unwinds the TypeScript functions above it like an exception. Code that
+ * calls a function of `api` which may fail must not hold a state that it still has to restore.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { type LuaApi, luaType } from "./api.ts";
+import {
+  bytesPerFuel,
+  charge,
+  depthMax,
+  type Instance,
+  importsFor,
+  ScriptStopped,
+} from "./imports.ts";
+import { instantiate, type WasmModule } from "./webassembly.ts";
+
+/** The unused end of the C stack contains the buffers of this class. */
+const scratchBytes = 1 << 20;
+/** Shorter data is copied byte by byte, because a call into C++ costs more. */
+const shortBytes = 128;
+/** The same for texts, of which V8 makes a new one with each character. */
+const shortText = 24;
+/** Offsets in the struct `lua_Debug`. */
+const debugRecord = { what: 12, source: 16, line: 20 };
+const capitalC = 67;
+/** Access to the counter of the module takes longer than a short piece of work. */
+const owedMax = 1000;
+
+export class LuaInstance implements Instance {
+  readonly api: LuaApi;
+  /** The whole memory, which never moves. */
+  readonly bytes: Buffer;
+  readonly words: Int32Array;
+  /** The main thread. */
+  readonly main: number;
+  private readonly lengthAt: number;
+  private readonly recordAt: number;
+  private readonly scratch: number;
+  private readonly names = new Map<string, number>();
+  /** Fuel that `charge` has not taken from the module yet. */
+  private owed = 0;
+  /** No more names can be added, because a restored memory would not have them. */
+  isComplete = false;
+
+  constructor(module: WasmModule) {
+    this.api = instantiate<LuaApi>(module, importsFor(this));
+    const { api } = this;
+    this.bytes = Buffer.from(api.memory.buffer);
+    this.words = new Int32Array(api.memory.buffer);
+    this.fuel = 2 ** 31 - 1;
+    api.emscripten_stack_init();
+    api.__wasm_call_ctors();
+    this.lengthAt = api.emscripten_stack_get_end() + 64;
+    this.recordAt = this.lengthAt + 64;
+    this.scratch = this.lengthAt + 1024;
+    this.main = api.luaL_newstate();
+    this.name("nSl");
+  }
+
+  /** Address of a constant text that ends with a zero byte. */
+  name(text: string): number {
+    const known = this.names.get(text);
+    if (known !== undefined) return known;
+    assert(!this.isComplete, "a name that was not prepared");
+    const at = this.api.malloc(text.length + 1);
+    this.bytes.write(`${text}\0`, at, "latin1");
+    this.names.set(text, at);
+    return at;
+  }
+
+  /** Remaining fuel. */
+  get fuel(): number {
+    return Math.max(0, this.api.fuel.value - Math.ceil(this.owed));
+  }
+  set fuel(units: number) {
+    this.owed = 0;
+    this.api.fuel.value = units;
+  }
+
+  /** Takes fuel for work in TypeScript. @throws ScriptStopped */
+  charge(units: number): void {
+    this.owed += units;
+    if (this.owed < owedMax) return;
+    const { owed } = this;
+    this.owed = 0;
+    charge(this.api, owed);
+  }
+
+  /** The same for work on this many bytes. */
+  chargeBytes(bytes: number): void {
+    if (bytes >= bytesPerFuel) this.charge(bytes / bytesPerFuel);
+  }
+
+  /** Checks that so many more nested calls are allowed. @throws ScriptStopped */
+  needDepth(calls: number): void {
+    if (this.api.depth.value + calls > depthMax) throw new ScriptStopped("depth");
+  }
+
+  /**
+   * Counts nested calls of TypeScript like those of Lua, because both use V8's stack. An error of
+   * Lua resets the count; otherwise `leave` must follow. @throws ScriptStopped
+   */
+  enter(calls = 1): void {
+    const { depth } = this.api;
+    depth.value += calls;
+    if (depth.value > depthMax) throw new ScriptStopped("depth");
+  }
+
+  leave(calls = 1): void {
+    this.api.depth.value -= calls;
+  }
+
+  /** Length of the string that the last `api` function with a `length` argument returned. */
+  get length(): number {
+    return this.words[this.lengthAt >> 2] as number;
+  }
+
+  /** Address of a string or number in the stack, which becomes a string; 0 for other types. */
+  stringAt(L: number, index: number): number {
+    return this.api.lua_tolstring(L, index, this.lengthAt);
+  }
+
+  /** Address of a string argument. Raises an error of Lua for other types. */
+  checkString(L: number, index: number): number {
+    return this.api.luaL_checklstring(L, index, this.lengthAt);
+  }
+
+  text(L: number, index: number): string | null {
+    const at = this.stringAt(L, index);
+    return at === 0 ? null : this.textAt(at, this.length);
+  }
+
+  /** The text before the first zero byte: all that functions in C see. */
+  textInC(L: number, index: number): string | null {
+    return this.text(L, index)?.split("\0", 1)[0] ?? null;
+  }
+
+  textAt(at: number, length: number): string {
+    this.chargeBytes(length);
+    if (length > shortText) return this.bytes.toString("latin1", at, at + length);
+    const { bytes } = this;
+    let text = "";
+    for (let n = at; n < at + length; n++) text += String.fromCharCode(bytes[n] as number);
+    return text;
+  }
+
+  /** A constant of the C code, which ends with a zero byte. */
+  constantAt(at: number): string {
+    return this.textAt(at, this.bytes.indexOf(0, at) - at);
+  }
+
+  pushText(L: number, text: string): void {
+    const { length } = text;
+    const at = this.room(L, length);
+    if (length <= shortBytes) {
+      const { bytes } = this;
+      for (let n = 0; n < length; n++) bytes[at + n] = text.charCodeAt(n);
+    } else this.bytes.write(text, at, "latin1");
+    this.pushFrom(L, at, length);
+  }
+
+  /** Pushes the bytes `buffer[start, end)` as a string. */
+  pushBytes(L: number, buffer: Buffer, start: number, end: number): void {
+    const length = end - start;
+    const at = this.room(L, length);
+    if (length <= shortBytes) {
+      const { bytes } = this;
+      for (let n = 0; n < length; n++) bytes[at + n] = buffer[start + n] as number;
+    } else buffer.copy(this.bytes, at, start, end);
+    this.pushFrom(L, at, length);
+  }
+
+  /** Compiles a source and pushes the code, or an error. @returns 0 for the code. */
+  compile(L: number, source: Buffer, name: number): number {
+    const at = this.room(L, source.length);
+    source.copy(this.bytes, at);
+    const failed = this.api.luaL_loadbuffer(L, at, source.length, name);
+    if (source.length > scratchBytes) this.api.lua_remove(L, -2);
+    return failed;
+  }
+
+  /** A place for the bytes of a string. A long one gets a block of Lua's own memory. */
+  private room(L: number, length: number): number {
+    this.chargeBytes(length);
+    return length <= scratchBytes ? this.scratch : this.api.lua_newuserdata(L, length);
+  }
+
+  private pushFrom(L: number, at: number, length: number): void {
+    this.api.lua_pushlstring(L, at, length);
+    if (length > scratchBytes) this.api.lua_remove(L, -2);
+  }
+
+  /** An argument of the C type `int` on x86-64. Raises an error of Lua if it is no number. */
+  checkInt(L: number, index: number): number {
+    const value = Math.trunc(this.api.luaL_checknumber(L, index));
+    if (value >= -(2 ** 31) && value < 2 ** 31) return value + 0;
+    return Math.abs(value) < 2 ** 63 ? Number(BigInt.asIntN(32, BigInt(value))) : 0;
+  }
+
+  /** Raises an error whose text begins with the position in the script. */
+  raise(L: number, text: string): never {
+    const { api } = this;
+    api.luaL_where(L, 1);
+    this.pushText(L, text);
+    api.lua_concat(L, 2);
+    return api.lua_error(L);
+  }
+
+  /** Raises the error of a wrong argument. */
+  raiseArgument(L: number, index: number, text: string): never {
+    this.pushText(L, text);
+    return this.api.luaL_argerror(L, index, this.stringAt(L, -1));
+  }
+
+  /** Pushes a table with one field, as Redis represents errors and status replies. */
+  pushField(L: number, field: "err" | "ok", text: string): void {
+    this.api.lua_createtable(L, 0, 1);
+    this.pushText(L, text);
+    this.api.lua_setfield(L, -2, this.name(field));
+  }
+
+  /** Raises an error as `redis.call` does. */
+  raiseReply(L: number, text: string): never {
+    this.pushField(L, "err", text);
+    return this.api.lua_error(L);
+  }
+
+  /** `%.14g`, with which Lua writes numbers. */
+  numberText(L: number, value: number): string {
+    this.api.lua_pushnumber(L, value);
+    const text = this.text(L, -1) as string;
+    this.pop(L);
+    return text;
+  }
+
+  isType(L: number, index: number, type: keyof typeof luaType): boolean {
+    return this.api.lua_type(L, index) === luaType[type];
+  }
+
+  pop(L: number, count = 1): void {
+    this.api.lua_settop(L, -count - 1);
+  }
+
+  /** The source and line of the innermost Lua function; null if it is unknown. */
+  position(L: number): { source: string; line: number } | null {
+    const { api, recordAt, words } = this;
+    const word = (offset: number): number => words[(recordAt + offset) >> 2] as number;
+    const find = (level: number): boolean =>
+      api.lua_getstack(L, level, recordAt) !== 0 &&
+      api.lua_getinfo(L, this.name("nSl"), recordAt) !== 0;
+    let found = find(1);
+    if (found && this.bytes[word(debugRecord.what)] === capitalC) found = find(2);
+    if (!found) return null;
+    return { source: this.constantAt(word(debugRecord.source)), line: word(debugRecord.line) };
+  }
+}

@@ -1,0 +1,251 @@
+/**
+ * Holds one complete reply. A command that a script calls writes its reply here, and Lua gets the
+ * values only after the command has ended: an error of Lua, such as a lack of memory, must not
+ * interrupt a command in the middle of its changes. The result of a script goes the same way,
+ * because its client may only see a complete reply.
+ * @module
+ */
+import type { Reply } from "../../resp/reply.ts";
+
+export const kind = {
+  ok: 0,
+  simple: 1,
+  error: 2,
+  integer: 3,
+  bigInteger: 4,
+  bulk: 5,
+  nil: 6,
+  nilArray: 7,
+  array: 8,
+  map: 9,
+  set: 10,
+  double: 11,
+  decimal: 12,
+  bool: 13,
+  verbatim: 14,
+  bigNumber: 15,
+} as const;
+
+/** The tape keeps a larger buffer only for one reply. */
+const bytesKeptMax = 1 << 20;
+const valuesKeptMax = 10_000;
+/** A longer reply does not fit into the memory of a script. The tape then only counts it. */
+const bytesMax = 128 << 20;
+const valuesMax = 4 << 20;
+/** Shorter data is copied byte by byte, because a call into C++ costs more. */
+const shortBytes = 128;
+
+export class ReplyTape implements Reply {
+  /** Protocol of the script, which `redis.setresp` selects. */
+  resp3 = false;
+  /** Number of values. The arrays keep those of earlier replies behind them. */
+  count = 0;
+  /** Value n has the kind `kinds[n]`. */
+  readonly kinds: number[] = [];
+  /** An integer, a count, the place of a text in `texts`, or the start of bytes in `data`. */
+  readonly numbers: number[] = [];
+  /** End of the bytes of a bulk string. */
+  readonly ends: number[] = [];
+  readonly texts: string[] = [];
+  private textCount = 0;
+  private textLength = 0;
+  data: Buffer = Buffer.allocUnsafeSlow(4096);
+  dataEnd = 0;
+
+  /** The reply is incomplete. */
+  get isTooLong(): boolean {
+    return this.dataEnd + this.textLength > bytesMax || this.count > valuesMax;
+  }
+
+  clear(): void {
+    this.count = 0;
+    this.textCount = this.textLength = 0;
+    this.dataEnd = 0;
+    if (this.data.length > bytesKeptMax) this.data = Buffer.allocUnsafeSlow(4096);
+    if (this.kinds.length > valuesKeptMax)
+      this.kinds.length = this.numbers.length = this.ends.length = this.texts.length = 0;
+  }
+
+  private add(code: number, number = 0, end = 0): void {
+    const n = this.count++;
+    if (n >= valuesMax) return;
+    this.kinds[n] = code;
+    this.numbers[n] = number;
+    this.ends[n] = end;
+  }
+
+  private addText(code: number, text: string): void {
+    this.add(code, this.textCount);
+    this.textLength += text.length;
+    this.texts[this.textCount++] = text;
+  }
+
+  /** Begins an aggregate whose size is not known yet. @returns its place, for `resize`. */
+  open(code: number): number {
+    this.add(code);
+    return this.count - 1;
+  }
+
+  resize(place: number, count: number): void {
+    this.numbers[place] = count;
+  }
+
+  ok(): void {
+    this.add(kind.ok);
+  }
+  queued(): void {
+    this.simple("QUEUED");
+  }
+  simple(text: string): void {
+    this.addText(kind.simple, text);
+  }
+  error(text: string): void {
+    this.addText(kind.error, text);
+  }
+  integer(n: number | bigint): void {
+    if (typeof n === "number") this.add(kind.integer, n);
+    else this.addText(kind.bigInteger, String(n));
+  }
+  bulk(data: Uint8Array): void {
+    const start = this.room(data.length);
+    if (!this.isTooLong) this.data.set(data, start);
+    this.add(kind.bulk, start, this.dataEnd);
+  }
+
+  bulkFrom(buffer: Buffer, from: number, to: number): void {
+    const length = to - from;
+    const start = this.room(length);
+    const { data } = this;
+    if (this.isTooLong) return;
+    if (length > shortBytes) buffer.copy(data, start, from, to);
+    else for (let n = 0; n < length; n++) data[start + n] = buffer[from + n] as number;
+    this.add(kind.bulk, start, this.dataEnd);
+  }
+
+  private room(length: number): number {
+    const start = this.dataEnd;
+    this.dataEnd += length;
+    if (this.dataEnd > this.data.length && !this.isTooLong) {
+      const old = this.data;
+      this.data = Buffer.allocUnsafeSlow(this.dataEnd * 2);
+      old.copy(this.data, 0, 0, start);
+    }
+    return start;
+  }
+
+  bulkText(text: string): void {
+    const { length } = text;
+    const start = this.dataEnd;
+    if (length > shortBytes || start + length > this.data.length) {
+      this.bulk(Buffer.from(text));
+      return;
+    }
+    let all = 0;
+    for (let n = 0; n < length; n++) {
+      const code = text.charCodeAt(n);
+      all |= code;
+      this.data[start + n] = code;
+    }
+    // Other characters than ASCII take several bytes.
+    if (all > 127) {
+      this.bulk(Buffer.from(text));
+      return;
+    }
+    this.dataEnd += length;
+    this.add(kind.bulk, start, this.dataEnd);
+  }
+  nil(): void {
+    this.add(kind.nil);
+  }
+  nilArray(): void {
+    this.add(kind.nilArray);
+  }
+  array(count: number): void {
+    this.add(kind.array, count);
+  }
+  map(pairs: number): void {
+    this.add(kind.map, pairs);
+  }
+  set(count: number): void {
+    this.add(kind.set, count);
+  }
+  /** No data command sends attributes or pushes. */
+  attribute(pairs: number): void {
+    this.map(pairs);
+  }
+  push(count: number): void {
+    this.array(count);
+  }
+  unmuted(write: (reply: Reply) => void): void {
+    write(this);
+  }
+  double(n: number): void {
+    this.add(kind.double, n);
+  }
+  decimal(text: string): void {
+    this.addText(kind.decimal, text);
+  }
+  bool(b: boolean): void {
+    this.add(kind.bool, b ? 1 : 0);
+  }
+  verbatim(format: string, text: string): void {
+    this.addText(kind.verbatim, format + text);
+  }
+  bigNumber(text: string): void {
+    this.addText(kind.bigNumber, text);
+  }
+
+  /** Writes the recorded reply to `reply`. */
+  replay(reply: Reply): void {
+    for (let n = 0; n < this.count; n++) this.replayValue(n, reply);
+  }
+
+  private replayValue(n: number, reply: Reply): void {
+    const number = this.numbers[n] as number;
+    const text = (): string => this.texts[number] as string;
+    switch (this.kinds[n]) {
+      case kind.ok:
+        reply.ok();
+        break;
+      case kind.simple:
+        reply.simple(text());
+        break;
+      case kind.error:
+        reply.error(text());
+        break;
+      case kind.integer:
+        reply.integer(number);
+        break;
+      case kind.bigInteger:
+        reply.integer(BigInt(text()));
+        break;
+      case kind.bulk:
+        reply.bulkFrom(this.data, number, this.ends[n] as number);
+        break;
+      case kind.nil:
+        reply.nil();
+        break;
+      case kind.double:
+        reply.double(number);
+        break;
+      case kind.bool:
+        reply.bool(number === 1);
+        break;
+      case kind.verbatim:
+        reply.verbatim(text().slice(0, 3), text().slice(3));
+        break;
+      case kind.bigNumber:
+        reply.bigNumber(text());
+        break;
+      case kind.map:
+        reply.map(number);
+        break;
+      case kind.set:
+        reply.set(number);
+        break;
+      default:
+        reply.array(number);
+        break;
+    }
+  }
+}

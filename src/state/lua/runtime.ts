@@ -1,0 +1,112 @@
+/**
+ * Keeps the interpreter and recently used scripts and libraries in memory. The first script creates
+ * the interpreter. The contents of the memory change only the speed.
+ * @module
+ */
+import type { Reply } from "../../resp/reply.ts";
+import type { LoadedLibrary, LoadedScript, LuaEngine, ScriptCall } from "./engine.ts";
+import { imageBytes, type MemoryImage } from "./image.ts";
+
+/** Memory for loaded scripts. Each needs about 80 KB more than its source. */
+const keptBytesMax = 32 << 20;
+
+/** Loaded code by the SHA-1 of its source, from the least to the most recently used. */
+class Kept<Code extends { readonly image: MemoryImage }> {
+  private readonly entries = new Map<string, Code>();
+  private bytes = 0;
+
+  /** Size of the loaded code. */
+  get size(): number {
+    return this.bytes;
+  }
+
+  has(name: string): boolean {
+    return this.entries.has(name);
+  }
+
+  get(name: string, load: () => Code): Code {
+    const known = this.entries.get(name);
+    const code = known ?? load();
+    if (known === undefined) this.makeRoom(imageBytes(code.image));
+    // The code moves to the end.
+    else this.entries.delete(name);
+    this.entries.set(name, code);
+    return code;
+  }
+
+  clear(): void {
+    this.entries.clear();
+    this.bytes = 0;
+  }
+
+  private makeRoom(bytes: number): void {
+    this.bytes += bytes;
+    for (const [name, { image }] of this.entries) {
+      if (this.bytes <= keptBytesMax) return;
+      this.entries.delete(name);
+      this.bytes -= imageBytes(image);
+    }
+  }
+}
+
+export class ScriptRuntime {
+  /** In hexadecimal. */
+  readonly sha1: (data: Uint8Array) => string;
+  private readonly open: () => LuaEngine;
+  private opened: LuaEngine | null = null;
+  private readonly scripts = new Kept<LoadedScript>();
+  private readonly libraries = new Kept<LoadedLibrary>();
+
+  constructor(open: () => LuaEngine, sha1: (data: Uint8Array) => string) {
+    this.open = open;
+    this.sha1 = sha1;
+  }
+
+  private get engine(): LuaEngine {
+    this.opened ??= this.open();
+    return this.opened;
+  }
+
+  /**
+   * Creates the interpreter, so that a log entry will not miss it.
+   * @throws StrongroomError SCRIPT_ENGINE_DAMAGED
+   */
+  prepare(): void {
+    void this.engine;
+  }
+
+  /** Memory in bytes: of the interpreter, of loaded scripts and of loaded libraries. */
+  get memory(): { interpreter: number; scripts: number; libraries: number } {
+    const interpreter = this.opened?.heapBytes ?? 0;
+    return { interpreter, scripts: this.scripts.size, libraries: this.libraries.size };
+  }
+
+  /** Whether a script is in memory. */
+  has(name: string): boolean {
+    return this.scripts.has(name);
+  }
+
+  /** Removes all scripts from memory, but not the libraries. */
+  forgetScripts(): void {
+    this.scripts.clear();
+  }
+
+  /**
+   * Returns a script that is ready to run.
+   * @param name - SHA-1 of its source, in hexadecimal.
+   * @throws ScriptError if the source cannot be compiled.
+   */
+  load(name: string, source: () => Buffer): LoadedScript {
+    return this.scripts.get(name, () => this.engine.load(name, source()));
+  }
+
+  /** The same for a library of functions. @throws ScriptError */
+  loadLibrary(name: string, source: () => Buffer): LoadedLibrary {
+    return this.libraries.get(name, () => this.engine.loadLibrary(source()));
+  }
+
+  /** Runs a script and writes one reply. @returns the fuel that it has used. */
+  run(script: LoadedScript, call: ScriptCall, reply: Reply): number {
+    return this.engine.run(script, call, reply);
+  }
+}

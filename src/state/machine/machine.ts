@@ -1,0 +1,353 @@
+/**
+ * The replicated state machine: it takes log entries, and returns the new state and the replies. It
+ * does not use clocks, randomness or I/O; the time comes from the entry. If an entry cannot be
+ * applied, the machine throws a StrongroomError, and the node halts before the applied index
+ * advances. An error reply of a command is an ordinary result.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import {
+  absentOrdinal,
+  BatchDecoder,
+  commandCodeMin,
+  endWaitCode,
+  expireCode,
+  transactionCode,
+} from "../../formats/codec/batch.ts";
+import { type EntryHeader, opcode } from "../../formats/codec/log-entry.ts";
+import type { Reply } from "../../resp/reply.ts";
+import { Args } from "../commands/args.ts";
+import type { CommandContext, CommandSpec } from "../commands/command.ts";
+import { runCommand } from "../commands/dispatch.ts";
+import { takeLimits } from "../commands/scripting/limits.ts";
+import { set } from "../commands/strings/set.ts";
+import type { Databases } from "../keyspace/databases.ts";
+import { cachePrefetchKeysMax, setsMax } from "../keyspace/resident/bulk-entries.ts";
+import type { ScriptRuntime } from "../lua/runtime.ts";
+import { EntryCommands } from "./inner-commands.ts";
+import type { BatchSink, ControlApplier } from "./ports.ts";
+import { ScriptPermissions } from "./script-permissions.ts";
+import type { WaitingSpec } from "./waiting/waiter.ts";
+import { Waiting } from "./waiting/waiting.ts";
+
+/** Below 4 SETs in bulk, the overhead is not worth it. Then run the next 16 commands singly. */
+const togetherMin = 4;
+const togetherPause = 16;
+/** Bytes of values that an entry may change beyond its own size. They stay in memory. */
+const changeMax = 256 << 20;
+const changesTooMuch = `ERR ${new StrongroomError("ENTRY_CHANGES_TOO_MUCH").explain()}`;
+
+/** Returns the implementation of an opcode; undefined if there is none. */
+export type CommandsByCode = (code: number) => CommandSpec<unknown> | undefined;
+
+export class StateMachine {
+  readonly databases: Databases;
+  /** Index of the last applied entry. */
+  appliedIndex = 0;
+  /** Greatest applied timestamp, in milliseconds and a logical counter. */
+  timeMs = 0;
+  timeLogical = 0;
+  expiredKeys = 0;
+  /** Payload bytes applied since the start. A restart may have to apply them again. */
+  appliedBytes = 0;
+  /**
+   * True while an entry is being applied, and permanently after one has failed. The state then
+   * belongs to no index and must not become durable.
+   */
+  midEntry = false;
+  /** Must be the same on every replica. Tests may change it. */
+  changeMax = changeMax;
+  /** Limit of changed bytes for the current entry. The command that reaches it still completes. */
+  private changesMax = 0;
+  private readonly commands: CommandsByCode;
+  private readonly control: ControlApplier;
+  private readonly reader = new BatchDecoder();
+  private readonly args = new Args();
+  /** Positions of the keys of the next commands. */
+  private readonly keyStarts = new Int32Array(cachePrefetchKeysMax);
+  private readonly keyEnds = new Int32Array(cachePrefetchKeysMax);
+  private readonly keyDatabases = new Int32Array(cachePrefetchKeysMax);
+  readonly contexts: CommandContext[] = [];
+  readonly inner: EntryCommands;
+  /** The clients that wait in blocking commands. */
+  readonly waiting: Waiting;
+  private waitersLoaded = false;
+  /** Header of the current batch. */
+  private header: EntryHeader | null = null;
+
+  constructor(
+    databases: Databases,
+    commands: CommandsByCode,
+    control: ControlApplier,
+    scripts: ScriptRuntime,
+  ) {
+    this.databases = databases;
+    this.commands = commands;
+    this.control = control;
+    this.inner = new EntryCommands(scripts, this, new ScriptPermissions(databases));
+    const { inner } = this;
+    for (let n = 0; n < databases.databaseCount; n++)
+      this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
+    this.waiting = new Waiting(databases, this.contexts);
+  }
+
+  /**
+   * Applies the decrypted payload (opcode and body) of the next entry.
+   * @throws StrongroomError for an entry that a correct log cannot contain. The node halts.
+   */
+  apply(
+    index: number,
+    header: EntryHeader,
+    payload: Buffer,
+    at: number,
+    end: number,
+    sink: BatchSink,
+  ): void {
+    assert(!this.midEntry, "an entry after one that could not be applied");
+    assert(index === this.appliedIndex + 1, "an entry out of order");
+    if (at >= end) throw new StrongroomError("FORMAT_TRUNCATED", "a log entry without opcode");
+    const code = payload[at] as number;
+    if (code < opcode.batch || code > opcode.keyring)
+      throw new StrongroomError("ENTRY_OPCODE_UNKNOWN", `opcode 0x${code.toString(16)}`);
+    this.loadWaiters();
+    this.midEntry = true;
+    this.header = header;
+    if (code === opcode.batch) this.applyBatch(index, payload, at + 1, end, sink);
+    else if (code === opcode.hlcCeiling) this.applyCeiling(payload, at + 1, end);
+    else this.applyControl(index, header, code, payload.subarray(at + 1, end));
+    this.appliedIndex = index;
+    this.appliedBytes += end - at;
+    this.midEntry = false;
+  }
+
+  private loadWaiters(): void {
+    if (this.waitersLoaded) return;
+    this.waiting.queue.load(this.commands);
+    // A script must not be the first to read them, because that begins a new command.
+    void this.databases.slots.all;
+    this.waitersLoaded = true;
+  }
+
+  /** Advances the index past a no-op entry. Its proposer retries it, or answers its clients. */
+  skip(index: number): void {
+    assert(!this.midEntry, "an entry after one that could not be applied");
+    assert(index === this.appliedIndex + 1, "an entry out of order");
+    this.appliedIndex = index;
+  }
+
+  /** A control entry that cannot be applied has changed nothing, so an operator may skip it. */
+  private applyControl(index: number, header: EntryHeader, code: number, body: Buffer): void {
+    try {
+      this.control.applyControl(index, header, code, body);
+    } catch (error) {
+      if (isStrongroomError(error)) this.midEntry = false;
+      throw error;
+    }
+  }
+
+  private advanceTime(ms: number, logical: number): void {
+    if (ms < this.timeMs || (ms === this.timeMs && logical <= this.timeLogical)) return;
+    this.timeMs = ms;
+    this.timeLogical = logical;
+  }
+
+  private applyCeiling(payload: Buffer, at: number, end: number): void {
+    if (end - at < 8) throw new StrongroomError("FORMAT_TRUNCATED", "an HLC ceiling");
+    if (end - at > 8) throw new StrongroomError("FORMAT_TRAILING", "an HLC ceiling");
+    this.advanceTime(payload.readUIntBE(at, 6), payload.readUInt16BE(at + 6));
+  }
+
+  private applyBatch(
+    index: number,
+    payload: Buffer,
+    at: number,
+    end: number,
+    sink: BatchSink,
+  ): void {
+    const { reader } = this;
+    reader.begin(payload, at, end);
+    this.databases.resident.entryBytes = 0;
+    this.inner.beginEntry();
+    this.changesMax = end - at + this.changeMax;
+    this.advanceTime(reader.hlcMs, reader.hlcLogical);
+    const { count } = reader;
+    let togetherFrom = 0;
+    let touchedTo = 0;
+    for (let ordinal = 0; ordinal < count; ordinal++) {
+      if (ordinal >= togetherFrom) {
+        const done = this.applyPlainSets(index, ordinal, count - ordinal, sink);
+        ordinal += done;
+        if (ordinal === count) break;
+        if (done < togetherMin) togetherFrom = ordinal + togetherPause;
+      }
+      if (ordinal >= touchedTo && ordinal < togetherFrom && count > cachePrefetchKeysMax) {
+        this.touchAhead();
+        touchedTo = ordinal + cachePrefetchKeysMax;
+      }
+      this.applyNext(index, ordinal, sink);
+    }
+    reader.finish();
+  }
+
+  private place(index: number, ordinal: number): void {
+    const { databases } = this;
+    databases.nowMs = this.timeMs;
+    databases.resident.index = index;
+    databases.resident.ordinal = ordinal;
+  }
+
+  /**
+   * Applies the next commands in bulk if they are plain SETs.
+   * @returns their number.
+   */
+  private applyPlainSets(index: number, ordinal: number, left: number, sink: BatchSink): number {
+    const { reader, databases } = this;
+    if (reader.nextCode !== set.code || databases.listener !== null) return 0;
+    const { changeObservers } = databases.resident;
+    if (this.waiting.queue.wantsRemovals || changeObservers.size > 0) return 0;
+    const max = sink.plainSetsMax(ordinal, Math.min(left, setsMax));
+    if (max < togetherMin) return 0;
+    // Also resets the time, which reads run by the sink may have changed.
+    this.place(index, ordinal);
+    const done = databases.applySets(reader, set.code, max);
+    if (done > 0) sink.replyOk(ordinal, done);
+    return done;
+  }
+
+  private applyNext(index: number, ordinal: number, sink: BatchSink): void {
+    const { reader, databases } = this;
+    // Also resets the time, which reads run by the sink may have changed.
+    this.place(index, ordinal);
+    reader.command();
+    databases.firstInEntry = ordinal === 0 && reader.code !== transactionCode;
+    if (reader.code === transactionCode) this.transaction(ordinal, sink);
+    else if (reader.code === expireCode) this.expire();
+    else if (reader.code === endWaitCode) this.endWaits(ordinal, sink);
+    else {
+      reader.arguments();
+      const reply = sink.replyFor(ordinal);
+      databases.nowMs = this.timeMs;
+      this.runCommand(reply, sink, true);
+    }
+    if (this.waiting.queue.hasReady) this.waiting.serve(this.timeMs, sink);
+  }
+
+  private endWaits(ordinal: number, sink: BatchSink): void {
+    this.reader.arguments();
+    const reply = sink.replyFor(ordinal);
+    this.databases.nowMs = this.timeMs;
+    this.waiting.end(this.argumentsOf(), this.node, sink);
+    reply.ok();
+  }
+
+  /** Full id of the node that proposed the current entry. */
+  private get node(): bigint {
+    return this.control.proposerOf(this.header as EntryHeader);
+  }
+
+  /** Prefetches the entries of the next commands into the CPU cache. */
+  private touchAhead(): void {
+    const { reader, databases, keyStarts, keyEnds, keyDatabases } = this;
+    const found = reader.keysAhead(keyStarts, keyEnds, keyDatabases);
+    databases.prefetch.cachePrefetch(reader.buffer, keyStarts, keyEnds, keyDatabases, found);
+  }
+
+  /** @param mayWait - False in a transaction. */
+  private runCommand(reply: Reply, sink: BatchSink, mayWait: boolean): void {
+    const { reader } = this;
+    const spec = reader.code < commandCodeMin ? undefined : this.commands(reader.code);
+    if (spec === undefined)
+      throw new StrongroomError("ENTRY_COMMAND_UNKNOWN", `command code ${reader.code}`);
+    // Plain SETs have no limit, because they may be applied in bulk.
+    const isLimited = spec !== (set as CommandSpec) || reader.argc !== 2;
+    const refusal = isLimited ? this.changeRefusal : null;
+    if (refusal !== null) {
+      reply.error(refusal);
+      sink.failed(spec, refusal);
+      return;
+    }
+    const args = this.argumentsOf();
+    if (spec.runsScripts) this.beginScript(args, sink);
+    const { database } = reader;
+    const { implied } = this.databases;
+    implied.writing = true;
+    const error =
+      spec.waits !== undefined && mayWait
+        ? this.waiting.run(spec as WaitingSpec, database, args, this.node, reply, sink)
+        : runCommand(spec, this.contexts[database] as CommandContext, args, reply);
+    implied.writing = false;
+    this.databases.isScripted = false;
+    if (error !== null) sink.failed(spec, error);
+  }
+
+  /** The error for a write if the entry has changed too much; else null. */
+  get changeRefusal(): string | null {
+    return this.databases.resident.entryBytes > this.changesMax ? changesTooMuch : null;
+  }
+
+  private beginScript(args: Args, sink: BatchSink): void {
+    this.inner.begin(takeLimits(args), sink);
+    this.databases.isScripted = true;
+  }
+
+  /** The arguments of the current command. */
+  private argumentsOf(): Args {
+    const { reader, args } = this;
+    args.buffer = reader.buffer;
+    args.starts = reader.starts;
+    args.ends = reader.ends;
+    args.first = 0;
+    args.count = reader.argc;
+    return args;
+  }
+
+  private expire(): void {
+    const { reader } = this;
+    reader.arguments();
+    const db = this.databases.database(reader.database);
+    for (let n = 0; n < reader.argc; n++)
+      if (db.expire(reader.buffer, reader.starts[n] as number, reader.ends[n] as number))
+        this.expiredKeys++;
+  }
+
+  private transaction(ordinal: number, sink: BatchSink): void {
+    const { reader } = this;
+    if (reader.database !== 0)
+      throw new StrongroomError("FORMAT_VERSION", "a transaction has reserved bits");
+    const kept = this.watchesHold();
+    const count = reader.u32();
+    sink.beginTransaction(ordinal, kept);
+    for (let place = 0; place < count; place++) {
+      reader.command();
+      reader.arguments();
+      if (!kept) continue;
+      const reply = sink.replyInTransaction(ordinal, place);
+      this.databases.nowMs = this.timeMs;
+      this.runCommand(reply, sink, false);
+    }
+    sink.endTransaction(ordinal);
+  }
+
+  /** True if a watched key is unchanged. */
+  watchHolds(database: number, key: Buffer, index: number, ordinal: number): boolean {
+    const db = this.databases.database(database);
+    const now = db.modified(key);
+    if (ordinal === absentOrdinal) return now === null && db.deletedAt(key) <= index;
+    return now !== null && now.index === index && now.ordinal === ordinal;
+  }
+
+  private watchesHold(): boolean {
+    const { reader } = this;
+    let kept = true;
+    for (let left = reader.u32(); left > 0; left--) {
+      const database = reader.u8();
+      const index = reader.safe64();
+      const ordinal = reader.u32();
+      const key = reader.bytes();
+      if (database > 15) throw new StrongroomError("FORMAT_RANGE", "a database above 15");
+      if (!this.watchHolds(database, key, index, ordinal)) kept = false;
+    }
+    return kept;
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * The interfaces of the state machine: one receives the replies of a batch, the other applies
+ * control entries.
+ * @module
+ */
+import type { EntryHeader, EntryTurn } from "../../formats/codec/log-entry.ts";
+import type { Reply } from "../../resp/reply.ts";
+import type { CommandSpec } from "../commands/command.ts";
+import type { ScriptDenial } from "./script-permissions.ts";
+import type { Waiter } from "./waiting/waiter.ts";
+
+/**
+ * Receives the replies of a batch. The sink of the proposing node also runs its clients' reads in
+ * their place between the writes. Other nodes discard all replies.
+ */
+export interface BatchSink {
+  /** Returns how many of the next `max` commands may be applied before the first is answered. */
+  plainSetsMax(ordinal: number, max: number): number;
+  /** Reports `count` successful SETs from `ordinal` on. Each gets the reply OK. */
+  replyOk(ordinal: number, count: number): void;
+  /** Called before command `ordinal` runs. Returns the destination of its reply. */
+  replyFor(ordinal: number): Reply;
+  /** Called before transaction `ordinal` runs. `kept` is false if a watched key has changed. */
+  beginTransaction(ordinal: number, kept: boolean): void;
+  /** Called before command `place` of the transaction runs. */
+  replyInTransaction(ordinal: number, place: number): Reply;
+  endTransaction(ordinal: number): void;
+  /** The client of the current command waits. It has no reply yet. */
+  parked(waiter: Waiter): void;
+  /** Called before a waiting client is served. Returns the destination of its reply. */
+  replyToWaiter(waiter: Waiter): Reply;
+  waiterServed(waiter: Waiter): void;
+  /** The client waits no longer, and was not served. */
+  waitEnded(waiter: Waiter): void;
+  /** A script has called this command. `error`: the error reply, or null. */
+  ranInner(spec: CommandSpec, error: string | null): void;
+  /** The user of a script may not run a command that the script called. */
+  denied(denial: ScriptDenial): void;
+  /** A script has sent a message to the subscribers of a channel. */
+  published(channel: Buffer, message: Buffer, isShard: boolean): void;
+  /** Called after a command replied with the error `text`. */
+  failed(spec: CommandSpec, text: string): void;
+}
+
+/** Applies opcodes 0x03 to 0x05, without I/O. The implementer makes the effects durable. */
+export interface ControlApplier {
+  /** Full id of the node that proposed an admitted entry. */
+  proposerOf(header: EntryTurn): bigint;
+  applyControl(index: number, header: EntryHeader, code: number, body: Buffer): void;
+}

@@ -1,0 +1,160 @@
+/**
+ * Runs blocking commands, and serves the clients that wait in them. As in Redis, a key that is
+ * created serves its waiting clients after the command or transaction that created it, and before
+ * the next one. Timeouts are log entries of the client's node, because the state machine has no
+ * clock.
+ * @module
+ */
+import { getSafe64 } from "../../../base/bytes.ts";
+import { StrongroomError } from "../../../base/errors.ts";
+import type { Reply } from "../../../resp/reply.ts";
+import { Args } from "../../commands/args.ts";
+import { serveFirst } from "../../commands/blocking.ts";
+import type { CommandContext } from "../../commands/command.ts";
+import { arityFits, wrongArity } from "../../commands/errors.ts";
+import type { Databases } from "../../keyspace/databases.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import type { BatchSink } from "../ports.ts";
+import { type Place, WaitingQueue } from "./queue.ts";
+import { type Waiter, type WaitingSpec, waiterFieldBytes } from "./waiter.ts";
+
+/** Bytes of the number that the client's node gives to each wait. */
+export const waitNumberBytes = 8;
+
+export class Waiting {
+  readonly queue: WaitingQueue;
+  private readonly databases: Databases;
+  private readonly contexts: readonly CommandContext[];
+
+  constructor(databases: Databases, contexts: readonly CommandContext[]) {
+    this.databases = databases;
+    this.contexts = contexts;
+    this.queue = new WaitingQueue(databases);
+  }
+
+  /**
+   * Runs a blocking command that may wait.
+   * @param args - The arguments, then the number of the wait.
+   * @param node - Full id of the client's node.
+   * @returns the error reply, or null.
+   */
+  run(
+    spec: WaitingSpec,
+    database: number,
+    args: Args,
+    node: bigint,
+    reply: Reply,
+    sink: BatchSink,
+  ): string | null {
+    const number = numberAt(args, --args.count);
+    const context = this.contexts[database] as CommandContext;
+    try {
+      if (!arityFits(spec.arity, args.count)) throw wrongArity(spec.name);
+      this.databases.beginCommand(false);
+      if (serveFirst(spec.waits, context, spec.parse(args), reply)) return null;
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      reply.error(error.message);
+      return error.message;
+    }
+    const { index, ordinal } = this.databases.resident;
+    const own = Args.from(waitingArgs(spec, context, args));
+    const parsed = spec.parse(own);
+    const waiter = { node, number, index, ordinal, database, spec, args: own, parsed };
+    this.queue.add(waiter);
+    sink.parked(waiter);
+    return null;
+  }
+
+  /**
+   * Ends waits after a timeout, or because their clients are gone. A wait that was served before is
+   * not in the queue any more.
+   * @param args - Numbers of waits of the proposing node, and whole fields of waits of other nodes.
+   */
+  end(args: Args, node: bigint, sink: BatchSink): void {
+    for (let n = 0; n < args.count; n++) {
+      const field = args.length(n) === waiterFieldBytes ? args.bytes(n) : null;
+      const waiter =
+        field === null
+          ? this.queue.find(node, numberAt(args, n))
+          : this.queue.find(field.readBigUInt64BE(0), getSafe64(field, 8));
+      if (waiter === undefined) continue;
+      this.databases.beginCommand(false);
+      this.queue.remove(waiter);
+      sink.waitEnded(waiter);
+    }
+  }
+
+  /** Serves the clients whose keys have changed since the last call. */
+  serve(nowMs: number, sink: BatchSink): void {
+    const { queue } = this;
+    for (let place = queue.nextReady(); place !== null; place = queue.nextReady())
+      this.serveAt(place, nowMs, sink);
+  }
+
+  private serveAt(place: Place, nowMs: number, sink: BatchSink): void {
+    const { databases } = this;
+    const db = databases.database(place.database);
+    databases.nowMs = nowMs;
+    databases.beginCommand(false);
+    const type = db.typeOf(place.key);
+    const unserved = new Set<string>();
+    for (const waiter of this.queue.at(place)) {
+      const { waits } = waiter.spec;
+      const isServed =
+        waits.isServed === undefined
+          ? waits.type === type
+          : this.isServed(waiter, place.key, unserved);
+      if (!isServed) continue;
+      this.answer(waiter, place.key, sink);
+      // A client that was answered may have run reads, which change the time.
+      databases.nowMs = nowMs;
+      databases.beginCommand(false);
+      // Clients take all elements of a list, but none of a stream.
+      if (waits.isServed === undefined && !db.exists(place.key)) return;
+    }
+  }
+
+  /** @param unserved - Names of rivals that are not served by this change. */
+  private isServed(
+    { spec, database, parsed }: Waiter,
+    key: Buffer,
+    unserved: Set<string>,
+  ): boolean {
+    const { waits } = spec;
+    const rivals = waits.rivals?.(parsed);
+    if (rivals !== undefined && unserved.has(rivals)) return false;
+    const isServed = waits.isServed?.(this.contexts[database] as CommandContext, parsed, key);
+    if (!isServed && rivals !== undefined) unserved.add(rivals);
+    return isServed === true;
+  }
+
+  private answer(waiter: Waiter, key: Buffer, sink: BatchSink): void {
+    const { spec, database, parsed } = waiter;
+    this.queue.remove(waiter);
+    this.databases.beginCommand(false);
+    const reply = sink.replyToWaiter(waiter);
+    try {
+      const context = this.contexts[database] as CommandContext;
+      this.databases.implied.writing = true;
+      spec.waits.serve(context, parsed, key, reply);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      reply.error(error.message);
+    }
+    this.databases.implied.writing = false;
+    sink.waiterServed(waiter);
+  }
+}
+
+/** The arguments with which a client waits. */
+function waitingArgs({ waits, parse }: WaitingSpec, context: CommandContext, args: Args): Buffer[] {
+  const parts = Array.from({ length: args.count }, (_, n) => args.bytes(n));
+  return waits.settled?.(context, parse(args), parts) ?? parts;
+}
+
+function numberAt(args: Args, n: number): number {
+  if (n < 0 || args.length(n) !== waitNumberBytes)
+    throw new StrongroomError("FORMAT_RANGE", "a blocking command without a number");
+  return getSafe64(args.bytes(n), 0);
+}

@@ -1,0 +1,129 @@
+/**
+ * A replicated log that several nodes share. One node leads at a time: it alone appends. Any other
+ * node may take over when the leader is silent, and no acknowledged entry is ever lost.
+ * @module
+ */
+import type { LogIndex } from "../../base/brand.ts";
+import type { ReplicatedLog } from "./log.ts";
+
+/** A running process of a node, as all nodes see it. */
+export interface Member {
+  /** Random id of this run of the process: 32 hexadecimal digits. */
+  readonly incarnation: string;
+  readonly nodeId: string;
+  /** `HOST:PORT` for other nodes. */
+  readonly peerAddress: string;
+  /** `HOST:PORT` for clients. */
+  readonly clientAddress: string;
+  /** The member's store is durable up to this entry. */
+  readonly synced: LogIndex;
+  /** False once the member was silent for too long. Other nodes may replace it. */
+  readonly alive: boolean;
+}
+
+export interface ClusterLog extends ReplicatedLog {
+  readonly self: Member;
+  /** All members of the group, including this one. */
+  readonly members: readonly Member[];
+  /** The node that leads; null if there is none or it is not known. */
+  readonly leader: Member | null;
+  /** True from the end of `follow` until this node is deposed. Only then may it append. */
+  readonly leads: boolean;
+  /**
+   * Resolves when this node does not lead (any more). The outcome of its unfinished appends is
+   * open: call `follow` again, which delivers them if they are in the log.
+   */
+  deposed(): Promise<void>;
+  /**
+   * Call it after `deposed`. Resolves with an index once another term has begun. An unfinished
+   * append of this node that `follow` has not delivered up to this index is not in the log, and
+   * never will be. Until then its outcome is open.
+   * @throws LOG_CLOSED.
+   */
+  settled(): Promise<LogIndex>;
+  /**
+   * As `truncate`, but also deletes recent entries, which the log otherwise keeps for nodes that
+   * are away for a short time. For entries that contain wraps of removed keys.
+   */
+  purge(before: LogIndex): Promise<void>;
+  /**
+   * Hands the leadership over: finishes the appends in progress, then lets another node lead. Does
+   * not wait longer than a few seconds for a shared log that cannot be reached.
+   * @param successor - Incarnation of the node that should lead. The others wait a moment for it.
+   */
+  resign(successor?: string): Promise<void>;
+  /** Used part of the shared storage's space, from 0 to 1. Only the leader keeps it up to date. */
+  readonly usedShare: number;
+  /** Calls `run` after each change of the leader or the members. */
+  onChange(run: () => void): void;
+  /**
+   * Lower limit for the timestamps of new entries, in milliseconds since 1970. It is above every
+   * clock that an earlier leader used, so that expired keys do not return.
+   */
+  readonly clockFloorMs: number;
+  /**
+   * Upper limit for the timestamps of new entries and for the time of reads while this node leads.
+   * The next leader's lower limit is not below it. It rises as long as the shared log is reachable,
+   * with the wall clock, or at 15/16 of the real speed while that is behind `clockFloorMs` or was
+   * set back.
+   */
+  readonly clockCeilingMs: number;
+  /**
+   * Continues after the shared log lost entries, for example because it was restored from a backup.
+   * Stop all nodes, and call this on the one with the newest state. Replaces the whole log by one
+   * entry.
+   * @param index - The entry's index: the one after this node's last applied entry.
+   * @returns false if the log has lost nothing, or another node was faster.
+   */
+  adopt(index: LogIndex, entry: Uint8Array): Promise<boolean>;
+  /**
+   * Deletes an entry that no node can apply, and all later ones.
+   * @param index - The last entry that `follow` has delivered.
+   * @returns false if a node leads, or the log has another entry there.
+   * @throws LOG_UNREACHABLE: the outcome is open.
+   */
+  discard(index: LogIndex): Promise<boolean>;
+}
+
+/** The members that are alive, except this one. */
+export function liveOthers({ members, self }: Pick<ClusterLog, "members" | "self">): Member[] {
+  return members.filter(({ alive, incarnation }) => alive && incarnation !== self.incarnation);
+}
+
+/** A node that may have data of the cluster on its disk, whether it runs or not. */
+export interface KnownNode {
+  readonly nodeId: string;
+  /** `HOST:PORT` at which clients reached it last. */
+  readonly clientAddress: string;
+}
+
+/** This process, for `ClusterRoot.openLog`. The other nodes see it as a `Member`. */
+export interface LocalMember {
+  readonly nodeId: string;
+  readonly peerAddress: string;
+  readonly clientAddress: string;
+}
+
+/** The shared storage of a cluster: the document with the wrapped keys, and a log per group. */
+export interface ClusterRoot {
+  /** The keyring document; null in a new cluster. The caller verifies it. */
+  keyring(): Promise<Buffer | null>;
+  /**
+   * Creates the keyring document, unless there is one.
+   * @returns the document that the cluster has now. Of several nodes that create one at the same
+   *   time, all get the same.
+   */
+  createKeyring(document: Uint8Array): Promise<Buffer>;
+  /** Replaces the document `seen`. @returns false if the cluster has another document. */
+  replaceKeyring(seen: Uint8Array, document: Uint8Array): Promise<boolean>;
+  /** All nodes that called `enroll` and were not forgotten. */
+  nodes(): Promise<readonly KnownNode[]>;
+  /** A node calls it before it gets data of the cluster. */
+  enroll(node: KnownNode): Promise<void>;
+  /** For a node whose data is gone. If it comes back, it enrolls again. */
+  forget(nodeId: string): Promise<void>;
+  /** Joins a group. The node does not lead before it calls `follow`. */
+  openLog(self: LocalMember): Promise<ClusterLog>;
+  /** Close the logs first. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,190 @@
+/**
+ * Calls to an etcd cluster over one connection at a time. After a failure the next call uses
+ * another member. Hazard: etcd may have executed a call that failed. Only a transaction whose
+ * comparisons did not hold is known to have changed nothing.
+ * @module
+ */
+import type { GrpcConnection, GrpcStreamEvents, GrpcTls } from "../../../../platform/net/grpc.ts";
+import { GrpcError, grpcStatus } from "../../../../platform/net/grpc.ts";
+import type { MessageWriter } from "./protobuf.ts";
+import {
+  encodeCompaction,
+  encodeLogin,
+  encodeTransaction,
+  method,
+  type Transaction,
+} from "./requests.ts";
+import { decodeToken, decodeTransaction, type TransactionResult } from "./responses.ts";
+
+export type GrpcConnect = (url: string, tls: GrpcTls) => GrpcConnection;
+
+export interface EtcdServers {
+  readonly connect: GrpcConnect;
+  /** `http://HOST:PORT` or `https://HOST:PORT` of the members. */
+  readonly endpoints: readonly string[];
+  readonly tls?: GrpcTls;
+  readonly login?: { readonly user: string; readonly password: string };
+}
+
+const loginTimeoutMs = 2000;
+
+const sameEverywhere: ReadonlySet<number> = new Set([
+  grpcStatus.permissionDenied,
+  grpcStatus.resourceExhausted,
+  grpcStatus.outOfRange,
+]);
+
+/** etcd reports an expired token with different codes, depending on its version. */
+const tokenErrors = /invalid auth token|revision of auth store is old|user name is empty/;
+const deniedErrors = /authentication failed|authentication is not enabled|user name is empty/;
+const fullErrors = /database space exceeded/;
+
+/** True if etcd refuses the user, or does not let it do this. */
+export function isDenied({ status, message }: GrpcError): boolean {
+  return status === grpcStatus.permissionDenied || deniedErrors.test(message);
+}
+
+/** True if etcd has used up its quota: it executes only deletions. */
+export function isFull(error: unknown): boolean {
+  return error instanceof GrpcError && fullErrors.test(error.message);
+}
+
+/** @throws GrpcError for a damaged answer. The outcome of the call is then unknown. */
+export function decodeAnswer<T>(answer: Buffer, decode: (answer: Buffer) => T): T {
+  try {
+    return decode(answer);
+  } catch (error) {
+    throw new GrpcError(grpcStatus.unavailable, (error as Error).message);
+  }
+}
+
+export class EtcdChannel {
+  private readonly servers: EtcdServers;
+  /** Position of the member in use. */
+  private at: number;
+  private connection: GrpcConnection | null = null;
+  private token: Promise<string> | null = null;
+  private closed = false;
+
+  /** @param first - Number of the member to begin with. */
+  constructor(servers: EtcdServers, first = 0) {
+    this.servers = servers;
+    this.at = first;
+  }
+
+  private open(): GrpcConnection {
+    if (this.closed) throw new GrpcError(grpcStatus.unavailable, "the channel is closed");
+    if (this.connection?.closed === true) this.leave(this.connection);
+    const { connect, endpoints, tls } = this.servers;
+    this.connection ??= connect(endpoints[this.at % endpoints.length] as string, tls ?? {});
+    return this.connection;
+  }
+
+  /** Uses another member from now on, unless the channel has left this connection already. */
+  private leave(connection: GrpcConnection): void {
+    if (this.connection !== connection) return;
+    this.connection = null;
+    this.at++;
+    connection.close();
+  }
+
+  /** Uses another member from now on. */
+  moveOn(): void {
+    if (this.connection !== null) this.leave(this.connection);
+  }
+
+  private async headers(connection: GrpcConnection): Promise<Record<string, string>> {
+    const { login } = this.servers;
+    if (login === undefined) return {};
+    this.token ??= connection
+      .unary(
+        { path: method.authenticate, message: encodeLogin(login.user, login.password).finish() },
+        loginTimeoutMs,
+      )
+      .then((answer) => decodeAnswer(answer, decodeToken));
+    try {
+      return { token: await this.token };
+    } catch (error) {
+      this.token = null;
+      throw error;
+    }
+  }
+
+  /** @throws GrpcError. */
+  async call(path: string, message: MessageWriter, timeoutMs: number): Promise<Buffer> {
+    const connection = this.open();
+    try {
+      const call = async (): Promise<Buffer> =>
+        connection.unary(
+          { path, message: message.finish(), headers: await this.headers(connection) },
+          timeoutMs,
+        );
+      return await call().catch((error: GrpcError) => {
+        if (!this.forgetToken(error)) throw error;
+        return call();
+      });
+    } catch (error) {
+      // Another member would give the same answer to a request that this one refuses.
+      if (!sameEverywhere.has((error as GrpcError).status)) this.leave(connection);
+      throw error;
+    }
+  }
+
+  /** Returns true if the call failed only because the token had expired. */
+  private forgetToken(error: GrpcError): boolean {
+    const expired = error.status === grpcStatus.unauthenticated || tokenErrors.test(error.message);
+    if (!expired || this.token === null) return false;
+    this.token = null;
+    return true;
+  }
+
+  /** @throws GrpcError. */
+  async transact(transaction: Transaction, timeoutMs: number): Promise<TransactionResult> {
+    const answer = await this.call(method.transaction, encodeTransaction(transaction), timeoutMs);
+    return decodeAnswer(answer, decodeTransaction);
+  }
+
+  /**
+   * Frees the space of all values that were replaced or deleted before a revision.
+   * @throws GrpcError.
+   */
+  async compact(revision: number, timeoutMs: number): Promise<void> {
+    try {
+      await this.call(method.compact, encodeCompaction(revision), timeoutMs);
+    } catch (error) {
+      // It has been done before.
+      if ((error as GrpcError).status !== grpcStatus.outOfRange) throw error;
+    }
+  }
+
+  /**
+   * Sends one message and receives a stream of responses.
+   * @returns a function that ends the stream.
+   */
+  subscribe(path: string, message: MessageWriter, events: GrpcStreamEvents): () => void {
+    let stop: (() => void) | null = null;
+    let over = false;
+    const begin = async (): Promise<void> => {
+      const connection = this.open();
+      const headers = await this.headers(connection);
+      const call = { path, message: message.finish(), headers };
+      const ended = (error: GrpcError): void => {
+        this.forgetToken(error);
+        events.ended(error);
+      };
+      if (!over) stop = connection.stream(call, false, { message: events.message, ended });
+    };
+    begin().catch((error: GrpcError) => {
+      if (!over) events.ended(error);
+    });
+    return () => {
+      over = true;
+      stop?.();
+    };
+  }
+
+  close(): void {
+    this.closed = true;
+    this.connection?.close();
+  }
+}

@@ -1,0 +1,110 @@
+// Goal: messages are encoded as etcd's own Go package encodes them, and no answer can hang or crash
+// the node.
+// Method: vectors that the package go.etcd.io/etcd/api/v3 3.6.6 wrote; then truncations, bit flips.
+import { expect, test } from "vitest";
+import { StrongroomError } from "../../../../base/errors.ts";
+import type { MessageWriter } from "./protobuf.ts";
+import {
+  encodeCompaction,
+  encodeDisarm,
+  encodeLogin,
+  encodeTransaction,
+  encodeWatch,
+} from "./requests.ts";
+import { decodeStatus, decodeToken, decodeTransaction, decodeWatch } from "./responses.ts";
+import vectors from "./testdata/messages.json" with { type: "json" };
+
+const key = (text: string): Buffer => Buffer.from(text);
+const hex = (message: MessageWriter): string => Buffer.concat(message.finish()).toString("hex");
+const bytes = (name: keyof typeof vectors): Buffer => Buffer.from(vectors[name], "hex");
+
+test("requests: the same bytes as those of etcd's own package", () => {
+  const range = { key: key("a"), end: key("b") };
+  const transaction = encodeTransaction({
+    compare: [
+      { key: key("/r/0/leader"), revision: "modified", is: "equal", to: 300 },
+      { key: key("k"), revision: "created", is: "equal", to: 0 },
+      { ...range, revision: "modified", is: "less", to: 5_000_000_000 },
+      { key: key("v"), value: key("seen") },
+    ],
+    success: [
+      { kind: "put", key: key("k"), value: key("value") },
+      { kind: "delete", ...range },
+    ],
+    failure: [
+      { kind: "get", ...range, limit: 16, keysOnly: true },
+      { kind: "get", key: key("k") },
+    ],
+  });
+  expect(hex(transaction)).toBe(vectors.txn);
+  const watched = { key: key("/r/"), end: key("/r/parts/") };
+  expect(hex(encodeWatch(watched, 4711))).toBe(vectors.watch);
+  expect(hex(encodeCompaction(4711))).toBe(vectors.compact);
+  expect(hex(encodeLogin("node", "secret"))).toBe(vectors.login);
+  expect(hex(encodeDisarm())).toBe(vectors.disarm);
+});
+
+test("requests: a large value is sent from the caller's memory, in its place", () => {
+  const values = [2000, 10, 3000].map((size, n) => Buffer.alloc(size, n + 1));
+  const success = values.map((value) => ({ kind: "put", key: key("k"), value }) as const);
+  const parts = encodeTransaction({ success }).finish();
+  expect(parts).toContain(values[0]);
+  expect(parts).toContain(values[2]);
+  const whole = Buffer.concat(parts);
+  const places = values.map((value) => whole.indexOf(value));
+  expect(places[0]).toBeGreaterThan(0);
+  expect(places).toEqual([...places].sort((one, other) => one - other));
+});
+
+test("responses: the vectors of etcd's own package", () => {
+  const found = { createRevision: 5, modRevision: 6, key: key("/r/0/e/1"), value: key("entry") };
+  expect(decodeTransaction(bytes("txnResponse"))).toEqual({
+    revision: 4711,
+    succeeded: true,
+    ranges: [
+      { found: [found], more: true, count: 9 },
+      { found: [], more: false, count: 0 },
+    ],
+  });
+  const removed = { createRevision: 0, modRevision: 7, key: key("/r/0/e/0"), value: key("") };
+  expect(decodeWatch(bytes("watchResponse"))).toEqual({
+    canceled: false,
+    events: [
+      { deleted: false, entry: found },
+      { deleted: true, entry: removed },
+    ],
+  });
+  expect(decodeWatch(bytes("watchCanceled")).canceled).toBe(true);
+  const status = { fileBytes: 20_480, usedBytes: 16_384, quotaBytes: 2 ** 31 };
+  expect(decodeStatus(bytes("status"))).toEqual(status);
+  expect(decodeToken(bytes("token"))).toBe("XgQZqGUhNmUYsuZT.9");
+});
+
+const decoders = [
+  ["txnResponse", decodeTransaction],
+  ["watchResponse", decodeWatch],
+  ["status", decodeStatus],
+  ["token", decodeToken],
+] as const;
+
+test("responses: truncations and flipped bits give a result or a coded error", () => {
+  for (const [name, decode] of decoders) {
+    const whole = bytes(name);
+    const damaged: Buffer[] = [];
+    for (let size = 0; size < whole.length; size++) damaged.push(whole.subarray(0, size));
+    for (let bit = 0; bit < whole.length * 8; bit++) {
+      const copy = Buffer.from(whole);
+      copy[bit >> 3] = (copy[bit >> 3] as number) ^ (1 << (bit & 7));
+      damaged.push(copy);
+    }
+    let refused = 0;
+    for (const one of damaged)
+      try {
+        decode(one);
+      } catch (error) {
+        expect(error).toBeInstanceOf(StrongroomError);
+        refused++;
+      }
+    expect(refused).toBeGreaterThan(whole.length / 2);
+  }
+});

@@ -1,0 +1,210 @@
+/**
+ * Delivers the group's entries in order. A follower takes most of them from its watch, and reads
+ * the others from etcd in pages. When it has delivered everything and nobody leads, it tries to
+ * take over. So a node that does not follow, or does not keep up, never leads.
+ * @module
+ */
+import type { LogIndex } from "../../../base/brand.ts";
+import { type ErrorCode, StrongroomError } from "../../../base/errors.ts";
+import type { Scheduler } from "../../../base/ports.ts";
+import type { Signal } from "../../../base/signal.ts";
+import { GrpcError } from "../../../platform/net/grpc.ts";
+import type { LogEntry } from "../log.ts";
+import type { EtcdChannel } from "./client/channel.ts";
+import type { KeyValue } from "./client/responses.ts";
+import { decodeValue } from "./format/entry-value.ts";
+import { type GroupKeys, indexIn } from "./format/keys.ts";
+import { readParts } from "./format/parts.ts";
+import { type Continuity, compareWithLog, type Held } from "./group/position.ts";
+import type { LogTail } from "./group/tail.ts";
+import type { Leadership } from "./leader/lead.ts";
+
+export interface FollowerDeps {
+  readonly channel: EtcdChannel;
+  readonly keys: GroupKeys;
+  readonly tail: LogTail;
+  readonly leadership: Leadership;
+  readonly scheduler: Scheduler;
+  readonly changed: Signal;
+  readonly closed: () => boolean;
+  readonly validMs: number;
+}
+
+const timeoutMs = 3000;
+const retryMs = 50;
+/** A page has about this many bytes. The first one of an iteration has few entries. */
+const pageBytes = 4 << 20;
+const firstPageKeys = 16;
+const pageKeysMax = 2000;
+
+interface Delivered extends Held {
+  readonly entry: Buffer;
+}
+
+export class Follower {
+  private readonly deps: FollowerDeps;
+  /** For each iteration, the index of its next entry. */
+  private readonly readers = new Set<{ next: number }>();
+
+  constructor(deps: FollowerDeps) {
+    this.deps = deps;
+  }
+
+  /** The first entry that an iteration still needs. */
+  get needed(): number {
+    let needed = Number.POSITIVE_INFINITY;
+    for (const { next } of this.readers) needed = Math.min(needed, next);
+    return needed;
+  }
+
+  async *follow(from: LogIndex, to?: LogIndex): AsyncGenerator<LogEntry> {
+    const reader = { next: from as number };
+    this.readers.add(reader);
+    try {
+      const entries =
+        to === undefined
+          ? this.untilLeading(reader)
+          : this.read(from, Math.min(to, this.deps.tail.last));
+      for await (const { index, revision, entry } of entries) {
+        this.deps.tail.held = { index, revision };
+        yield { index: index as LogIndex, entry };
+        reader.next = index + 1;
+      }
+    } finally {
+      this.readers.delete(reader);
+    }
+  }
+
+  private async *untilLeading(reader: { next: number }): AsyncGenerator<Delivered> {
+    const { tail, leadership, changed, validMs } = this.deps;
+    let held = this.heldBefore(reader.next);
+    let generation = -1;
+    try {
+      for (;;) {
+        this.needOpen();
+        if (generation !== tail.generation) {
+          ({ generation } = tail);
+          held = await this.compare(held);
+        }
+        if (held.index < tail.last) {
+          for await (const entry of this.read(held.index + 1, tail.last, true)) {
+            held = entry;
+            yield entry;
+          }
+        } else if (leadership.leads) return;
+        else if (leadership.term !== 0) {
+          leadership.begin();
+          return;
+        } else if (leadership.waitMs > 0) {
+          await changed.wait(Math.min(leadership.waitMs, validMs));
+        } else if (!(await leadership.takeOver(held))) await changed.wait(retryMs);
+      }
+    } finally {
+      // The caller does not want to lead.
+      if (leadership.term !== 0 && !leadership.leads) void leadership.resign(Promise.resolve());
+    }
+  }
+
+  private heldBefore(next: number): Held {
+    const { held } = this.deps.tail;
+    return held.index === next - 1 ? held : { index: next - 1, revision: 0 };
+  }
+
+  private needOpen(): void {
+    if (this.deps.closed()) throw new StrongroomError("LOG_CLOSED");
+  }
+
+  /**
+   * Finds out whether the log continues the caller's entries.
+   * @throws LOG_TRUNCATED, LOG_LOST, LOG_REPLACED.
+   */
+  private async compare(held: Held): Promise<Held> {
+    const { channel, keys } = this.deps;
+    const { continuity, revision } = await this.retry(() => compareWithLog(channel, keys, held));
+    if (continuity === "continues") return { index: held.index, revision };
+    if (continuity === "ahead") await this.reportLoss(held);
+    throw new StrongroomError(errorOf[continuity], `entry ${held.index + 1}`);
+  }
+
+  /** Keeps every node from leading, unless the log holds the entry after all. */
+  private async reportLoss({ index }: Held): Promise<void> {
+    const { channel, keys } = this.deps;
+    const range = keys.entriesFrom(index);
+    await this.retry(() =>
+      channel.transact(
+        {
+          compare: [{ ...range, revision: "modified", is: "equal", to: 0 }],
+          success: [{ kind: "put", key: keys.lost, value: Buffer.from(String(index)) }],
+        },
+        timeoutMs,
+      ),
+    );
+  }
+
+  /**
+   * Reads entries that the log holds.
+   * @param watched - Use the entries that came with the watch. Only one iteration may do that.
+   * @throws LOG_TRUNCATED.
+   */
+  private async *read(from: number, to: number, watched = false): AsyncGenerator<Delivered> {
+    const { tail } = this.deps;
+    let limit = firstPageKeys;
+    for (let next = from; next <= to; ) {
+      const known = watched ? tail.take(next) : null;
+      if (known?.value != null) {
+        yield await this.deliver(next, known.revision, known.value);
+        next++;
+        continue;
+      }
+      const page = await this.page(next, to, limit);
+      let bytes = 0;
+      for (const { key, value, modRevision } of page) {
+        if (indexIn(key) !== next) throw new StrongroomError("LOG_TRUNCATED", `entry ${next}`);
+        bytes += value.length;
+        yield await this.deliver(next, modRevision, value);
+        next++;
+      }
+      const fitting = Math.floor((pageBytes * page.length) / Math.max(1, bytes));
+      limit = Math.min(pageKeysMax, Math.max(1, fitting));
+    }
+  }
+
+  private async page(from: number, to: number, limit: number): Promise<readonly KeyValue[]> {
+    const { channel, keys, tail } = this.deps;
+    this.needOpen();
+    const get = { kind: "get", ...keys.entriesFrom(from, to + 1), limit } as const;
+    const { ranges } = await this.retry(() => channel.transact({ success: [get] }, timeoutMs));
+    const found = ranges[0]?.found ?? [];
+    if (from < tail.first || found.length === 0)
+      throw new StrongroomError("LOG_TRUNCATED", `entry ${from}`);
+    return found;
+  }
+
+  private async deliver(index: number, revision: number, value: Buffer): Promise<Delivered> {
+    const { channel, keys } = this.deps;
+    const content = decodeValue(value);
+    if (Buffer.isBuffer(content)) return { index, revision, entry: content };
+    const entry = await this.retry(() => readParts(channel, keys, index, content));
+    if (entry === null) throw new StrongroomError("LOG_TRUNCATED", `entry ${index}`);
+    return { index, revision, entry };
+  }
+
+  /** Repeats a read until etcd answers. */
+  private async retry<T>(read: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await read();
+      } catch (error) {
+        if (!(error instanceof GrpcError)) throw error;
+      }
+      this.needOpen();
+      await this.deps.scheduler.delay(retryMs);
+    }
+  }
+}
+
+const errorOf: Readonly<Record<Exclude<Continuity, "continues">, ErrorCode>> = {
+  behind: "LOG_TRUNCATED",
+  ahead: "LOG_LOST",
+  differs: "LOG_REPLACED",
+};

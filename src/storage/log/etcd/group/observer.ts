@@ -1,0 +1,213 @@
+/**
+ * Keeps this node's view of the group up to date: reads everything in one transaction, then watches
+ * from the next revision. Hazard: a watch can end, fall silent or lose events without an error. The
+ * node's own renewals cause events all the time, so a silent watch is broken.
+ * @module
+ */
+import type { Clock, Scheduler } from "../../../../base/ports.ts";
+import type { Signal } from "../../../../base/signal.ts";
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import { decodeAnswer, type EtcdChannel } from "../client/channel.ts";
+import { encodeWatch, method, type Operation } from "../client/requests.ts";
+import {
+  decodeWatch,
+  type KeyValue,
+  type RangeResult,
+  type TransactionResult,
+  type WatchEvent,
+} from "../client/responses.ts";
+import { type GroupKeys, indexIn, isIn, nameIn } from "../format/keys.ts";
+import type { LogTail } from "./tail.ts";
+import type { GroupView } from "./view.ts";
+
+export interface ObserverDeps {
+  /** For reads, and for the watch. */
+  readonly channels: { readonly control: EtcdChannel; readonly watch: EtcdChannel };
+  readonly keys: GroupKeys;
+  readonly view: GroupView;
+  readonly tail: LogTail;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Notified after every change of the view or the tail. */
+  readonly changed: Signal;
+  /** Called after a change of the `leader` key. */
+  readonly leaderChanged: () => void;
+  readonly validMs: number;
+}
+
+const timeoutMs = 1500;
+const retryMs = 30;
+/** Number of keys in one read of the log's end. */
+const pageKeys = 1000;
+/** More entries than can be in flight, so the log has no gap this far before its newest entry. */
+const gapMax = 16;
+
+export class Observer {
+  private readonly deps: ObserverDeps;
+  private running: Promise<void> = Promise.resolve();
+  private next: Promise<void> | null = null;
+  private endWatch: () => void = () => {};
+  private heardMs = 0;
+  /** When the log had no gap. */
+  private completeMs = 0;
+  private reading = false;
+  private stopped = false;
+
+  constructor(deps: ObserverDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Reads everything again, and begins a new watch. Resolves after a read that began after the
+   * call, or after `stop`.
+   */
+  refresh(): Promise<void> {
+    this.next ??= this.running.then(() => {
+      this.running = this.next as Promise<void>;
+      this.next = null;
+      return this.readAndWatch();
+    });
+    return this.next;
+  }
+
+  /** Call it regularly: replaces a watch that has fallen silent or has lost an entry. */
+  check(): void {
+    const { clock, channels, tail, validMs } = this.deps;
+    const nowMs = clock.monotonicMs();
+    if (!tail.hasGap) this.completeMs = nowMs;
+    if (this.reading || nowMs - Math.min(this.heardMs, this.completeMs) < validMs) return;
+    this.completeMs = nowMs;
+    channels.watch.moveOn();
+    void this.refresh();
+  }
+
+  stop(): void {
+    this.stopped = true;
+    this.endWatch();
+  }
+
+  private async readAndWatch(): Promise<void> {
+    this.endWatch();
+    this.reading = true;
+    while (this.reading && !this.stopped) {
+      try {
+        const revision = await this.read();
+        this.heardMs = this.deps.clock.monotonicMs();
+        if (!this.stopped) this.watch(revision + 1);
+        this.reading = false;
+      } catch (error) {
+        if (!(error instanceof GrpcError)) throw error;
+        await this.deps.scheduler.delay(retryMs);
+      }
+    }
+  }
+
+  /** @returns the revision of the view. */
+  private async read(): Promise<number> {
+    const { channels, keys, tail } = this.deps;
+    const { last } = tail;
+    let from = Math.max(1, last);
+    for (;;) {
+      const operations: Operation[] = [
+        { kind: "get", key: keys.leader },
+        { kind: "get", key: keys.lost },
+        { kind: "get", ...keys.lives },
+        { kind: "get", ...keys.synced },
+        { kind: "get", ...keys.entries, limit: 1, keysOnly: true },
+        { kind: "get", key: keys.entry(last), keysOnly: true },
+        { kind: "get", ...keys.entriesFrom(from), limit: pageKeys, keysOnly: true },
+      ];
+      const result = await channels.control.transact({ success: operations }, timeoutMs);
+      const [oldest, , end] = result.ranges.slice(4) as [RangeResult, RangeResult, RangeResult];
+      if (!end.more) {
+        // An append was acknowledged in the meantime.
+        if (tail.last !== last && !tail.owned) return this.read();
+        this.load(result);
+        return result.revision;
+      }
+      // This node is far behind. The number of entries tells where the log ends.
+      const first = indexIn((oldest.found[0] as KeyValue).key);
+      from = Math.max(first, first + oldest.count - gapMax);
+    }
+  }
+
+  private load({ ranges }: TransactionResult): void {
+    const { view, tail, changed, leaderChanged } = this.deps;
+    const [leader, lost, lives, synced, oldest, last, end] = ranges.map(({ found }) => found) as [
+      KeyValue[],
+      KeyValue[],
+      KeyValue[],
+      KeyValue[],
+      KeyValue[],
+      KeyValue[],
+      KeyValue[],
+    ];
+    const first = oldest[0] === undefined ? 0 : indexIn(oldest[0].key);
+    const continues = last[0] !== undefined && last[0].modRevision === tail.lastRevision;
+    const entries = end.map(({ key, modRevision }) => {
+      return { index: indexIn(key), revision: modRevision };
+    });
+    tail.load(first, entries, continues);
+    view.load({ leader: leader[0], lost: lost[0], lives, synced });
+    leaderChanged();
+    changed.notify();
+  }
+
+  private watch(revision: number): void {
+    const { channels, keys, tail, clock, changed } = this.deps;
+    const range = tail.owned ? keys.watchedByLeader : keys.watched;
+    let live = true;
+    const again = (): void => {
+      if (!live) return;
+      this.endWatch();
+      channels.watch.moveOn();
+      void this.deps.scheduler.delay(retryMs).then(() => this.refresh());
+    };
+    const stop = channels.watch.subscribe(method.watch, encodeWatch(range, revision), {
+      message: (message) => {
+        if (!live) return;
+        this.heardMs = clock.monotonicMs();
+        if (!this.applyAll(message)) again();
+        else changed.notify();
+      },
+      ended: again,
+    });
+    this.endWatch = () => {
+      live = false;
+      stop();
+    };
+  }
+
+  /** @returns false if everything must be read again. */
+  private applyAll(message: Buffer): boolean {
+    try {
+      const { canceled, events } = decodeAnswer(message, decodeWatch);
+      return !canceled && events.every((event) => this.apply(event));
+    } catch (error) {
+      if (!(error instanceof GrpcError)) throw error;
+      return false;
+    }
+  }
+
+  private apply({ deleted, entry }: WatchEvent): boolean {
+    const { keys, view, tail, leaderChanged } = this.deps;
+    const { key, value, modRevision } = entry;
+    if (isIn(key, keys.entries)) {
+      const index = indexIn(key);
+      if (!deleted) return tail.added({ index, revision: modRevision, value });
+      return tail.removed(index);
+    }
+    if (isIn(key, keys.lives)) {
+      if (deleted) view.lives.delete(nameIn(key));
+      else view.lifeChanged(entry);
+    } else if (isIn(key, keys.synced)) {
+      if (deleted) view.synced.delete(nameIn(key));
+      else view.syncedChanged(entry);
+    } else if (key.equals(keys.leader)) {
+      view.leaderChanged(entry);
+      tail.termBegan(modRevision);
+      leaderChanged();
+    } else if (key.equals(keys.lost)) view.lost = !deleted;
+    return true;
+  }
+}

@@ -1,0 +1,255 @@
+/**
+ * Reads the leaders, members and slots of all groups from etcd, a few times per second. The groups
+ * themselves write their lives and leaders (`format/keys.ts`); the leader of each group also writes
+ * the slots that the group owns. docs/formats/etcd.md.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
+import type { Clock, Scheduler } from "../../../base/ports.ts";
+import { Signal } from "../../../base/signal.ts";
+import { parseSlots, shareOfSlots, slotCount } from "../../../base/slots.ts";
+import { GrpcError } from "../../../platform/net/grpc.ts";
+import type { ClusterGroups, GroupSummary } from "../cluster-groups.ts";
+import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
+import { transactPatiently } from "./client/patience.ts";
+import type { Operation } from "./client/requests.ts";
+import type { KeyValue } from "./client/responses.ts";
+import { ClusterKeys } from "./format/keys.ts";
+import { GroupView } from "./group/view.ts";
+
+export interface EtcdGroupsOptions {
+  readonly servers: EtcdServers;
+  /** Prefix of all keys of the cluster, without a slash at the end: `/strongroom/NAME`. */
+  readonly root: string;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Number of this node's group. */
+  readonly group: number;
+  /** Number of groups among which a new cluster divides its slots. */
+  readonly count: number;
+}
+
+const timeoutMs = 1500;
+/** Pause between two reads, and the same while there is only one group. */
+const pauseMs = 400;
+const lonePauseMs = 2000;
+/** Fewer than etcd takes in one transaction by default. */
+const operationsMax = 100;
+
+/** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED; CONFIG_INVALID for another number of groups. */
+export async function openEtcdGroups(options: EtcdGroupsOptions): Promise<EtcdGroups> {
+  const channel = new EtcdChannel(options.servers);
+  try {
+    const count = await firstCount(channel, options);
+    const groups = new EtcdGroups(channel, options, count);
+    await groups.refresh();
+    return groups;
+  } catch (error) {
+    channel.close();
+    throw error;
+  }
+}
+
+/** The number of groups with which the cluster began. The first node decides it for all. */
+async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Promise<number> {
+  const key = new ClusterKeys(options.root).count;
+  const value = Buffer.from(String(options.count));
+  const get: Operation = { kind: "get", key };
+  const { ranges } = await transactPatiently(channel, options, {
+    compare: [{ key, revision: "created", is: "equal", to: 0 }],
+    success: [{ kind: "put", key, value }, get],
+    failure: [get],
+  });
+  const found = ranges.at(-1)?.found[0]?.value.toString() ?? "";
+  if (!/^\d{1,5}$/.test(found)) throw new StrongroomError("FORMAT_RANGE", "the number of groups");
+  return Number(found);
+}
+
+export class EtcdGroups implements ClusterGroups {
+  readonly own: number;
+  readonly firstSlots: string | null;
+  all: readonly GroupSummary[] = [];
+  private readonly options: EtcdGroupsOptions;
+  private readonly keys: ClusterKeys;
+  private readonly channel: EtcdChannel;
+  private readonly views = new Map<number, GroupView>();
+  private readonly listeners: (() => void)[] = [];
+  private readonly due: Signal;
+  /** The slots of each group, and the revisions that wrote them. */
+  private slots: ReadonlyMap<number, Uint8Array> = new Map();
+  private version = "";
+  private published: { readonly slots: string; readonly incarnation: string } | null = null;
+  private reading: Promise<void> = Promise.resolve();
+  /** A read that has not begun yet. */
+  private next: Promise<void> | null = null;
+  /** The groups at the last call of the listeners. */
+  private reported = "";
+  private closed = false;
+
+  /** @param count - Number of groups with which the cluster began. */
+  constructor(channel: EtcdChannel, options: EtcdGroupsOptions, count: number) {
+    const { root, group, scheduler } = options;
+    this.channel = channel;
+    this.options = options;
+    this.own = group;
+    this.firstSlots = count === 1 && group === 0 ? null : shareOfSlots(group, count);
+    this.keys = new ClusterKeys(root);
+    this.due = new Signal(scheduler);
+    this.views.set(group, this.newView());
+    void this.repeat();
+  }
+
+  private newView(): GroupView {
+    return new GroupView(this.options.clock, { incarnation: "" });
+  }
+
+  private async repeat(): Promise<void> {
+    while (!this.closed) {
+      await this.due.wait(this.views.size === 1 ? lonePauseMs : pauseMs);
+      await this.refresh();
+    }
+  }
+
+  refresh(): Promise<void> {
+    this.next ??= this.reading.then(() => {
+      this.reading = this.next as Promise<void>;
+      this.next = null;
+      return this.read();
+    });
+    return this.next;
+  }
+
+  /** A failed read changes nothing. Leaders that cannot be read count as silent after a while. */
+  private async read(): Promise<void> {
+    if (this.closed) return;
+    try {
+      const groups = [...this.views.keys()].sort((one, other) => one - other);
+      const success: Operation[] = [{ kind: "get", ...this.keys.slots }];
+      for (const group of groups) {
+        const { leader, lives } = this.keys.group(group);
+        success.push({ kind: "get", key: leader }, { kind: "get", ...lives });
+      }
+      const found: KeyValue[][] = [];
+      for (let at = 0; at < success.length; at += operationsMax) {
+        const part = success.slice(at, at + operationsMax);
+        const { ranges } = await this.channel.transact({ success: part }, timeoutMs);
+        found.push(...ranges.map((range) => [...range.found]));
+      }
+      this.load(groups, found as [KeyValue[], ...KeyValue[][]]);
+    } catch (error) {
+      if (!(error instanceof GrpcError) && !isStrongroomError(error, "FORMAT_RANGE")) throw error;
+    }
+    this.report();
+  }
+
+  /** @param found - The slots of all groups, then the leader and the lives of each group. */
+  private load(
+    groups: readonly number[],
+    [owners, ...states]: readonly [KeyValue[], ...KeyValue[][]],
+  ): void {
+    groups.forEach((group, n) => {
+      const [leader] = states[2 * n] as KeyValue[];
+      const lives = states[2 * n + 1] as KeyValue[];
+      this.views.get(group)?.load({ leader, lives, lost: undefined, synced: [] });
+    });
+    const version = owners.map(({ modRevision }) => modRevision).join();
+    if (version !== this.version) this.slots = slotsOf(owners);
+    this.version = version;
+    const { slots } = this;
+    for (const group of slots.keys())
+      if (!this.views.has(group)) {
+        this.views.set(group, this.newView());
+        void this.refresh();
+      }
+    this.all = [...this.views.keys()]
+      .filter((group) => slots.has(group))
+      .sort((one, other) => one - other)
+      .map((group) => summaryOf(group, slots, this.views.get(group) as GroupView));
+  }
+
+  private report(): void {
+    const states = this.all.map(({ members, leader }) => {
+      return [members.map((one) => [one.incarnation, one.alive]), leader?.incarnation];
+    });
+    const now = JSON.stringify([this.version, states]);
+    if (now === this.reported) return;
+    this.reported = now;
+    for (const run of this.listeners) run();
+  }
+
+  onChange(run: () => void): void {
+    this.listeners.push(run);
+  }
+
+  publish(slots: string, incarnation: string): void {
+    const { published } = this;
+    if (published?.slots === slots && published.incarnation === incarnation) return;
+    this.published = { slots, incarnation };
+    void this.write(slots, incarnation);
+  }
+
+  /** Only the present leader may write. After a failure, the next call of `publish` tries again. */
+  private async write(slots: string, incarnation: string): Promise<void> {
+    const key = this.keys.slotsOf(this.own);
+    const { leader } = this.keys.group(this.own);
+    try {
+      const { succeeded } = await this.channel.transact(
+        {
+          compare: [{ key: leader, value: Buffer.from(incarnation) }],
+          success: [{ kind: "put", key, value: Buffer.from(slots) }],
+        },
+        timeoutMs,
+      );
+      if (!succeeded) this.published = null;
+      void this.refresh();
+    } catch (error) {
+      if (!(error instanceof GrpcError)) throw error;
+      this.published = null;
+    }
+  }
+
+  async keyring(group: number): Promise<Buffer | null> {
+    const success: Operation[] = [{ kind: "get", key: this.keys.group(group).keyring }];
+    const { ranges } = await transactPatiently(this.channel, this.options, { success });
+    return ranges[0]?.found[0]?.value ?? null;
+  }
+
+  close(): void {
+    this.closed = true;
+    this.channel.close();
+    this.due.notify();
+  }
+}
+
+/**
+ * The slots of each group. During a move, two groups may have published the same slot. The newer
+ * one counts, because the new owner publishes last. @throws FORMAT_RANGE for foreign values.
+ */
+function slotsOf(owners: readonly KeyValue[]): Map<number, Uint8Array> {
+  const slots = new Map<number, Uint8Array>();
+  const newestFirst = [...owners].sort((one, other) => other.modRevision - one.modRevision);
+  const taken = new Uint8Array(slotCount);
+  for (const { key, value } of newestFirst) {
+    const table = parseSlots(value.toString());
+    table.forEach((owned, slot) => {
+      if (owned === 0) return;
+      table[slot] = taken[slot] === 0 ? 1 : 0;
+      taken[slot] = 1;
+    });
+    const group = ClusterKeys.groupIn(key);
+    if (!Number.isSafeInteger(group)) throw new StrongroomError("FORMAT_RANGE", "a group");
+    slots.set(group, table);
+  }
+  return slots;
+}
+
+function summaryOf(
+  group: number,
+  slots: ReadonlyMap<number, Uint8Array>,
+  view: GroupView,
+): GroupSummary {
+  const { members } = view;
+  const { incarnation } = view.leader;
+  const leader = members.find((one) => one.alive && one.incarnation === incarnation) ?? null;
+  return { group, slots: slots.get(group) as Uint8Array, members, leader };
+}

@@ -1,0 +1,231 @@
+/**
+ * Appends entries. Each one is a transaction that names the term, the newest acknowledged entry and
+ * the new key, so that a late copy of it never has an effect. Up to four are in flight. They are
+ * acknowledged in the order of their indexes, because etcd may commit a later one first. An entry
+ * without an answer is sent again through another member until its outcome is known.
+ * @module
+ */
+import type { LogIndex } from "../../../../base/brand.ts";
+import { StrongroomError } from "../../../../base/errors.ts";
+import type { Scheduler } from "../../../../base/ports.ts";
+import { Queue } from "../../../../base/queue.ts";
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import type { AppendDone } from "../../log.ts";
+import type { EtcdChannel } from "../client/channel.ts";
+import { type Comparison, writtenAt } from "../client/requests.ts";
+import type { TransactionResult } from "../client/responses.ts";
+import { EntryBuffers } from "../format/entry-value.ts";
+import type { GroupKeys } from "../format/keys.ts";
+import type { EtcdLogLimits } from "../format/limits.ts";
+import { writeParts } from "../format/parts.ts";
+import type { LogTail } from "../group/tail.ts";
+import type { Leadership } from "./lead.ts";
+
+export interface AppenderDeps {
+  readonly channel: EtcdChannel;
+  readonly keys: GroupKeys;
+  readonly tail: LogTail;
+  readonly leadership: Leadership;
+  readonly scheduler: Scheduler;
+  readonly limits: EtcdLogLimits;
+  /** Number of entries that may be in flight; 0 while etcd is too full. */
+  readonly inFlightMax: () => number;
+}
+
+const timeoutMs = 1000;
+const retryMs = 20;
+
+const refused = { index: 0, value: Buffer.alloc(0), inParts: false, sent: true, revision: 0 };
+
+interface PendingEntry {
+  /** 0 if the entry was refused. */
+  readonly index: number;
+  /** The value of the key; the entry itself if it is written in parts. */
+  readonly value: Buffer;
+  readonly inParts: boolean;
+  readonly done: AppendDone;
+  readonly error: StrongroomError | null;
+  sent: boolean;
+  /** Revision that wrote the entry; 0 until etcd has confirmed it. */
+  revision: number;
+}
+
+export class Appender {
+  readonly buffers = new EntryBuffers();
+  private readonly deps: AppenderDeps;
+  private queue = new Queue<PendingEntry>();
+  /** The entries of `queue` that are not confirmed, by index. */
+  private readonly pending = new Map<number, PendingEntry>();
+  /** Size of all entries that were acknowledged to this node. */
+  appendedBytes = 0;
+  private pendingBytes = 0;
+  private lastIndex = 0;
+  private closed = false;
+  private readonly waiting: (() => void)[] = [];
+
+  constructor(deps: AppenderDeps) {
+    this.deps = deps;
+  }
+
+  append(entry: Uint8Array, done: AppendDone): void {
+    const { leadership, tail, limits } = this.deps;
+    const error = this.refusal(entry.length);
+    if (error !== null) {
+      this.queue.push({ ...refused, done, error });
+      void this.deps.scheduler.yieldNow().then(() => this.acknowledge());
+      return;
+    }
+    if (!leadership.leads || leadership.resigning) return;
+    const index = Math.max(this.lastIndex, tail.last) + 1;
+    this.lastIndex = index;
+    const inParts = entry.length > limits.partBytesMax;
+    const value = inParts ? Buffer.from(entry) : this.buffers.valueOf(entry);
+    const pending = { index, value, inParts, done, error, sent: false, revision: 0 };
+    this.queue.push(pending);
+    this.pending.set(index, pending);
+    this.pendingBytes += value.length;
+    this.pump();
+  }
+
+  private refusal(bytes: number): StrongroomError | null {
+    const { entryBytesMax, pendingBytesMax } = this.deps.limits;
+    if (this.closed) return new StrongroomError("LOG_CLOSED");
+    // Each entry refers to its predecessor, so nothing may be written after a refused entry.
+    const last = this.queue.last;
+    if (last !== undefined && last.error !== null) return last.error;
+    if (bytes === 0 || bytes > entryBytesMax)
+      return new StrongroomError("LOG_ENTRY_SIZE", `${bytes} bytes; the limit is ${entryBytesMax}`);
+    if (this.pendingBytes > 0 && this.pendingBytes + bytes > pendingBytesMax)
+      return new StrongroomError("LOG_BUSY", `${this.pendingBytes} bytes are waiting`);
+    return null;
+  }
+
+  /** Sends as many entries as allowed. Call it also when `inFlightMax` has grown. */
+  pump(): void {
+    const { tail, inFlightMax } = this.deps;
+    // No other entry may be in flight before the log has one, because there is nothing to name.
+    const upTo = tail.last + (tail.last === 0 ? Math.min(1, inFlightMax()) : inFlightMax());
+    for (let index = tail.last + 1; index <= upTo; index++) {
+      const entry = this.pending.get(index);
+      if (entry === undefined || entry.sent) continue;
+      entry.sent = true;
+      void this.send(entry);
+    }
+  }
+
+  private async send(entry: PendingEntry): Promise<void> {
+    const { leadership, tail, scheduler } = this.deps;
+    const { term } = leadership;
+    while (leadership.term === term) {
+      const { last } = tail;
+      try {
+        const result = await this.write(entry, term);
+        if (leadership.term !== term) return;
+        entry.revision = revisionOf(result, term);
+        if (entry.revision > 0) {
+          this.acknowledge();
+          return;
+        }
+        // The comparison may have failed because the newest acknowledged entry was truncated.
+        if (tail.last === last) await this.standDown(result, term);
+      } catch (error) {
+        if (!(error instanceof GrpcError)) throw error;
+        await scheduler.delay(retryMs);
+      }
+    }
+  }
+
+  private async write(entry: PendingEntry, term: number): Promise<TransactionResult> {
+    const { channel, keys, limits } = this.deps;
+    const { index } = entry;
+    let { value } = entry;
+    const key = keys.entry(index);
+    const failure = [
+      { kind: "get", key: keys.leader, keysOnly: true },
+      { kind: "get", key, keysOnly: true },
+    ] as const;
+    if (entry.inParts) {
+      const place = { channel, keys, index, term, partBytesMax: limits.partBytesMax };
+      const list = await writeParts(value, place, () => this.conditions(index));
+      if (list === null) {
+        // An earlier attempt without an answer may have completed the entry.
+        const read = await channel.transact({ success: failure }, timeoutMs);
+        return { ...read, succeeded: false };
+      }
+      value = list;
+    }
+    const success = [{ kind: "put", key, value }] as const;
+    return channel.transact({ compare: this.conditions(index), success, failure }, timeoutMs);
+  }
+
+  private conditions(index: number): Comparison[] {
+    const { keys, tail, leadership } = this.deps;
+    const { last, lastRevision } = tail;
+    const newest: Comparison =
+      last === 0
+        ? { ...keys.entries, revision: "modified", is: "equal", to: 0 }
+        : writtenAt(keys.entry(last), lastRevision);
+    return [leadership.mine, writtenAt(keys.lost, 0), writtenAt(keys.entry(index), 0), newest];
+  }
+
+  /**
+   * Another node leads, or has truncated entries that were not acknowledged to this one, or the log
+   * was restored. In each case this node must read the log before it does anything else.
+   */
+  private async standDown(result: TransactionResult, term: number): Promise<void> {
+    const { leadership } = this.deps;
+    const leader = result.ranges[0]?.found[0];
+    if (leader?.modRevision !== term) leadership.depose();
+    else await leadership.resign(Promise.resolve());
+  }
+
+  /** Reports the outcomes that are known, in order. */
+  private acknowledge(): void {
+    const { tail } = this.deps;
+    for (let entry = this.queue.first; entry !== undefined; entry = this.queue.first) {
+      const { index, revision, error, done } = entry;
+      if (error === null && revision === 0) break;
+      this.queue.shift();
+      if (error === null) {
+        this.pending.delete(index);
+        this.pendingBytes -= entry.value.length;
+        this.appendedBytes += entry.value.length;
+        tail.acknowledged(index, revision);
+      }
+      done(error, index as LogIndex);
+    }
+    this.pump();
+    if (this.queue.length === 0) this.idle();
+  }
+
+  private idle(): void {
+    for (const wake of this.waiting.splice(0)) wake();
+  }
+
+  /** Resolves when the outcome of all entries is known, or nobody waits for it any more. */
+  finished(): Promise<void> {
+    if (this.queue.length === 0) return Promise.resolve();
+    return new Promise((resolve) => this.waiting.push(resolve));
+  }
+
+  /** Forgets all entries. Their outcome is open. */
+  abandon(): void {
+    this.queue = new Queue();
+    this.pending.clear();
+    this.pendingBytes = 0;
+    this.lastIndex = 0;
+    this.idle();
+  }
+
+  /** Refuses all later entries. */
+  close(): void {
+    this.closed = true;
+  }
+}
+
+/** The revision that wrote the entry, maybe in an earlier attempt; 0 if it was refused. */
+function revisionOf({ succeeded, revision, ranges }: TransactionResult, term: number): number {
+  if (succeeded) return revision;
+  const [leader, entry] = ranges.map(({ found }) => found[0]?.modRevision ?? 0);
+  return leader === term ? (entry ?? 0) : 0;
+}

@@ -1,0 +1,54 @@
+/**
+ * Deletes the end of a log that no node can apply. See `ClusterLog.discard`. Hazard: another node
+ * may have continued the log meanwhile. So the transaction names the present term and the revision
+ * of the entry at which this node halted.
+ * @module
+ */
+import { StrongroomError } from "../../../../base/errors.ts";
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import type { EtcdChannel } from "../client/channel.ts";
+import { type Comparison, type Operation, writtenAt } from "../client/requests.ts";
+import type { GroupKeys } from "../format/keys.ts";
+import type { LogTail } from "../group/tail.ts";
+import type { GroupView } from "../group/view.ts";
+import type { Leadership } from "./lead.ts";
+
+export interface DiscardDeps {
+  readonly channel: EtcdChannel;
+  readonly keys: GroupKeys;
+  readonly view: GroupView;
+  readonly tail: LogTail;
+  readonly leadership: Leadership;
+}
+
+const timeoutMs = 3000;
+
+export async function discardFrom(
+  { channel, keys, view, tail, leadership }: DiscardDeps,
+  index: number,
+): Promise<boolean> {
+  const { held } = tail;
+  if (leadership.waitMs > 0 || held.index !== index) return false;
+  const { incarnation, revision } = view.leader;
+  const compare: Comparison[] = [
+    writtenAt(keys.lost, 0),
+    writtenAt(keys.leader, revision),
+    writtenAt(keys.entry(index), held.revision),
+  ];
+  const success: Operation[] = [
+    { kind: "delete", ...keys.entriesFrom(index) },
+    // A new revision: candidates must compare their position with the log again.
+    { kind: "put", key: keys.leader, value: Buffer.alloc(0) },
+  ];
+  const life = view.lives.get(incarnation);
+  if (life !== undefined) {
+    compare.push(writtenAt(keys.life(incarnation), life.modRevision));
+    success.push(...keys.lifeDeletion(incarnation));
+  }
+  try {
+    return (await channel.transact({ compare, success }, timeoutMs)).succeeded;
+  } catch (error) {
+    if (!(error instanceof GrpcError)) throw error;
+    throw new StrongroomError("LOG_UNREACHABLE", error.message, { cause: error });
+  }
+}

@@ -1,0 +1,42 @@
+// Goal: a node that resigns never keeps the leadership, also if etcd does not answer at first.
+// Method: a channel that fails until the test repairs it.
+import { expect, test } from "vitest";
+import { Signal } from "../../../../base/signal.ts";
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import { systemScheduler } from "../../../../platform/process/scheduler.ts";
+import type { Transaction } from "../client/requests.ts";
+import { GroupKeys } from "../format/keys.ts";
+import { LogTail } from "../group/tail.ts";
+import { Leadership, type LeadershipDeps } from "./lead.ts";
+
+test("lead: a resignation is repeated until etcd has confirmed it", async () => {
+  const keys = new GroupKeys("/test");
+  let answers = false;
+  let emptied = 0;
+  const transact = async ({ compare, success }: Transaction) => {
+    if (!answers) throw new GrpcError(14, "unreachable");
+    const [put] = success;
+    expect(compare).toMatchObject([{ key: keys.leader, to: 7 }]);
+    if (put?.kind === "put" && put.value.length === 0) emptied++;
+    return { succeeded: true, revision: 8, ranges: [] };
+  };
+  // Time passes a thousand times faster.
+  const scheduler = { ...systemScheduler, delay: (ms: number) => systemScheduler.delay(ms / 1000) };
+  const leadership = new Leadership({
+    channel: { transact },
+    keys,
+    view: { leader: { incarnation: "a", revision: 7 } },
+    tail: new LogTail(),
+    observer: { refresh: async () => {} },
+    clock: { monotonicMs: () => performance.now() * 1000 },
+    scheduler,
+    changed: new Signal(scheduler),
+    validMs: 2000,
+  } as unknown as LeadershipDeps);
+  Object.assign(leadership, { term: 7, leads: true });
+  await leadership.resign(Promise.resolve());
+  expect([leadership.leads, emptied]).toEqual([false, 0]);
+  answers = true;
+  await new Promise((resolve) => setTimeout(resolve, 50));
+  expect(emptied).toBe(1);
+});

@@ -1,0 +1,283 @@
+/**
+ * Takes and gives up the leadership of a group. Hazards: a leader that does not hold every
+ * acknowledged entry, two leaders that serve reads at the same time, and an old transaction that
+ * arrives late. Every transaction therefore names the revisions on which its decision rests.
+ * @module
+ */
+import { assert } from "../../../../base/assert.ts";
+import type { Clock, Random, Scheduler } from "../../../../base/ports.ts";
+import type { Signal } from "../../../../base/signal.ts";
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import type { EtcdChannel } from "../client/channel.ts";
+import { type Comparison, type Operation, writtenAt } from "../client/requests.ts";
+import type { GroupKeys } from "../format/keys.ts";
+import type { Heartbeat } from "../group/heartbeat.ts";
+import type { Observer } from "../group/observer.ts";
+import { compareWithLog, type Held } from "../group/position.ts";
+import type { LogTail } from "../group/tail.ts";
+import { type GroupView, silenceFactor } from "../group/view.ts";
+
+export interface LeadershipDeps {
+  readonly channel: EtcdChannel;
+  readonly keys: GroupKeys;
+  readonly view: GroupView;
+  readonly tail: LogTail;
+  readonly heartbeat: Heartbeat;
+  readonly observer: Observer;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly scheduler: Scheduler;
+  readonly changed: Signal;
+  readonly validMs: number;
+}
+
+const timeoutMs = 1000;
+const retryMs = 50;
+/** A leader that resigns tries for this long to tell etcd. */
+const patienceMs = 3000;
+/** Candidates wait up to this part of `validMs` longer, so that they rarely collide. */
+const jitterShareMax = 0.03;
+/**
+ * In the `leader` key, this precedes the incarnation that should lead next. The key then names no
+ * life, so any node may take over. The others wait for a part of `validMs` first.
+ */
+const successorMark = ">";
+const successorShare = 0.25;
+
+export class Leadership {
+  /** Revision of the `leader` key from a complete takeover until the node is deposed; else 0. */
+  term = 0;
+  /** True while this node may append. */
+  leads = false;
+  /** True while this node gives up its leadership. It serves no reads then. */
+  resigning = false;
+  /** Called when a term of this node ends, for whatever reason. */
+  onDeposed: () => void = () => {};
+  private readonly deps: LeadershipDeps;
+  private endedTerm = 0;
+  private restsUntilMs = Number.NEGATIVE_INFINITY;
+  private jitterMs = 0;
+  /** The last revision of the `leader` key that `check` has seen, and when. */
+  private seen = { revision: 0, atMs: 0 };
+  /** True while `takeOver` runs. */
+  private trying = false;
+  private stopped = false;
+
+  constructor(deps: LeadershipDeps) {
+    this.deps = deps;
+  }
+
+  /** Holds while this node leads the term. */
+  get mine(): Comparison {
+    return this.isTerm(this.term);
+  }
+
+  private isTerm(term: number): Comparison {
+    return writtenAt(this.deps.keys.leader, term);
+  }
+
+  /** Milliseconds until this node may try to take over. */
+  get waitMs(): number {
+    const { view, heartbeat, clock } = this.deps;
+    const { incarnation } = view.leader;
+    if (view.lost || heartbeat.createRevision === 0) return Number.POSITIVE_INFINITY;
+    // The answer to an earlier attempt was lost, or this node could not tell that it resigned.
+    const own = incarnation === heartbeat.incarnation;
+    const life = own ? undefined : view.lives.get(incarnation);
+    const silentMs =
+      life === undefined ? 0 : life.seenMs + silenceFactor * life.validMs + this.jitterMs;
+    if (incarnation === successorMark + heartbeat.incarnation) return 0;
+    const isPromised = incarnation.startsWith(successorMark);
+    const promisedMs = isPromised ? this.seen.atMs + successorShare * this.deps.validMs : 0;
+    const leftMs = Math.max(silentMs, promisedMs, this.restsUntilMs) - clock.monotonicMs();
+    return Math.max(life === undefined ? 0 : heartbeat.graceMs, leftMs);
+  }
+
+  /**
+   * Tries to take over. Call it when `waitMs` is 0.
+   * @param held - The caller's newest entry.
+   * @returns true if it succeeded. `last` of the tail is then final, and `begin` must follow.
+   */
+  async takeOver(held: Held): Promise<boolean> {
+    const { view, heartbeat, random } = this.deps;
+    if (this.trying || this.term !== 0) return false;
+    this.trying = true;
+    this.jitterMs = (random.bytes(1).readUInt8() / 256) * jitterShareMax * this.deps.validMs;
+    try {
+      const { incarnation, revision } = view.leader;
+      const won = incarnation === heartbeat.incarnation && revision !== this.endedTerm;
+      const term = won ? revision : await this.propose(held);
+      return term !== 0 && (await this.complete(held, term));
+    } catch (error) {
+      if (!(error instanceof GrpcError)) throw error;
+      return false;
+    } finally {
+      this.trying = false;
+    }
+  }
+
+  /** @returns the new term, or 0. */
+  private async propose(held: Held): Promise<number> {
+    const { channel, keys, view, heartbeat } = this.deps;
+    const { incarnation, revision } = view.leader;
+    const life = view.lives.get(incarnation);
+    if (!(await this.continues(held))) return 0;
+    // Before the transaction, because a renewal may follow it before its answer is here.
+    heartbeat.raiseClock(view.newestClockMs);
+    const { sent, put } = heartbeat.prepare();
+    const compare: Comparison[] = [
+      writtenAt(keys.lost, 0),
+      this.isTerm(revision),
+      heartbeat.exists,
+    ];
+    const own = heartbeat.incarnation;
+    const value = Buffer.from(own);
+    const success: Operation[] = [put, { kind: "put", key: keys.leader, value }];
+    if (incarnation !== "" && incarnation !== own) {
+      compare.push(writtenAt(keys.life(incarnation), life?.modRevision ?? 0));
+      success.push(...keys.lifeDeletion(incarnation));
+    }
+    const result = await channel.transact({ compare, success }, timeoutMs);
+    if (!result.succeeded || heartbeat.incarnation !== own) return 0;
+    heartbeat.renewed(sent, result.revision);
+    return result.revision;
+  }
+
+  private async continues(held: Held): Promise<boolean> {
+    const { channel, keys, tail } = this.deps;
+    const { continuity } = await compareWithLog(channel, keys, held);
+    // The caller then compares its position with the log again, and finds out what is wrong.
+    if (continuity !== "continues") tail.generation++;
+    return continuity === "continues";
+  }
+
+  /** Prepares the log for the first append of a term that this node has won. */
+  private async complete(held: Held, term: number): Promise<boolean> {
+    const { view, tail, heartbeat, observer } = this.deps;
+    await observer.refresh();
+    if (view.leader.revision !== term) return false;
+    if (!(await this.continues(held))) {
+      await this.empty(term);
+      return false;
+    }
+    if (tail.hasGap) await this.deleteBehindGap(term);
+    heartbeat.raiseClock(view.newestClockMs);
+    // The other nodes must know the clock before this node uses it.
+    while (heartbeat.ceilingMs < heartbeat.floorMs + this.deps.validMs)
+      if (!(await heartbeat.renew())) return false;
+    if (view.leader.revision !== term || this.stopped) return false;
+    this.term = term;
+    return true;
+  }
+
+  /**
+   * Deletes entries that were never acknowledged. Nothing may be appended before this is confirmed:
+   * a late copy of the deletion must find only entries of the new term, or none.
+   */
+  private async deleteBehindGap(term: number): Promise<void> {
+    const { channel, keys, tail } = this.deps;
+    const range = keys.entriesFrom(tail.last + 1);
+    const { succeeded, ranges } = await channel.transact(
+      {
+        compare: [this.isTerm(term), { ...range, revision: "modified", is: "less", to: term }],
+        success: [{ kind: "delete", ...range }],
+        failure: [{ kind: "get", key: keys.leader }],
+      },
+      timeoutMs,
+    );
+    const leader = ranges[0]?.found[0];
+    assert(succeeded || leader?.modRevision !== term, "an entry of a term that has not begun");
+    if (succeeded) tail.termBegan(term);
+  }
+
+  /** Begins to lead, after the caller has received every entry of the log. */
+  begin(): void {
+    const { tail, observer, changed } = this.deps;
+    assert(this.term !== 0, "begin without a term");
+    this.leads = true;
+    this.resigning = false;
+    tail.owned = true;
+    void observer.refresh();
+    changed.notify();
+  }
+
+  /** Call it whenever the `leader` key may have changed. */
+  check(): void {
+    const { view, heartbeat, clock } = this.deps;
+    const { incarnation, revision } = view.leader;
+    if (revision !== this.seen.revision) this.seen = { revision, atMs: clock.monotonicMs() };
+    // A restored etcd counts revisions from an older one on, so the same number may return.
+    const same = revision === this.term && incarnation === heartbeat.incarnation;
+    if (this.term !== 0 && !same) this.depose();
+  }
+
+  /** Ends the term in this process. */
+  depose(): void {
+    const { tail, observer, changed } = this.deps;
+    if (this.term === 0) return;
+    this.endedTerm = this.term;
+    this.term = 0;
+    this.leads = false;
+    tail.owned = false;
+    this.onDeposed();
+    void observer.refresh();
+    changed.notify();
+  }
+
+  /**
+   * Lets another node lead. This one is no candidate for a while.
+   * @param finished - Resolves when the appends in progress have ended. They get a few seconds.
+   * @param successor - Incarnation of the node that should lead.
+   */
+  async resign(finished: Promise<void>, successor?: string): Promise<void> {
+    const { term } = this;
+    if (term === 0) return;
+    const { clock, scheduler, validMs } = this.deps;
+    this.resigning = true;
+    await Promise.race([finished, scheduler.delay(patienceMs)]);
+    if (this.term !== term) return;
+    this.restsUntilMs = clock.monotonicMs() + validMs;
+    await Promise.race([this.empty(term, successor), scheduler.delay(patienceMs)]);
+    this.depose();
+  }
+
+  /**
+   * Gives the term back. Tries until the outcome is known, or until `stop`. Hazard: a node that has
+   * halted renews its life, so nobody else could lead while the key names it.
+   */
+  private async empty(term: number, successor?: string): Promise<void> {
+    const { channel, keys, view, scheduler } = this.deps;
+    const incarnation = successor === undefined ? "" : successorMark + successor;
+    const put = { kind: "put", key: keys.leader, value: Buffer.from(incarnation) } as const;
+    while (!this.stopped) {
+      try {
+        const compare = [this.isTerm(term)];
+        const { succeeded, revision } = await channel.transact(
+          { compare, success: [put] },
+          timeoutMs,
+        );
+        if (succeeded && view.leader.revision === term) view.leader = { incarnation, revision };
+        return;
+      } catch (error) {
+        if (!(error instanceof GrpcError)) throw error;
+        await scheduler.delay(retryMs);
+      }
+    }
+  }
+
+  /** Resolves with the end of the log once another term follows the last one of this node. */
+  async settled(): Promise<number> {
+    const { observer, view, tail, changed } = this.deps;
+    while (!this.stopped) {
+      await observer.refresh();
+      if (view.leader.revision !== this.endedTerm) break;
+      await changed.wait(timeoutMs);
+    }
+    return tail.last;
+  }
+
+  stop(): void {
+    this.stopped = true;
+    this.depose();
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Opens the shared storage of a cluster in etcd.
+ * @module
+ */
+import type { LogIndex } from "../../../base/brand.ts";
+import { StrongroomError } from "../../../base/errors.ts";
+import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
+import type { ClusterRoot, KnownNode, LocalMember, Member } from "../cluster-log.ts";
+import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
+import { transactPatiently } from "./client/patience.ts";
+import type { Operation, Transaction } from "./client/requests.ts";
+import type { TransactionResult } from "./client/responses.ts";
+import { GroupKeys } from "./format/keys.ts";
+import { type EtcdLogLimits, etcdLogDefaults } from "./format/limits.ts";
+import { EtcdLog } from "./log.ts";
+
+export interface EtcdRootOptions {
+  readonly servers: EtcdServers;
+  /** Prefix of the group's keys, without a slash at the end: `/strongroom/NAME/0`. */
+  readonly root: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly scheduler: Scheduler;
+  readonly limits?: Partial<EtcdLogLimits>;
+  /** Asks another node for the index up to which its store is durable. Needed if etcd is full. */
+  readonly durable?: (member: Member) => Promise<LogIndex>;
+}
+
+export function openEtcdRoot(options: EtcdRootOptions): EtcdRoot {
+  return new EtcdRoot(options);
+}
+
+export class EtcdRoot implements ClusterRoot {
+  private readonly options: EtcdRootOptions;
+  private readonly keys: GroupKeys;
+  private readonly channel: EtcdChannel;
+
+  constructor(options: EtcdRootOptions) {
+    this.options = options;
+    this.keys = new GroupKeys(options.root);
+    this.channel = new EtcdChannel(options.servers);
+  }
+
+  /** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED, as the next two functions. */
+  async keyring(): Promise<Buffer | null> {
+    return valueIn(await this.transact({ success: [this.get] }));
+  }
+
+  async createKeyring(document: Uint8Array): Promise<Buffer> {
+    const key = this.keys.keyring;
+    await this.transact({
+      compare: [{ key, revision: "created", is: "equal", to: 0 }],
+      success: [{ kind: "put", key, value: document }],
+    });
+    return (await this.keyring()) as Buffer;
+  }
+
+  async replaceKeyring(seen: Uint8Array, document: Uint8Array): Promise<boolean> {
+    const key = this.keys.keyring;
+    const result = await this.transact({
+      compare: [{ key, value: seen }],
+      success: [{ kind: "put", key, value: document }],
+      failure: [this.get],
+    });
+    // An earlier attempt without an answer may have succeeded.
+    return result.succeeded || valueIn(result)?.equals(document) === true;
+  }
+
+  async nodes(): Promise<KnownNode[]> {
+    const { ranges } = await this.transact({ success: [{ kind: "get", ...this.keys.nodes }] });
+    const found = ranges[0]?.found ?? [];
+    return found.map(({ key, value }) => ({
+      nodeId: key.toString("utf8", this.keys.nodes.key.length),
+      clientAddress: value.toString(),
+    }));
+  }
+
+  async enroll({ nodeId, clientAddress }: KnownNode): Promise<void> {
+    const value = Buffer.from(clientAddress);
+    await this.transact({ success: [{ kind: "put", key: this.keys.node(nodeId), value }] });
+  }
+
+  async forget(nodeId: string): Promise<void> {
+    await this.transact({ success: [{ kind: "delete", key: this.keys.node(nodeId) }] });
+  }
+
+  private get get(): Operation {
+    return { kind: "get", key: this.keys.keyring };
+  }
+
+  private transact(transaction: Transaction): Promise<TransactionResult> {
+    return transactPatiently(this.channel, this.options, transaction);
+  }
+
+  async openLog(self: LocalMember): Promise<EtcdLog> {
+    const { options, keys } = this;
+    const limits = { ...etcdLogDefaults, ...options.limits };
+    const durable =
+      options.durable ?? (() => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
+    const log = new EtcdLog({ ...options, limits, durable }, keys, self);
+    await log.open();
+    return log;
+  }
+
+  async close(): Promise<void> {
+    this.channel.close();
+  }
+}
+
+function valueIn({ ranges }: TransactionResult): Buffer | null {
+  return ranges[0]?.found[0]?.value ?? null;
+}

@@ -1,0 +1,79 @@
+/**
+ * The replicated log: the total order of all writes of a group. An engine assigns an index to every
+ * entry and makes it durable. It does not check who may write: the state machine does.
+ *
+ * At any time one node leads a group. Only the leader appends, and it serves reads from memory. All
+ * other nodes follow. The embedded engine has only one node, which always leads.
+ * @module
+ */
+import type { LogIndex } from "../../base/brand.ts";
+
+/** Runs once, in the order of the appends. In case of an error the index is 0. */
+export type AppendDone = (error: Error | null, index: LogIndex) => void;
+
+export interface LogEntry {
+  readonly index: LogIndex;
+  /** Valid until the next step of the iteration. The caller may change it. */
+  readonly entry: Buffer;
+}
+
+export interface ReplicatedLog {
+  /** Index of the oldest entry kept; `last + 1` if there is none. 1 for a new log. */
+  readonly first: LogIndex;
+  /**
+   * Index of the newest durable entry; 0 for a new log. Truncation and restarts do not reset it.
+   */
+  readonly last: LogIndex;
+  /** Size of the kept entries on disk in bytes. */
+  readonly bytes: number;
+  /**
+   * Begins writing. First makes the entries durable that recovery found at the end of the log;
+   * after that files may change. Until this call (or the first append or truncate, which call it)
+   * the log only reads. Call it after all startup checks, and before any recovered entry is acted
+   * upon.
+   * @throws LOG_DISK_FULL (may be called again), LOG_WRITE_FAILED.
+   */
+  start(): Promise<void>;
+  /**
+   * Appends an entry. Indexes are contiguous, in the order of the calls. `done` runs once the entry
+   * is durable, always in order, and never before `append` returns. Errors are passed to `done`:
+   * LOG_BUSY, LOG_ENTRY_SIZE, LOG_DISK_FULL, LOG_WRITE_FAILED, LOG_CLOSED. If an entry fails, so do
+   * all unfinished entries appended after it. If this node stops leading before the outcome is
+   * known, `done` does not run, and `follow` shows whether the entry is in the log. The entry is
+   * copied, unless it comes from `allocate`.
+   */
+  append(entry: Uint8Array, done: AppendDone): void;
+  /**
+   * Returns a buffer of `bytes` bytes for one entry. A view from its start can be appended without
+   * a copy; the buffer then belongs to the log. Buffers that are never appended are garbage
+   * collected.
+   */
+  allocate?(bytes: number): Buffer;
+  /**
+   * Iterates over the durable entries from `from` on, in order and without gaps. The log reads on
+   * only when the caller asks for the next entry. Until the iteration ends, truncation keeps the
+   * entries that it has not reached.
+   * @param to - The iteration ends after this entry, at most `last`. Without it, the iteration
+   *   waits for new entries, and ends once this node leads and has received every entry. From then
+   *   on only this node appends.
+   * @throws LOG_TRUNCATED if `from` is below `first`; FILE_FRAME_DAMAGED.
+   */
+  follow(from: LogIndex, to?: LogIndex): AsyncGenerator<LogEntry>;
+  /**
+   * True while no other node can lead. The state in memory then contains every acknowledged write,
+   * so reads need no `barrier`. Ask again in each tick of the event loop.
+   */
+  readonly mayRead: boolean;
+  /**
+   * Confirms that this node led at some time after the call. Reads that arrived before the call may
+   * run once it resolves.
+   * @throws LOG_CLOSED.
+   */
+  barrier(): Promise<void>;
+  /**
+   * Allows the log to delete entries below `before`. Entries in the same file as later ones stay.
+   */
+  truncate(before: LogIndex): Promise<void>;
+  /** Waits until the appended entries are durable, then closes the log cleanly. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,388 @@
+/**
+ * A log that several nodes of one process share, for tests. It keeps the promises of `ClusterLog`,
+ * and lets a test end the leadership of a node at any moment. Entries that are on their way then
+ * get into the log or not, as with a lost answer.
+ * @module
+ */
+import { assert } from "../../../base/assert.ts";
+import type { LogIndex } from "../../../base/brand.ts";
+import { StrongroomError } from "../../../base/errors.ts";
+import type { Scheduler } from "../../../base/ports.ts";
+import type { ClusterLog, ClusterRoot, KnownNode, LocalMember, Member } from "../cluster-log.ts";
+import type { AppendDone, LogEntry } from "../log.ts";
+
+/** How long a leader is known to lead. The clock of a new leader starts later by this time. */
+const validMs = 2000;
+
+interface Append {
+  readonly entry: Buffer;
+  readonly done: AppendDone;
+  readonly refused: StrongroomError | null;
+  /** The leadership in which it was appended. It never gets into the log in a later one. */
+  readonly term: number;
+}
+
+/** The storage that all nodes share: the part that etcd has in a real cluster. */
+export class SharedStorage {
+  document: Buffer | null = null;
+  /** Client addresses by node id. */
+  readonly nodes = new Map<string, string>();
+  readonly scheduler: Scheduler;
+  readonly group = new SharedGroup();
+
+  constructor(scheduler: Scheduler) {
+    this.scheduler = scheduler;
+  }
+
+  /** The connection of one process. `nowMs` is its clock. */
+  connect(nowMs: () => number = () => 0): SharedRoot {
+    return new SharedRoot(this, nowMs);
+  }
+}
+
+/** The log of a group, with its members. */
+export class SharedGroup {
+  first = 1;
+  readonly entries: Buffer[] = [];
+  readonly members = new Set<SharedLog>();
+  leader: SharedLog | null = null;
+  /** Counts the changes of the leader. */
+  term = 0;
+  clockMs = 0;
+  /** False for a node that must not take over now. */
+  mayLead: (nodeId: string) => boolean = () => true;
+  /** True once a node has found that the log ends before its own last entry. */
+  lost = false;
+  /** False: appends wait, and no leadership is renewed. Call `changed` after setting it. */
+  answers = true;
+  /** If false, the log keeps all entries. */
+  truncates = true;
+  /** False for a node that gets no entries now. Call `changed` after setting it. */
+  delivers: (nodeId: string) => boolean = () => true;
+  /** If true, truncation keeps the newest entry, as in etcd. */
+  keepsNewest = false;
+  /** Sees every entry that a node tries to append, also if it never gets into the log. */
+  attempted: (entry: Buffer) => void = () => {};
+  private readonly waiting: (() => void)[] = [];
+
+  get last(): number {
+    return this.first + this.entries.length - 1;
+  }
+
+  /** Resolves at the next change. */
+  change(): Promise<void> {
+    return new Promise((resolve) => this.waiting.push(resolve));
+  }
+
+  changed(): void {
+    for (const wake of this.waiting.splice(0)) wake();
+  }
+
+  lead(log: SharedLog | null): void {
+    const before = this.leader;
+    this.leader = log;
+    this.term++;
+    before?.ended();
+    this.changed();
+    for (const member of this.members) member.told();
+  }
+
+  /** For tests: the entries after this one are lost, as after a restore from a backup. */
+  lose(after: number): void {
+    this.entries.splice(Math.max(0, after - this.first + 1));
+    this.first = Math.min(this.first, after + 1);
+  }
+
+  /** For tests: deletes entries that a node may still need, as a leader does to save space. */
+  drop(before: number): void {
+    this.entries.splice(0, Math.max(0, before - this.first));
+    this.first = Math.max(before, this.first);
+  }
+
+  /** Deletes entries that all members have in their stores, and that nobody is reading. */
+  truncate(): void {
+    if (!this.truncates) return;
+    let before = this.last + (this.keepsNewest ? 0 : 1);
+    for (const member of this.members) before = Math.min(before, member.needs);
+    this.drop(before);
+  }
+}
+
+export class SharedRoot implements ClusterRoot {
+  private readonly storage: SharedStorage;
+  private readonly nowMs: () => number;
+
+  constructor(storage: SharedStorage, nowMs: () => number) {
+    this.storage = storage;
+    this.nowMs = nowMs;
+  }
+
+  async keyring(): Promise<Buffer | null> {
+    await this.storage.scheduler.yieldNow();
+    return this.storage.document;
+  }
+
+  async createKeyring(document: Uint8Array): Promise<Buffer> {
+    await this.storage.scheduler.yieldNow();
+    this.storage.document ??= Buffer.from(document);
+    return this.storage.document;
+  }
+
+  async replaceKeyring(seen: Uint8Array, document: Uint8Array): Promise<boolean> {
+    await this.storage.scheduler.yieldNow();
+    if (this.storage.document?.equals(seen) !== true) return false;
+    this.storage.document = Buffer.from(document);
+    return true;
+  }
+
+  async nodes(): Promise<KnownNode[]> {
+    return [...this.storage.nodes].map(([nodeId, clientAddress]) => ({ nodeId, clientAddress }));
+  }
+
+  async enroll({ nodeId, clientAddress }: KnownNode): Promise<void> {
+    this.storage.nodes.set(nodeId, clientAddress);
+  }
+
+  async forget(nodeId: string): Promise<void> {
+    this.storage.nodes.delete(nodeId);
+  }
+
+  async openLog(self: LocalMember): Promise<SharedLog> {
+    await this.storage.scheduler.yieldNow();
+    return new SharedLog(this.storage.group, self, this.storage.scheduler, this.nowMs);
+  }
+
+  async close(): Promise<void> {}
+}
+
+let incarnations = 0;
+
+export class SharedLog implements ClusterLog {
+  readonly usedShare = 0;
+  clockFloorMs = 0;
+  private readonly group: SharedGroup;
+  private readonly local: LocalMember;
+  private readonly scheduler: Scheduler;
+  private readonly nowMs: () => number;
+  private readonly incarnation = (++incarnations).toString(16).padStart(32, "0");
+  private synced = 0;
+  /** The entry that \`follow\` has delivered last. */
+  private delivered = 0;
+  private closing = false;
+  private closed = false;
+  private appends: Append[] = [];
+  private work: Promise<void> | null = null;
+  private readonly readers = new Set<{ next: number }>();
+  private readonly listeners: (() => void)[] = [];
+  private endOfTerm: (() => void)[] = [];
+
+  constructor(group: SharedGroup, self: LocalMember, scheduler: Scheduler, nowMs: () => number) {
+    this.group = group;
+    this.local = self;
+    this.scheduler = scheduler;
+    this.nowMs = nowMs;
+    group.members.add(this);
+    for (const member of group.members) member.told();
+  }
+
+  get first(): LogIndex {
+    return this.group.first as LogIndex;
+  }
+  get last(): LogIndex {
+    return this.group.last as LogIndex;
+  }
+  get bytes(): number {
+    return this.group.entries.reduce((sum, entry) => sum + entry.length, 0);
+  }
+  get leads(): boolean {
+    return this.group.leader === this;
+  }
+  get mayRead(): boolean {
+    return this.leads && this.group.answers;
+  }
+  get self(): Member {
+    const { incarnation, synced, closed } = this;
+    return { ...this.local, incarnation, synced: synced as LogIndex, alive: !closed };
+  }
+  get members(): readonly Member[] {
+    return [...this.group.members].map(({ self }) => self);
+  }
+  get leader(): Member | null {
+    return this.group.leader?.self ?? null;
+  }
+  /** The first entry that this node still needs. */
+  get needs(): number {
+    return Math.min(this.synced + 1, ...[...this.readers].map(({ next }) => next));
+  }
+
+  async start(): Promise<void> {}
+
+  append(entry: Uint8Array, done: AppendDone): void {
+    const refused = this.closing ? new StrongroomError("LOG_CLOSED") : null;
+    this.appends.push({ entry: Buffer.from(entry), done, refused, term: this.group.term });
+    this.group.attempted(Buffer.from(entry));
+    this.work ??= this.write();
+  }
+
+  private async write(): Promise<void> {
+    const { group } = this;
+    try {
+      while (this.appends.length > 0) {
+        await this.scheduler.yieldNow();
+        while (!group.answers) await group.change();
+        const appends = this.appends.splice(0);
+        const current = appends.filter(({ term }) => term === group.term);
+        const indexes = this.leads ? this.enter(current) : [];
+        await this.scheduler.yieldNow();
+        for (const { done, refused } of appends.filter((one) => !current.includes(one)))
+          if (refused !== null) done(refused, 0 as LogIndex);
+        for (const [n, { done, refused, term }] of current.entries()) {
+          const index = indexes[n] as LogIndex | undefined;
+          if (refused !== null) done(refused, 0 as LogIndex);
+          else if (group.term !== term || !this.leads) continue;
+          else if (index !== undefined) done(null, index);
+          else done(new StrongroomError("LOG_ENTRY_SIZE"), 0 as LogIndex);
+        }
+      }
+    } finally {
+      this.work = null;
+    }
+  }
+
+  /** Adds the entries before the first one that is refused. @returns their indexes. */
+  private enter(appends: readonly Append[]): number[] {
+    const { group } = this;
+    const indexes: number[] = [];
+    for (const { entry, refused } of appends) {
+      if (entry.length === 0 || refused !== null) break;
+      group.entries.push(entry);
+      indexes.push(group.last);
+    }
+    group.clockMs = Math.max(group.clockMs, this.nowMs());
+    group.changed();
+    return indexes;
+  }
+
+  async *follow(from: LogIndex, to?: LogIndex): AsyncGenerator<LogEntry> {
+    const { group } = this;
+    const reader = { next: from as number };
+    if (from < group.first) throw new StrongroomError("LOG_TRUNCATED", `entry ${from}`);
+    if (from > group.last + 1) group.lost = true;
+    if (group.lost) throw new StrongroomError("LOG_LOST", `before entry ${from}`);
+    this.readers.add(reader);
+    try {
+      for (;;) {
+        while (!this.closed && !group.delivers(this.local.nodeId)) await group.change();
+        for (; reader.next <= Math.min(to ?? group.last, group.last); reader.next++) {
+          if (reader.next < group.first)
+            throw new StrongroomError("LOG_TRUNCATED", `entry ${reader.next}`);
+          const entry = group.entries[reader.next - group.first] as Buffer;
+          this.delivered = reader.next;
+          yield { index: reader.next as LogIndex, entry: Buffer.from(entry) };
+        }
+        if (to !== undefined || this.leads) return;
+        await this.scheduler.yieldNow();
+        if (this.closed) throw new StrongroomError("LOG_CLOSED");
+        if (reader.next <= group.last) continue;
+        if (group.leader === null && group.mayLead(this.local.nodeId)) {
+          this.clockFloorMs = Math.max(group.clockMs, this.nowMs()) + validMs;
+          group.clockMs = this.clockFloorMs;
+          group.lead(this);
+          return;
+        }
+        await group.change();
+      }
+    } finally {
+      this.readers.delete(reader);
+    }
+  }
+
+  async barrier(): Promise<void> {
+    if (this.closed) throw new StrongroomError("LOG_CLOSED");
+    await this.scheduler.yieldNow();
+    if (!this.leads) throw new StrongroomError("NODE_NOT_LEADER");
+  }
+
+  async truncate(before: LogIndex): Promise<void> {
+    await this.scheduler.yieldNow();
+    this.synced = Math.max(this.synced, Math.min(before - 1, this.last));
+    this.group.truncate();
+  }
+
+  get clockCeilingMs(): number {
+    return Math.max(this.clockFloorMs, this.nowMs()) + validMs;
+  }
+
+  async settled(): Promise<LogIndex> {
+    const { group } = this;
+    while (group.leader === null || group.leader === this) {
+      if (this.closed) throw new StrongroomError("LOG_CLOSED");
+      await group.change();
+    }
+    return group.last as LogIndex;
+  }
+
+  async adopt(index: LogIndex, entry: Uint8Array): Promise<boolean> {
+    const { group } = this;
+    if (!group.lost) return false;
+    group.entries.splice(0, group.entries.length, Buffer.from(entry));
+    group.first = index;
+    group.lost = false;
+    return true;
+  }
+
+  async discard(index: LogIndex): Promise<boolean> {
+    const { group } = this;
+    if (group.leader !== null || index !== this.delivered) return false;
+    group.entries.splice(index - group.first);
+    return true;
+  }
+
+  purge(before: LogIndex): Promise<void> {
+    return this.truncate(before);
+  }
+
+  deposed(): Promise<void> {
+    if (!this.leads) return Promise.resolve();
+    return new Promise((resolve) => this.endOfTerm.push(resolve));
+  }
+
+  /** Called when the node has ceased to lead. */
+  ended(): void {
+    for (const resolve of this.endOfTerm.splice(0)) resolve();
+  }
+
+  async resign(): Promise<void> {
+    assert(this.leads, "only a leader resigns");
+    while (this.work !== null) await this.work;
+    this.depose();
+  }
+
+  /** For tests: ends the leadership at once. Entries on their way may be in the log. */
+  depose(): void {
+    if (this.leads) this.group.lead(null);
+  }
+
+  onChange(run: () => void): void {
+    this.listeners.push(run);
+  }
+
+  told(): void {
+    for (const run of this.listeners) run();
+  }
+
+  async close(): Promise<void> {
+    this.closing = true;
+    while (this.work !== null) await this.work;
+    if (!this.closed) this.leave();
+  }
+
+  /** For tests: the process of this node has died. */
+  leave(): void {
+    this.closed = true;
+    this.group.members.delete(this);
+    this.depose();
+    this.group.changed();
+    for (const member of this.group.members) member.told();
+  }
+}

@@ -1,0 +1,386 @@
+/**
+ * Decides what to compact and how fast. There are three reasons, in order of priority:
+ * 1. Space: segments with the largest share of dead records first. Fully dead segments are removed
+ *    without copying.
+ * 2. A request to rewrite everything under one key.
+ * 3. Background: segments sealed under a key that is no longer active.
+ *
+ * One compaction runs at a time, in small steps at a limited rate, so that it barely delays
+ * commands.
+ * @module
+ */
+import { isStrongroomError } from "../../../../base/errors.ts";
+import type { ControlName } from "../state/control-records.ts";
+import { StaleClearSegment } from "../state/manifest-writer.ts";
+import type { Segment } from "../state/store-state.ts";
+import { Compaction, type CompactionInput, type StoreParts } from "./compaction.ts";
+import {
+  type CompactorOptions,
+  compactorDefaults,
+  type DiskShortage,
+  noShortage,
+} from "./compactor-options.ts";
+import { ExpiredBytes } from "./expired-bytes.ts";
+import { Quarantine } from "./quarantine.ts";
+import { type RewriteProgress, type RewriteRequest, RewriteRequests } from "./rewrite-requests.ts";
+
+/** Factor applied to the copy rate while many bytes are being flushed. */
+const busyShare = 1 / 2;
+const victimsMax = 32;
+const urgencyMax = 8;
+/** A segment with this share of dead records is due even in a small store. */
+const idleShareMin = 0.95;
+/** Merge small segments, which restarts leave behind, once there are this many. */
+const smallMax = 16;
+/** Pause in milliseconds after STORE_DISK_FULL. */
+const fullPauseMs = 200;
+/** Longest single throttle pause in milliseconds. It bounds the time that a stop takes. */
+const pauseMsMax = 50;
+
+/** A compaction to run, and its reason, which determines the copy rate. */
+interface Work {
+  readonly reason: "space" | "order" | "background" | "purge";
+  /** For `order` and `background`: the key that the victims are sealed under. */
+  readonly keyId: number;
+  readonly victims: readonly Segment[];
+}
+
+const nothing: Work = { reason: "space", keyId: 0, victims: [] };
+
+export class Compactor {
+  /** True once the disk has been full. From then on `idleBytes` is ignored. */
+  private wasFull = false;
+  private shortage = noShortage;
+  compactions = 0;
+  compactedBytes = 0;
+  private rate: number;
+  private readonly options: CompactorOptions;
+  private readonly input: CompactionInput;
+  private readonly parts: StoreParts;
+  private readonly rotate: () => Promise<void>;
+  private turn: Promise<unknown> = Promise.resolve();
+  private readonly orders = new RewriteRequests();
+  /** The running compaction. */
+  private current: { readonly work: Work; readonly compaction: Compaction } | null = null;
+  /** The last compaction freed space, so a rewrite request comes next. */
+  private madeRoom = false;
+  private readonly expired: ExpiredBytes;
+  private readonly aside: Quarantine;
+  private running: Promise<void> | null = null;
+  private stopped = false;
+  private again = false;
+
+  constructor(
+    input: CompactionInput & { readonly options: Partial<CompactorOptions> },
+    parts: StoreParts,
+    rotate: () => Promise<void>,
+  ) {
+    this.input = input;
+    this.options = { ...compactorDefaults, ...input.options };
+    this.rate = this.options.bytesPerSecond;
+    this.parts = parts;
+    this.rotate = rotate;
+    this.expired = new ExpiredBytes(parts.storeState.index);
+    this.aside = new Quarantine(this.options.alarm);
+  }
+
+  /** @param bytesPerSecond - Infinity removes the limit. */
+  setRate(bytesPerSecond: number): void {
+    this.rate = bytesPerSecond;
+  }
+
+  /** Frees space more eagerly while there is little. Null: there is enough. */
+  setShortage(shortage: DiskShortage | null): void {
+    this.shortage = shortage ?? noShortage;
+    if (shortage === null) return;
+    this.wasFull = true;
+    this.wake();
+  }
+
+  /** Checks for work after a change in the store. */
+  wake(): void {
+    if (this.stopped || (!this.options.automatic && !this.orders.any)) return;
+    this.expired.tick();
+    this.aside.tick();
+    this.again = true;
+    this.running ??= this.loop();
+  }
+
+  /** Stops the running compaction and discards its output. */
+  async stop(): Promise<void> {
+    this.stopped = true;
+    await this.running;
+    await this.turn;
+  }
+
+  private async loop(): Promise<void> {
+    try {
+      while (this.again && !this.stopped) {
+        this.again = false;
+        await this.input.scheduler.yieldNow();
+        if (this.options.automatic) await this.findExpired();
+        while (await this.once(() => this.due())) this.again = true;
+      }
+    } finally {
+      this.running = null;
+    }
+  }
+
+  /** Runs the work that `pick` chooses. @returns False if there is none, or if it must wait. */
+  private once(pick: () => Work): Promise<boolean> {
+    const result = this.turn.then(async () => {
+      const work = this.stopped ? nothing : pick();
+      return work.victims.length > 0 && (await this.perform(work));
+    });
+    this.turn = result.catch(() => {});
+    return result;
+  }
+
+  private async perform(work: Work): Promise<boolean> {
+    const compaction = new Compaction(this.input, this.parts, {
+      stepBytes: this.options.stepBytes,
+      stopping: () => this.withdrawn(work),
+      throttle: (bytes) => this.throttle(work, bytes),
+      quarantine: (victim, error) => this.aside.add(victim, error),
+    });
+    this.current = { work, compaction };
+    this.madeRoom = work.reason === "space";
+    try {
+      const outcome = await compaction.run(work.victims);
+      if (outcome === "done") this.compactions++;
+      // A withdrawn request also stops a compaction, and other work may be due.
+      return outcome !== "stopped" || !this.stopped;
+    } catch (error) {
+      // The output was begun unencrypted, and the encryption cutover came first. Try again.
+      if (error instanceof StaleClearSegment) return true;
+      if (isStrongroomError(error, "STORE_DISK_FULL")) {
+        this.wasFull = true;
+        await this.input.scheduler.delay(fullPauseMs);
+        return false;
+      }
+      this.stopped = true;
+      this.parts.flusher.fail(error);
+      return false;
+    } finally {
+      this.current = null;
+      this.compactedBytes += compaction.copiedBytes;
+    }
+  }
+
+  /** Returns true if the work is no longer wanted. */
+  private withdrawn({ reason, keyId }: Work): boolean {
+    if (this.stopped) return true;
+    if (reason === "order") return this.orders.of(keyId)?.paused !== false;
+    return reason === "background" && this.orders.of(keyId)?.paused === true;
+  }
+
+  /** Waits long enough to keep the copy rate. The rate may change during the wait. */
+  private async throttle(work: Work, bytes: number): Promise<void> {
+    await this.input.scheduler.yieldNow();
+    for (let owed = bytes; owed > 0 && !this.withdrawn(work); ) {
+      const perMs = this.rateOf(work) / 1000;
+      if (!(owed / perMs >= 1)) return;
+      const ms = Math.min(owed / perMs, pauseMsMax);
+      await this.input.scheduler.delay(ms);
+      owed -= ms * perMs;
+    }
+  }
+
+  /**
+   * Returns the copy rate in bytes per second. When more than half of the store is dead, freeing
+   * space takes priority over the requested rates.
+   */
+  private rateOf({ reason, keyId }: Work): number {
+    const urgency = this.urgency();
+    const forSpace = this.rate * urgency * (this.parts.warmer.busy ? busyShare : 1);
+    if (reason === "space" || reason === "purge") return forSpace;
+    const order = this.orders.of(keyId);
+    const wished = order?.bytesPerSecond ?? this.options.backgroundBytesPerSecond;
+    return urgency > 1 ? Math.max(wished, forSpace) : wished;
+  }
+
+  private urgency(): number {
+    if (this.shortage.urgent) return urgencyMax;
+    let live = 0;
+    let dead = 0;
+    for (const segment of this.parts.storeState.segments.values()) {
+      live += segment.recordBytes - segment.deadBytes;
+      dead += segment.deadBytes;
+    }
+    return dead <= live ? 1 : Math.min(urgencyMax, (dead / Math.max(live, 1)) ** 2);
+  }
+
+  private candidates(): Segment[] {
+    const open = this.parts.flusher.openNumber;
+    return [...this.parts.storeState.segments.values()].filter(
+      (segment) =>
+        segment.closed &&
+        !segment.leaving &&
+        segment.damage === null &&
+        segment.header.number !== open,
+    );
+  }
+
+  private deadOf(segment: Segment): number {
+    const expired = this.expired.of(segment.header.number);
+    return Math.min(segment.deadBytes + expired, segment.recordBytes);
+  }
+
+  private due(): Work {
+    const share = (segment: Segment) =>
+      segment.recordBytes === 0 ? 1 : this.deadOf(segment) / segment.recordBytes;
+    const { automatic } = this.options;
+    const usual = this.idle() ? idleShareMin : this.options.deadShareMin;
+    const shareMin = Math.min(usual, this.shortage.deadShareMin);
+    const all = this.candidates().sort((one, other) => share(other) - share(one));
+    // Remove fully dead segments first: that needs no copy, so it works on a full disk.
+    const wanted = (one: Segment) =>
+      automatic || this.orders.of(one.header.keyId)?.paused === false;
+    const dead = all.filter((segment) => share(segment) >= 1 && wanted(segment));
+    if (dead.length > 0) return { ...nothing, victims: dead.slice(0, victimsMax) };
+    const small = all.filter((segment) => segment.length < this.options.outputBytes / 8);
+    const merge = small.length >= smallMax;
+    const room = all.filter(
+      (segment) => automatic && (share(segment) >= shareMin || (merge && small.includes(segment))),
+    );
+    const order = this.orders.next((keyId) => all.some((one) => one.header.keyId === keyId));
+    if (room.length > 0 && (order === null || !this.madeRoom))
+      return { ...nothing, victims: this.fitting(room) };
+    if (order !== null) return this.under("order", order.keyId, all);
+    return automatic ? this.background(all) : nothing;
+  }
+
+  private under(reason: "order" | "background", keyId: number, all: readonly Segment[]): Work {
+    const victims = this.fitting(all.filter((one) => one.header.keyId === keyId));
+    return { reason, keyId, victims };
+  }
+
+  /** Re-encrypts segments of inactive keys, whatever their share of live records. */
+  private background(all: readonly Segment[]): Work {
+    const { keyId } = this.input.keys.active();
+    const old = all.find(
+      ({ header }) => header.keyId !== keyId && this.orders.of(header.keyId) === null,
+    );
+    return old === undefined ? nothing : this.under("background", old.header.keyId, all);
+  }
+
+  /** Returns true while the store is small and the disk has never been full. */
+  private idle(): boolean {
+    if (this.wasFull) return false;
+    let bytes = 0;
+    for (const { length } of this.parts.storeState.segments.values()) bytes += length;
+    return bytes <= this.options.idleBytes;
+  }
+
+  /**
+   * Selects segments whose live records fit into one output segment; at least one, unless the disk
+   * has no room for it.
+   */
+  private fitting(due: readonly Segment[]): Segment[] {
+    const victims: Segment[] = [];
+    const { roomBytes } = this.shortage;
+    let live = 0;
+    for (const segment of due) {
+      const bytes = segment.recordBytes - this.deadOf(segment);
+      if (live + bytes > roomBytes) continue;
+      live += bytes;
+      const full = live > this.options.outputBytes || victims.length === victimsMax;
+      if (victims.length > 0 && full) break;
+      victims.push(segment);
+    }
+    return victims;
+  }
+
+  private findExpired(): Promise<void> {
+    const nowMs = Number(this.parts.flusher.durable.commitTs >> 16n);
+    return this.expired.find(nowMs, this.input.scheduler, () => this.stopped);
+  }
+
+  /** Compacts every segment that holds dead records, including the open one. */
+  async compact(): Promise<void> {
+    await this.rotate();
+    this.aside.retry();
+    const met = new Set<Segment>();
+    const pick = (): Work => {
+      const due = this.candidates().filter((one) => one.deadBytes > 0 && !met.has(one));
+      const victims = this.fitting(due);
+      for (const victim of victims) met.add(victim);
+      return { ...nothing, victims };
+    };
+    while (await this.once(pick));
+  }
+
+  /** Returns the work left for a key, less the progress of the running compaction. */
+  rewriteProgress(keyId: number): RewriteProgress {
+    const progress = { keyId, segmentsLeft: 0, bytesLeft: 0, recordsLeft: 0, damaged: 0 };
+    for (const segment of this.parts.storeState.segments.values()) {
+      if (segment.header.keyId !== keyId || segment.leaving) continue;
+      progress.segmentsLeft++;
+      progress.bytesLeft += segment.length;
+      progress.recordsLeft += segment.records;
+      if (segment.damage !== null) progress.damaged++;
+    }
+    const { current } = this;
+    const ours = current?.work.victims[0]?.header.keyId === keyId && current.work.keyId === keyId;
+    if (ours) progress.bytesLeft -= Math.min(current.compaction.readBytes, progress.bytesLeft);
+    return progress;
+  }
+
+  /**
+   * Requests that everything under an inactive key be re-encrypted. Replaces an earlier request for
+   * that key. The work continues until nothing is left, and alternates with compactions that free
+   * space. Requests are not durable: the caller repeats them after a restart.
+   */
+  order(order: RewriteRequest): void {
+    this.orders.set(order);
+    if (!order.paused) this.aside.retry();
+    this.wake();
+  }
+
+  /** Removes a request. Background compaction then re-encrypts the rest. */
+  withdraw(keyId: number): void {
+    this.orders.delete(keyId);
+    this.wake();
+  }
+
+  /** Closes the open segment, then re-encrypts everything under a key. @returns The work left. */
+  async rewrite(keyId: number): Promise<RewriteProgress> {
+    await this.rotate();
+    this.aside.retry();
+    this.orders.set({ keyId, bytesPerSecond: this.rate, paused: false });
+    const pick = (): Work =>
+      this.orders.of(keyId)?.paused === false
+        ? this.under("order", keyId, this.candidates())
+        : nothing;
+    try {
+      while (await this.once(pick));
+    } finally {
+      this.orders.delete(keyId);
+    }
+    return this.rewriteProgress(keyId);
+  }
+
+  /** Returns the numbers of segments that hold an older version of one of these control records. */
+  olderControls(rows: readonly ControlName[]): number[] {
+    const { controls } = this.parts.storeState;
+    return [...new Set(rows.flatMap((row) => controls.holdersOfOlder(row)))];
+  }
+
+  /**
+   * Compacts every segment that holds an older version of one of these control records, so that no
+   * file contains the old versions any more. Closes the open segment first.
+   * @returns Segments that still hold one: quarantined segments, or all if the disk was full.
+   */
+  async clearControls(rows: readonly ControlName[]): Promise<number[]> {
+    await this.rotate();
+    this.aside.retry();
+    const holding = () => new Set(this.olderControls(rows));
+    const pick = (): Work => {
+      const numbers = holding();
+      const victims = this.candidates().filter(({ header }) => numbers.has(header.number));
+      return { reason: "purge", keyId: 0, victims: this.fitting(victims) };
+    };
+    while (await this.once(pick));
+    return [...holding()];
+  }
+}

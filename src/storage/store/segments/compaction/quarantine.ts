@@ -1,0 +1,53 @@
+/**
+ * Quarantines segments that a compaction could not read. Their files stay listed and readable as
+ * far as possible, so nothing is lost, and other segments are still compacted. Damaged segments
+ * stay in quarantine until an operator repairs them. After a failed disk read (for example too few
+ * descriptors or too little memory) the segment is retried at growing intervals.
+ * @module
+ */
+import type { StrongroomError } from "../../../../base/errors.ts";
+import type { Segment } from "../state/store-state.ts";
+
+/** Flushes before the first retry. The interval doubles with each failure. */
+const waitMin = 256;
+const waitMax = 65_536;
+
+interface Unread {
+  readonly segment: Segment;
+  readonly wait: number;
+  left: number;
+}
+
+export class Quarantine {
+  private readonly unread = new Map<number, Unread>();
+  private readonly alarm: (event: string, detail: string) => void;
+
+  constructor(alarm: (event: string, detail: string) => void) {
+    this.alarm = alarm;
+  }
+
+  /** Records a failed read of this segment. */
+  add(segment: Segment, error: StrongroomError): void {
+    const { number } = segment.header;
+    segment.damage = error.message;
+    this.alarm("segment-set-aside", error.message);
+    const before = this.unread.get(number);
+    this.unread.delete(number);
+    if (error.code !== "STORE_READ_FAILED") return;
+    const wait = before === undefined ? waitMin : Math.min(before.wait * 2, waitMax);
+    this.unread.set(number, { segment, wait, left: wait });
+  }
+
+  /** Called after every flush. */
+  tick(): void {
+    for (const [number, one] of this.unread) {
+      if (one.segment.leaving) this.unread.delete(number);
+      else if (--one.left <= 0) one.segment.damage = null;
+    }
+  }
+
+  /** Retries all unreadable segments at once, because a compaction was requested. */
+  retry(): void {
+    for (const { segment } of this.unread.values()) segment.damage = null;
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Repairs a recovered directory once the node has decided to start. The segment that was open is
+ * truncated after its last commit. Its last run is written again, because its sync may have failed
+ * or never happened. Then the segment is closed, missing hints are written and leftover files are
+ * deleted.
+ *
+ * Until then nothing on disk has changed, so a refused start has no effect. The repair is
+ * idempotent and may be repeated after a crash.
+ * @module
+ */
+import { StrongroomError } from "../../../../base/errors.ts";
+import type { Disk } from "../../../../base/ports.ts";
+import { isDiskFull } from "../../../../formats/files/batch-file.ts";
+import { blockBytes, fileSeed } from "../../../../formats/files/framing.ts";
+import { rewriteTail } from "../../../../formats/files/rewrite-tail.ts";
+import { hintPath } from "../format/file-names.ts";
+import { encodeHint, type HintEntries } from "../format/hint.ts";
+import { withSegmentMac } from "../format/segment-keys.ts";
+import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer.ts";
+import type { Segment } from "../state/store-state.ts";
+import type { Recovered, Tail } from "./recover.ts";
+
+/** @throws STORE_DISK_FULL, STORE_WRITE_FAILED. */
+export function finishRecovery(
+  disk: Disk,
+  input: StoreKeysAndPaths,
+  manifestWriter: ManifestWriter,
+  recovered: Recovered,
+): void {
+  try {
+    if (recovered.fresh) disk.makeDirectory(input.directory);
+    repairDirectory(disk, input, manifestWriter, recovered);
+  } catch (cause) {
+    if (isDiskFull(cause)) throw new StrongroomError("STORE_DISK_FULL", "", { cause });
+    throw new StrongroomError("STORE_WRITE_FAILED", "at start", { cause });
+  }
+}
+
+function repairDirectory(
+  disk: Disk,
+  input: StoreKeysAndPaths,
+  manifestWriter: ManifestWriter,
+  recovered: Recovered,
+): void {
+  const { storeState, tail, leftovers, manifest, durable, durableMac } = recovered;
+  // An earlier attempt that ended with a full disk may have deleted some of them.
+  for (const path of leftovers) if (disk.status(path) !== null) disk.unlink(path);
+  let changed = manifest.pending.length > 0 || manifest.retired.length > 0;
+  for (const [segment, entries] of recovered.withoutHint) writeHint(disk, input, segment, entries);
+  let emptied: Segment | null = null;
+  if (tail !== null) {
+    changed = true;
+    const { segment } = tail;
+    if (segment.length === blockBytes) {
+      emptied = segment;
+      storeState.segments.delete(segment.header.number);
+      manifestWriter.retired.add(segment.header.number);
+    } else {
+      cut(disk, tail);
+      writeHint(disk, input, segment, tail.entries);
+      segment.closed = true;
+    }
+  }
+  const { keyId } = input.keys.signing();
+  if (changed || recovered.manifestKeyId !== keyId)
+    disk.replaceFile(manifestWriter.path, manifestWriter.encode(durable, durableMac));
+  manifestWriter.signedBy = keyId;
+  if (emptied !== null) {
+    removeSegment(disk, input.directory, emptied);
+    manifestWriter.retired.delete(emptied.header.number);
+  }
+  if (leftovers.length > 0) disk.syncDirectory(input.directory);
+}
+
+/**
+ * Truncates the segment and makes its last run durable. Both must be durable before the manifest
+ * records the length, because the log then drops the entries that the segment covers.
+ */
+function cut(disk: Disk, { segment, lastRun }: Tail): void {
+  const file = disk.open(segment.path, { mode: "write" });
+  try {
+    if (file.size() !== segment.length) file.truncate(segment.length);
+    rewriteTail(file, fileSeed(segment.header.number), lastRun, segment.length);
+  } finally {
+    file.close();
+  }
+}
+
+function removeSegment(disk: Disk, directory: string, segment: Segment): void {
+  if (disk.status(segment.path) !== null) disk.unlink(segment.path);
+  const hint = hintPath(directory, segment.header.number);
+  if (disk.status(hint) !== null) disk.unlink(hint);
+  disk.syncDirectory(directory);
+}
+
+function writeHint(
+  disk: Disk,
+  input: StoreKeysAndPaths,
+  segment: Segment,
+  entries: HintEntries,
+): void {
+  const { keyId, number } = segment.header;
+  const identity = { keyId, number, length: segment.length, lastMac: segment.lastMac };
+  const data = withSegmentMac(input.primitives, input.keys, segment.header, (mac) =>
+    encodeHint(identity, entries, mac),
+  );
+  disk.replaceFile(hintPath(input.directory, number), data);
+}

@@ -1,0 +1,101 @@
+/**
+ * Reads a store's control records without a key. A node that lost its sidecar needs them, because
+ * they contain the wrapped keys in plaintext records. The result is not trustworthy: checksums only
+ * detect accidental damage. The caller must open the store with the unwrapped keys, which verifies
+ * every MAC, and compare. Changes nothing on disk. Format: docs/formats/sidecar.md.
+ * @module
+ */
+import { ByteReader } from "../../../../base/bytes.ts";
+import { StrongroomError } from "../../../../base/errors.ts";
+import type { Disk } from "../../../../base/ports.ts";
+import {
+  type ControlRecord,
+  checkRecord,
+  kindCommit,
+  kindControl,
+  readControl,
+} from "../../../../formats/codec/record.ts";
+import { fileSeed } from "../../../../formats/files/framing.ts";
+import { manifestBytesMax, readUnverified } from "../../../../formats/files/manifest.ts";
+import { FrameScanner } from "../../../../formats/files/scanner.ts";
+import { manifestKind, manifestPath, segmentPath } from "../format/file-names.ts";
+import { decodeManifestEntries, type ManifestState } from "../format/manifest.ts";
+
+export interface Salvaged {
+  /** The cluster id in the manifest, 16 bytes. */
+  readonly cluster: Buffer;
+  /** The newest version of each row, without deleted rows. */
+  readonly controls: readonly ControlRecord[];
+}
+
+function manifestEntries(disk: Disk, directory: string): readonly Buffer[] | null {
+  const path = manifestPath(directory);
+  const status = disk.status(path);
+  if (status === null) return null;
+  if (status.kind !== "file" || status.bytes > manifestBytesMax)
+    throw new StrongroomError(
+      "FILE_MANIFEST_DAMAGED",
+      `${path} is too large or not a regular file`,
+    );
+  return readUnverified(manifestKind, disk.readFile(path), path);
+}
+
+/**
+ * Returns the cluster id in the store's manifest, or null if there is no manifest yet.
+ * @throws FILE_MANIFEST_DAMAGED, FORMAT_*.
+ */
+export function clusterOfStore(disk: Disk, directory: string): Buffer | null {
+  const first = manifestEntries(disk, directory)?.[0];
+  return first === undefined ? null : Buffer.from(new ByteReader(first).bytes(16));
+}
+
+/**
+ * @returns null if nothing was ever written to the store.
+ * @throws STORE_FILE_MISSING, FILE_*, FORMAT_*.
+ */
+export function salvageControls(disk: Disk, directory: string): Salvaged | null {
+  const entries = manifestEntries(disk, directory);
+  const first = entries?.[0];
+  if (entries === null || first === undefined) return null;
+  const cluster = Buffer.from(new ByteReader(first).bytes(16));
+  const state = decodeManifestEntries(entries);
+  const newest = new Map<string, ControlRecord>();
+  for (const segment of state.segments)
+    for (const record of controlsOf(disk, directory, segment)) {
+      const name = `${record.table}:${record.key.toString("latin1")}`;
+      const known = newest.get(name);
+      if (known === undefined || known.sequence < record.sequence) newest.set(name, record);
+    }
+  return { cluster, controls: [...newest.values()].filter(({ deleted }) => !deleted) };
+}
+
+/** Reads the control records of committed runs. Recovery ignores other runs, too. */
+function controlsOf(
+  disk: Disk,
+  directory: string,
+  { number, keyId, closed, length }: ManifestState["segments"][number],
+): ControlRecord[] {
+  const path = segmentPath(directory, number);
+  if (disk.status(path) === null) throw new StrongroomError("STORE_FILE_MISSING", path);
+  const committed: ControlRecord[] = [];
+  let run: ControlRecord[] = [];
+  const file = disk.open(path, { mode: "read" });
+  try {
+    const end = closed ? length : file.size();
+    const scanner = new FrameScanner(file, { seed: fileSeed(number), end });
+    while (scanner.next()) {
+      const { buffer, bodyAt, bodyLength } = scanner;
+      const kind = checkRecord(buffer, bodyAt, bodyLength, keyId !== 0);
+      if (kind === kindControl) {
+        const body = Buffer.from(buffer.subarray(bodyAt, bodyAt + bodyLength));
+        run.push(readControl(body, 0, bodyLength));
+      } else if (kind === kindCommit) {
+        for (const record of run) committed.push(record);
+        run = [];
+      }
+    }
+  } finally {
+    file.close();
+  }
+  return committed;
+}

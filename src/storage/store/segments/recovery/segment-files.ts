@@ -1,0 +1,73 @@
+/**
+ * Reads the header and the hint of a segment that the manifest lists, and verifies their MACs.
+ * Recovery and verification share this code, so they accept the same files.
+ * @module
+ */
+import type { Disk } from "../../../../base/ports.ts";
+import { readHeaderBlock } from "../../../../formats/files/header.ts";
+import type { SealedPlace } from "../../../../formats/sealed/place.ts";
+import type { Primitives } from "../../../../platform/crypto/primitives.ts";
+import { isSystemError } from "../../../../platform/disk/path-errors.ts";
+import type { StorageKeys } from "../../store.ts";
+import { hintPath } from "../format/file-names.ts";
+import {
+  checkHeaderMac,
+  decodeSegmentHeader,
+  type ReadHeader,
+  type SegmentHeader,
+} from "../format/header.ts";
+import { type DecodedHint, decodeHint } from "../format/hint.ts";
+import { withSegmentMac } from "../format/segment-keys.ts";
+
+export interface StoreFiles {
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly place: SealedPlace;
+  readonly primitives: Primitives;
+  readonly keys: StorageKeys;
+}
+
+/** @throws CRYPTO_KEY_UNKNOWN, and the errors of `decodeSegmentHeader` and `checkHeaderMac`. */
+export function readSegmentHeader(source: StoreFiles, number: number, path: string): ReadHeader {
+  const { disk, place, primitives, keys } = source;
+  const read = decodeSegmentHeader(place, number, readHeaderBlock(disk, path), path);
+  withSegmentMac(primitives, keys, read.header, (mac) => checkHeaderMac(place, read, mac, path));
+  return read;
+}
+
+/** A closed segment as listed in the manifest. */
+export interface ClosedSegment {
+  readonly header: SegmentHeader;
+  readonly path: string;
+  readonly length: number;
+  readonly lastMac: Buffer;
+}
+
+/** Returns null if the disk cannot read the whole file. */
+function readIfWhole(disk: Disk, path: string): Buffer | null {
+  try {
+    return disk.readFile(path);
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    return null;
+  }
+}
+
+/** @returns null unless there is a complete and authentic hint of this segment. */
+export function readHint(source: StoreFiles, segment: ClosedSegment): DecodedHint | null {
+  const { disk, directory, primitives, keys } = source;
+  const { header, length, lastMac } = segment;
+  const { keyId, number } = header;
+  const path = hintPath(directory, number);
+  if (disk.status(path)?.kind !== "file") return null;
+  const data = readIfWhole(disk, path);
+  if (data === null) return null;
+  const file = disk.open(segment.path, { mode: "read" });
+  try {
+    return withSegmentMac(primitives, keys, header, (mac) =>
+      decodeHint({ keyId, number, length, lastMac }, data, mac, file),
+    );
+  } finally {
+    file.close();
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * The store's state on the main thread: segments, index, control records, and the number of dead
+ * bytes in each segment.
+ * @module
+ */
+
+import { assert } from "../../../../base/assert.ts";
+import { readSafe64 } from "../../../../base/bytes.ts";
+import {
+  expireAtAt,
+  keyspaceAt,
+  kindControl,
+  physicalAt,
+  readControl,
+  roleAt,
+  sequenceAt,
+} from "../../../../formats/codec/record.ts";
+import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
+import type { SegmentHeader } from "../format/header.ts";
+import type { DecodedHint } from "../format/hint.ts";
+import { IndexCursor } from "../index/cursor.ts";
+import { expirySeconds, flagsOf, RecordIndex } from "../index/record-index.ts";
+import { Controls } from "./control-records.ts";
+import { loadRecords, SegmentRecords } from "./load-hints.ts";
+
+export interface Segment {
+  readonly header: SegmentHeader;
+  readonly headerMac: Buffer;
+  readonly path: string;
+  closed: boolean;
+  /** File size in bytes, including header and padding. */
+  length: number;
+  lastMac: Buffer;
+  /** Number of puts, tombstones and control records. */
+  records: number;
+  /** Bytes of all frames, and of those that are no longer needed. */
+  recordBytes: number;
+  deadBytes: number;
+  /**
+   * Why the segment is in quarantine, or null. It is not compacted then, so that nothing is lost.
+   */
+  damage: string | null;
+  /**
+   * True once its replacement is durable. The manifest no longer lists it, but reads may still use
+   * it.
+   */
+  leaving: boolean;
+}
+
+export interface LoadedSegment {
+  readonly segment: Segment;
+  readonly hint: DecodedHint;
+}
+
+export class StoreState {
+  readonly segments = new Map<number, Segment>();
+  readonly index: RecordIndex;
+  readonly controls = new Controls();
+  /** Sequence number of the next record; higher than any on disk. */
+  nextSequence = 1;
+  private readonly dropSweep: IndexCursor;
+
+  constructor(loading: boolean) {
+    this.index = new RecordIndex(loading);
+    this.dropSweep = new IndexCursor(this.index);
+  }
+
+  /** Size of all segment files in bytes. */
+  get bytes(): number {
+    let sum = 0;
+    for (const { length } of this.segments.values()) sum += length;
+    return sum;
+  }
+
+  segment(number: number): Segment {
+    const segment = this.segments.get(number);
+    assert(segment !== undefined, "a place in a segment that does not exist");
+    return segment;
+  }
+
+  /** Marks a record with a body of `length` bytes as dead. */
+  markDead(segment: number, length: number): void {
+    this.segment(segment).deadBytes += frameHeaderBytes + length;
+  }
+
+  /** Marks the record as dead that the last change of the index has replaced. */
+  markReplacedDead(): void {
+    const { dead } = this.index;
+    if (dead.segment !== 0) this.markDead(dead.segment, dead.length);
+  }
+
+  private count(segment: Segment, length: number): void {
+    segment.records++;
+    segment.recordBytes += frameHeaderBytes + length;
+  }
+
+  /** Adds the records of loaded segments. */
+  load(all: readonly LoadedSegment[]): void {
+    const read = all.map(({ segment, hint }) => {
+      return new SegmentRecords(hint.entries, segment.header.number);
+    });
+    loadRecords(this.index, read, (segment, length) => this.markDead(segment, length));
+    for (const [at, { segment, hint }] of all.entries()) {
+      const { bytes, sequence } = read[at] as SegmentRecords;
+      segment.records += hint.records;
+      segment.recordBytes += bytes;
+      this.nextSequence = Math.max(this.nextSequence, sequence + 1);
+      for (const { offset, length, body } of hint.controls)
+        this.placeControl(segment, body, 0, length, offset);
+    }
+  }
+
+  /** Ends loading. From now on tombstones without older copies count as dead. */
+  finishLoading(): void {
+    this.index.finishLoading();
+    new IndexCursor(this.index).walk(Number.POSITIVE_INFINITY, (_words, at, shard) => {
+      this.index.use(shard, at);
+      if (this.index.droppable) this.markDead(this.index.segment, this.index.length);
+      return false;
+    });
+  }
+
+  /** Indexes a record of a run. Its body is at `bodyAt` in the run's memory. */
+  placeRecord(segment: Segment, buffer: Buffer, bodyAt: number, offset: number, length: number) {
+    if (buffer[bodyAt] === kindControl) {
+      const end = bodyAt + length;
+      this.placeControl(segment, buffer.subarray(bodyAt, end), 0, length, offset);
+      return;
+    }
+    this.count(segment, length);
+    this.index.place(
+      buffer,
+      bodyAt + physicalAt,
+      segment.header.number,
+      offset,
+      length,
+      buffer.readUInt32BE(bodyAt + keyspaceAt),
+      flagsOf(buffer[bodyAt] as number, buffer[bodyAt + roleAt] as number),
+      expirySeconds(readSafe64(buffer, bodyAt + expireAtAt)),
+      readSafe64(buffer, bodyAt + sequenceAt),
+    );
+    this.markReplacedDead();
+  }
+
+  /** Accounts for a record that the addon has indexed. @param deadSegment - 0: it replaced none. */
+  indexed(segment: Segment, length: number, deadSegment: number, deadLength: number): void {
+    this.count(segment, length);
+    if (deadSegment !== 0) this.markDead(deadSegment, deadLength);
+  }
+
+  private placeControl(
+    segment: Segment,
+    body: Buffer,
+    at: number,
+    length: number,
+    offset: number,
+  ): void {
+    const record = readControl(body, at, length);
+    if (record.sequence >= this.nextSequence) this.nextSequence = record.sequence + 1;
+    this.count(segment, length);
+    const dead = this.controls.place(record, segment.header.number, offset, length);
+    if (dead !== null) this.markDead(dead.segment, dead.length);
+  }
+
+  dropKeyspace(keyspace: number): void {
+    const { keyspaceCounts } = this.index;
+    if (keyspaceCounts.dropped.has(keyspace)) return;
+    keyspaceCounts.dropped.add(keyspace);
+    keyspaceCounts.sweeping = true;
+    // Start over, so that the walk visits every slot after this drop.
+    this.dropSweep.restart();
+  }
+
+  /** Forgets dropped keyspaces whose last record on disk was deleted. */
+  forgetDropped(): void {
+    const { keyspaceCounts } = this.index;
+    for (const keyspace of keyspaceCounts.dropped) keyspaceCounts.forget(keyspace);
+  }
+
+  /** Removes slots of dropped keyspaces from the index. @returns True once none is left. */
+  sweepDropped(slotsMax: number): boolean {
+    const { index } = this;
+    if (!index.keyspaceCounts.sweeping) return true;
+    const finished = this.dropSweep.walk(slotsMax, (_words, at, shard) => {
+      index.use(shard, at);
+      if (!index.keyspaceCounts.dropped.has(index.keyspace)) return false;
+      if (index.placed && !index.droppable) this.markDead(index.segment, index.length);
+      index.evict();
+      return true;
+    });
+    if (!finished) return false;
+    index.keyspaceCounts.sweeping = false;
+    this.forgetDropped();
+    return true;
+  }
+}

@@ -1,0 +1,395 @@
+/**
+ * The segment store: index, reader, flusher and compactor behind the Store interface. Opening
+ * changes nothing on disk. `settle` or the first flush repairs what a crash has left.
+ * @module
+ */
+import { assert } from "../../../base/assert.ts";
+import { StrongroomError } from "../../../base/errors.ts";
+import { envelopesMax } from "../../../crypto/envelope.ts";
+import { physicalBytes } from "../../../formats/codec/record.ts";
+import { storagePrefix } from "../../../formats/sealed/place.ts";
+import type {
+  Commit,
+  CommitMeta,
+  ControlRecord,
+  OpenedRecord,
+  RunBuilder,
+  Store,
+  StoreStats,
+  VisitLifetime,
+  VisitRoot,
+} from "../store.ts";
+import { Compactor } from "./compaction/compactor.ts";
+import { RunFlusher } from "./flush/run-flusher.ts";
+import type { StreamedRun } from "./flush/streamed-run.ts";
+import { IndexCursor, randomRoot, scanRecords, scanRoots } from "./index/cursor.ts";
+import type { SegmentStoreOptions } from "./options.ts";
+import { PageCacheWarmer } from "./read/page-cache-warmer.ts";
+import { SegmentReader } from "./read/reader.ts";
+import { finishRecovery } from "./recovery/finish-recovery.ts";
+import { linkStoreFiles, listStoreFiles, type StoreFile } from "./recovery/list-files.ts";
+import { type Recovered, recover } from "./recovery/recover.ts";
+import { type VerifyVisitor, verifySegment } from "./recovery/verify.ts";
+import { ManifestWriter } from "./state/manifest-writer.ts";
+import type { Segment, StoreState } from "./state/store-state.ts";
+import { statsOf } from "./stats.ts";
+import { InlineExecutor, type JobExecutor } from "./worker/jobs.ts";
+import { SegmentRun } from "./worker/run.ts";
+import { RunPool } from "./worker/run-pool.ts";
+
+export const segmentBytesDefault = 64 * 1024 * 1024;
+const runBytesDefault = 1024 * 1024;
+const sweepSlots = 4096;
+
+/** Never changes the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */
+export function openSegmentStore(options: SegmentStoreOptions): SegmentStore {
+  const { disk, directory, place, primitives, keys, requireSealed = false } = options;
+  const { requireCutover = false } = options;
+  const required = { requireSealed, requireCutover };
+  const recovered = recover({ disk, directory, place, primitives, keys, ...required });
+  return new SegmentStore(options, recovered);
+}
+
+export class SegmentStore implements Store {
+  readonly capabilities = { durableControl: true };
+  readonly compactor: Compactor;
+  readonly warmer: PageCacheWarmer;
+  private readonly options: SegmentStoreOptions;
+  private readonly storeState: StoreState;
+  private readonly manifestWriter: ManifestWriter;
+  private readonly flusher: RunFlusher;
+  readonly reader: SegmentReader;
+  private readonly executor: JobExecutor;
+  private readonly compactExecutor: JobExecutor;
+  private readonly expiry: IndexCursor;
+  private readonly runs: RunPool;
+  /** Streams of the runs that are written while they are being filled. */
+  private readonly streams = new Map<SegmentRun, StreamedRun>();
+  private recovered: Recovered | null;
+  private queue: Promise<unknown> = Promise.resolve();
+  private sweeping: Promise<void> | null = null;
+  private closing: Promise<void> | null = null;
+
+  constructor(options: SegmentStoreOptions, recovered: Recovered) {
+    const { disk, primitives, keys, place, scheduler, random, directory } = options;
+    this.options = options;
+    this.recovered = recovered;
+    this.runs = new RunPool(disk, options.runBytes ?? runBytesDefault);
+    this.storeState = recovered.storeState;
+    this.executor = options.executor ?? new InlineExecutor(disk, primitives);
+    this.compactExecutor = options.compactExecutor ?? new InlineExecutor(disk, primitives);
+    const flushed = (): number => this.flusher.flushedBytes;
+    this.warmer = new PageCacheWarmer(
+      this.compactExecutor,
+      this.storeState,
+      flushed,
+      options.memoryBytes,
+    );
+    this.reader = new SegmentReader(disk, primitives, keys, storagePrefix(place), this.warmer);
+    this.expiry = new IndexCursor(this.storeState.index);
+    const input = { directory, place, primitives, keys, scheduler, random };
+    this.manifestWriter = new ManifestWriter(
+      { ...input, disk },
+      this.storeState,
+      recovered.manifest,
+    );
+    const durable = { commit: recovered.durable, mac: recovered.durableMac };
+    this.flusher = new RunFlusher(
+      {
+        ...input,
+        executor: this.executor,
+        segmentBytes: options.segmentBytes ?? segmentBytesDefault,
+        sealsMax: options.sealsMax ?? envelopesMax,
+        compress: options.compress ?? false,
+        warmer: this.warmer,
+      },
+      this.storeState,
+      this.manifestWriter,
+      durable,
+    );
+    this.compactor = new Compactor(
+      { ...input, executor: this.compactExecutor, options: options.compactor ?? {} },
+      {
+        storeState: this.storeState,
+        manifestWriter: this.manifestWriter,
+        flusher: this.flusher,
+        reader: this.reader,
+        warmer: this.warmer,
+      },
+      () => this.rotate(),
+    );
+  }
+
+  get durable(): Commit {
+    return this.flusher.durable;
+  }
+
+  get(physical: Uint8Array, at: number): OpenedRecord | null {
+    const { index } = this.storeState;
+    if (!index.find(physical, at) || !index.readable) return null;
+    const segment = this.storeState.segment(index.segment);
+    return this.reader.read(segment, index.offset, index.length, physical, at);
+  }
+
+  prefetch(physicals: Uint8Array, count: number): void {
+    const { index } = this.storeState;
+    index.cachePrefetch(physicals, 0, physicalBytes, count);
+    this.reader.beginAhead();
+    for (let n = 0; n < count; n++) {
+      if (!index.find(physicals, n * physicalBytes) || !index.readable) continue;
+      const segment = this.storeState.segment(index.segment);
+      this.reader.expect(segment, index.offset, index.length);
+    }
+    this.reader.readAhead();
+  }
+
+  has(physical: Uint8Array, at: number): boolean {
+    return this.storeState.index.find(physical, at) && this.storeState.index.readable;
+  }
+
+  onDisk(physical: Uint8Array, at: number): boolean {
+    return this.storeState.index.find(physical, at) && this.storeState.index.placed;
+  }
+
+  count(keyspace: number): number {
+    return this.storeState.index.keyspaceCounts.live(keyspace);
+  }
+
+  expiring(keyspace: number): number {
+    return this.storeState.index.keyspaceCounts.expiring(keyspace);
+  }
+
+  expires(physical: Uint8Array, at: number): boolean {
+    return this.storeState.index.find(physical, at) && this.storeState.index.expiry !== 0;
+  }
+
+  expiryOf(physical: Uint8Array, at: number): number {
+    const { index } = this.storeState;
+    return index.find(physical, at) && index.readable ? index.expiry : -1;
+  }
+
+  isCollection(physical: Uint8Array, at: number): boolean {
+    return this.storeState.index.find(physical, at) && this.storeState.index.isCollection;
+  }
+
+  get hasCollections(): boolean {
+    return this.storeState.index.hasCollections;
+  }
+
+  recordsOf(keyspace: number): number {
+    return this.storeState.index.keyspaceCounts.records(keyspace);
+  }
+
+  markPending(physical: Uint8Array, at: number, keyspace: number, exists: boolean): void {
+    this.storeState.index.mark(physical, at, keyspace, exists);
+  }
+
+  scan(keyspace: number, cursor: bigint, count: number, visit: VisitRoot): bigint {
+    if (this.storeState.index.keyspaceCounts.dropped.has(keyspace)) return 0n;
+    return scanRoots(this.storeState.index, keyspace, cursor, count, visit);
+  }
+
+  scanRecords(cursor: bigint, count: number, visit: VisitRoot): bigint {
+    return scanRecords(this.storeState.index, cursor, count, visit);
+  }
+
+  random(keyspace: number, draw: number): Buffer | null {
+    return randomRoot(this.storeState.index, keyspace, draw);
+  }
+
+  expired(nowMs: number, slotsMax: number, visit: VisitRoot, alive: VisitLifetime): void {
+    this.expiry.expired(nowMs, slotsMax, visit, alive);
+  }
+
+  dropKeyspace(keyspace: number): void {
+    this.storeState.dropKeyspace(keyspace);
+    this.sweeping ??= this.sweepDropped();
+  }
+
+  private async sweepDropped(): Promise<void> {
+    do await this.options.scheduler.yieldNow();
+    while (this.closing === null && !this.storeState.sweepDropped(sweepSlots));
+    this.sweeping = null;
+  }
+
+  newRun(bytes = 0): RunBuilder {
+    return this.runs.acquire(bytes);
+  }
+
+  discard(run: RunBuilder): void {
+    assert(run instanceof SegmentRun && !run.busy, "a run that is being flushed");
+    void this.discardNow(run);
+  }
+
+  private async discardNow(run: SegmentRun): Promise<void> {
+    const stream = this.streams.get(run);
+    run.busy = true;
+    // The writer may still be using the run's memory.
+    if (stream !== undefined) await this.flusher.drop(stream);
+    run.buffer.fill(0, 0, run.bytes);
+    this.endStream(run);
+    this.runs.release(run);
+  }
+
+  private endStream(run: SegmentRun): void {
+    this.streams.get(run)?.end();
+    this.streams.delete(run);
+    run.streamed = false;
+  }
+
+  advance(run: RunBuilder): void {
+    assert(run instanceof SegmentRun && !run.busy, "a run of another store, or one in flight");
+    const idle = this.closing !== null || this.recovered !== null;
+    if (idle || this.flusher.failure !== null) return;
+    let stream = this.streams.get(run);
+    if (stream === undefined) {
+      // The stream blocks later flushes until it is flushed or discarded.
+      stream = this.flusher.stream(run, this.queue);
+      this.queue = this.queue.then(() => stream?.ended);
+      this.streams.set(run, stream);
+      run.streamed = true;
+    }
+    stream.advance();
+  }
+
+  /** Repairs what a crash has left. This is the first change on disk after a start. */
+  settle(): Promise<void> {
+    return this.manifestWriter.exclusive(async () => {
+      const { recovered } = this;
+      if (recovered === null) return;
+      finishRecovery(this.options.disk, this.options, this.manifestWriter, recovered);
+      this.recovered = null;
+    });
+  }
+
+  flush(run: RunBuilder, commit: CommitMeta): Promise<void> {
+    assert(run instanceof SegmentRun && !run.busy, "a run of another store, or one in flight");
+    if (this.closing !== null) return Promise.reject(new StrongroomError("STORE_CLOSED"));
+    run.busy = true;
+    const stream = this.streams.get(run);
+    const turn = stream?.turn ?? this.queue;
+    const result = turn.then(() => this.flushNow(run, commit, stream ?? null));
+    if (stream === undefined) this.queue = result.catch(() => {});
+    return result;
+  }
+
+  private async flushNow(run: SegmentRun, commit: CommitMeta, stream: StreamedRun | null) {
+    try {
+      if (this.recovered !== null) await this.settle();
+      await this.flusher.flush(run, commit, stream);
+    } finally {
+      run.busy = false;
+      this.endStream(run);
+    }
+    this.runs.release(run);
+    this.compactor.wake();
+  }
+
+  /** Closes the open segment. The next run starts a new one under the key active then. */
+  async rotate(): Promise<void> {
+    const result = this.queue.then(async () => {
+      if (this.recovered !== null) await this.settle();
+      await this.flusher.closeOpenSegment();
+    });
+    this.queue = result.catch(() => {});
+    return result;
+  }
+
+  /** Durably forbids unencrypted segments. Must finish before the sidecar records the cutover. */
+  cutover(): Promise<void> {
+    const result = this.queue.then(async () => {
+      if (this.recovered !== null) await this.settle();
+      await this.flusher.cutover();
+    });
+    this.queue = result.catch(() => {});
+    return result;
+  }
+
+  /**
+   * Creates hard links to all files of the store in an empty directory, which is then a store with
+   * exactly the returned commit.
+   */
+  linkFiles(directory: string): Promise<Commit> {
+    const result = this.queue.then(async () => {
+      if (this.recovered !== null) await this.settle();
+      await this.flusher.closeAll(() => linkStoreFiles(this.options, this.storeState, directory));
+      return this.durable;
+    });
+    this.queue = result.catch(() => {});
+    return result;
+  }
+
+  /** Resolves when no file is being deleted in the background. */
+  removed(): Promise<void> {
+    return this.manifestWriter.removed();
+  }
+
+  controls(): Iterable<ControlRecord> {
+    return this.storeState.controls.live();
+  }
+
+  /** Lists the files and their key ids. Files still being written get theirs from memory. */
+  async files(): Promise<StoreFile[]> {
+    const { disk, directory, scheduler } = this.options;
+    const known = (number: number) => this.storeState.segments.get(number)?.header.keyId ?? null;
+    return (await listStoreFiles(disk, directory, scheduler)).map((file) =>
+      file.keyId === null ? { ...file, keyId: known(file.number) } : file,
+    );
+  }
+
+  /** Returns true for a file that this process is still writing, under the active key. */
+  isNew(number: number): boolean {
+    return this.manifestWriter.pending.has(number) || number === this.manifestWriter.nextNumber - 1;
+  }
+
+  /** Key of the segment that runs are written to, or null if there is none. */
+  get openKeyId(): number | null {
+    const number = this.flusher.openNumber;
+    return number === 0 ? null : this.storeState.segment(number).header.keyId;
+  }
+
+  /** Closed segments, oldest first, without those being replaced by a compaction. */
+  closedSegments(): Segment[] {
+    const all = [...this.storeState.segments.values()];
+    return all
+      .filter(({ closed, leaving }) => closed && !leaving)
+      .sort((one, other) => one.header.number - other.header.number);
+  }
+
+  /** Verifies a closed segment; see `verifySegment`. */
+  verify(segment: Segment, visitor: VerifyVisitor): Generator<number, unknown> {
+    const { header, path, length, lastMac } = segment;
+    return verifySegment(this.options, header, path, { length, lastMac }, visitor);
+  }
+
+  /** Number of records sealed and opened, and of failed reads by error code. */
+  get figures(): { sealed: number; opened: number; failures: ReadonlyMap<string, number> } {
+    return { sealed: this.flusher.sealed, ...this.reader.figures };
+  }
+
+  stats(): StoreStats {
+    return statsOf(this.storeState, this.flusher, this.compactor);
+  }
+
+  /** Closes the open segment and the store. Idempotent. */
+  close(): Promise<void> {
+    this.closing ??= this.closeNow();
+    return this.closing;
+  }
+
+  private async closeNow(): Promise<void> {
+    await this.queue;
+    await this.compactor.stop();
+    try {
+      if (this.recovered === null && this.flusher.failure === null)
+        await this.flusher.closeOpenSegment();
+    } finally {
+      await this.sweeping;
+      await this.manifestWriter.removed();
+      await this.warmer.stop();
+      await this.executor.close();
+      await this.compactExecutor.close();
+      this.reader.close();
+    }
+  }
+}

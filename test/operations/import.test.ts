@@ -1,0 +1,166 @@
+// Goal: an application moves from Redis to Strongroom without losing a write, even if the import is
+// killed again and again.
+// Method: random commands on redis-server 7.0 before and during the import. In the end DEBUG DIGEST
+// returns the same on both sides.
+import { readFileSync, statSync, truncateSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { RawClient } from "../differential/client.ts";
+import { randomCommand } from "../differential/generator.ts";
+import { Choices } from "../differential/random.ts";
+import { type Running, startRedis } from "../differential/redis.ts";
+import { readTree } from "../differential/wire.ts";
+import { type Ended, Process, pause, root, Server } from "../support/server.ts";
+
+const program = join(root, "src/bin/strongroom.ts");
+const equalMsMax = 20_000;
+
+const words = (...all: (string | Buffer)[]): Buffer[] => all.map((word) => Buffer.from(word));
+
+let redis: Running;
+let node: Server;
+let source: RawClient;
+let target: RawClient;
+
+beforeAll(async () => {
+  redis = await startRedis();
+  node = await new Server().start();
+  [source, target] = await Promise.all([redis, node].map(({ port }) => RawClient.open(port)));
+  await source.call("CONFIG", "SET", "repl-diskless-sync-delay", "0");
+});
+
+afterAll(async () => {
+  source?.close();
+  target?.close();
+  await redis?.stop();
+  await node?.kill();
+});
+
+function importer(...words: string[]): Process {
+  const to = ["--to", `redis://127.0.0.1:${node.port}`];
+  return new Process([process.execPath, program, "import", ...words, ...to]);
+}
+
+async function completed(...words: string[]): Promise<Ended> {
+  const ended = await importer(...words).ended;
+  expect(ended.status, ended.output).toBe(0);
+  return ended;
+}
+
+async function says(child: Process, text: string): Promise<void> {
+  while (!child.output.includes(text)) {
+    if (!child.alive) throw new Error(`ended without "${text}": ${child.output}`);
+    await pause(20);
+  }
+}
+
+/** Sends random commands to Redis, in two databases. */
+async function write(choices: Choices, count: number): Promise<void> {
+  await source.call("SELECT", choices.of(["0", "5"]));
+  await Promise.all(choices.list(count, () => source.send(randomCommand(choices))));
+}
+
+/** Redis deletes expired keys a moment later, so the digests may differ at first. */
+async function expectEqual(): Promise<void> {
+  const digests = () => Promise.all([source, target].map((one) => one.call("DEBUG", "DIGEST")));
+  const deadline = performance.now() + equalMsMax;
+  let [expected, found] = await digests();
+  while (String(expected) !== String(found) && performance.now() < deadline) {
+    await pause(100);
+    [expected, found] = await digests();
+  }
+  expect(String(found)).toBe(String(expected));
+  expect(String(found)).not.toBe(`+${"0".repeat(40)}\r\n`);
+}
+
+test.each([
+  ["yes", 1],
+  ["no", 2],
+])("import: a Redis under write load moves, diskless %s", async (diskless, seed) => {
+  const choices = new Choices(seed);
+  const url = `redis://127.0.0.1:${redis.port}`;
+  await source.call("FLUSHALL");
+  await source.call("CONFIG", "SET", "repl-diskless-sync", diskless);
+  await write(choices, 5000);
+  let isWriting = true;
+  const writing = (async () => {
+    while (isWriting) {
+      await write(choices, 50);
+      await pause(10);
+    }
+  })();
+  let following = importer(url, "--flush");
+  await says(following, "follows the source");
+  for (let kills = 0; kills < 3; kills++) {
+    await pause(choices.below(1500));
+    following.signal("SIGKILL");
+    await following.ended;
+    following = importer(url);
+    await says(following, "following the source");
+  }
+  isWriting = false;
+  await writing;
+  await completed(url, "--finish");
+  expect(await following.ended).toMatchObject({ status: 1 });
+  expect(following.output).toContain("IMPORT_TAKEN_OVER");
+  await expectEqual();
+});
+
+test("import: an RDB file arrives, and a truncated one changes nothing", async () => {
+  await source.call("FLUSHALL");
+  await write(new Choices(3), 5000);
+  await source.call("SAVE");
+  const folder = String(await source.call("CONFIG", "GET", "dir"))
+    .split("\r\n")
+    .at(-2) as string;
+  const file = join(folder, "dump.rdb");
+  await target.call("SET", "a", "1");
+  const refused = await importer(file).ended;
+  expect(refused.output).toContain("IMPORT_TARGET_FILLED");
+  await completed(file, "--flush");
+  await expectEqual();
+  const before = String(await target.call("DEBUG", "DIGEST"));
+  truncateSync(file, statSync(file).size >> 1);
+  const damaged = await importer(file, "--flush").ended;
+  expect(damaged).toMatchObject({ status: 1 });
+  expect(damaged.output).toContain("IMPORT_DATA_DAMAGED");
+  expect(String(await target.call("DEBUG", "DIGEST"))).toBe(before);
+});
+
+test("import: a password in an address is soon hidden, and in no output", async () => {
+  await source.call("CONFIG", "SET", "requirepass", "visible");
+  const child = importer(`redis://:visible@127.0.0.1:${redis.port}`, "--flush");
+  await says(child, "follows the source");
+  const shown = readFileSync(`/proc/${child.child.pid}/cmdline`, "latin1");
+  child.signal("SIGINT");
+  expect(await child.ended).toMatchObject({ status: 1 });
+  await source.call("CONFIG", "SET", "requirepass", "");
+  expect(child.output).toContain("IMPORT_INTERRUPTED");
+  expect(shown + child.output).not.toContain("visible");
+});
+
+test("import: MIGRATE moves keys of every type in both directions", async () => {
+  const choices = new Choices(4);
+  await Promise.all([source.call("FLUSHALL"), target.call("FLUSHALL")]);
+  await source.call("SELECT", "0");
+  await Promise.all(choices.list(3000, () => source.send(randomCommand(choices))));
+  const keys = readTree(await source.call("KEYS", "*"));
+  if (typeof keys === "string") throw new Error(keys);
+  const names = keys.items.map((key) => Buffer.from(String(key).slice(1), "latin1"));
+  // The others could expire during the test.
+  for (const name of names) await source.send(words("PERSIST", name));
+  await source.call("SET", "with an expiry", "1", "PX", "5000000");
+  names.push(Buffer.from("with an expiry"));
+  const digests = async (client: RawClient): Promise<string> =>
+    String(await client.send(words("DEBUG", "DIGEST-VALUE", ...names)));
+  const expected = await digests(source);
+  const move = async (from: RawClient, to: number): Promise<void> => {
+    const options = ["127.0.0.1", `${to}`, "", "0", "20000", "KEYS"];
+    expect(String(await from.send(words("MIGRATE", ...options, ...names)))).toBe("+OK\r\n");
+    expect(String(await from.call("DBSIZE"))).toBe(":0\r\n");
+  };
+  await move(source, node.port);
+  expect(await digests(target)).toBe(expected);
+  await move(target, redis.port);
+  expect(await digests(source)).toBe(expected);
+});
