@@ -83,7 +83,7 @@ async function inTurns(
   beside: readonly string[],
   chosen: readonly Load[],
 ): Promise<void> {
-  const filled = loads.includes(chosen[0] as Load);
+  const filled = loads.includes(chosen[0]);
   const data = filled ? `${keys.toLocaleString("en")} keys of 1 KiB` : "collections";
   print(`\n${data}, 50 clients, in turns, ${rounds} rounds`);
   // Per load: the requests per second of each turn, by server name.
@@ -104,7 +104,7 @@ async function inTurns(
         const taken = await takeTurns(order, load, keys, seconds / rounds);
         for (const [at, { name }] of order.entries()) {
           const before = turns[n]?.get(name) ?? [];
-          turns[n]?.set(name, [...before, ...(taken[at] as number[])]);
+          turns[n]?.set(name, [...before, ...taken[at]]);
         }
         if (round === rounds - 1) printTurns(load, turns[n] ?? new Map());
       }

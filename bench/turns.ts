@@ -52,7 +52,7 @@ function shuffled(count: number): number[] {
   const order = Array.from({ length: count }, (_, n) => n);
   for (let n = count - 1; n > 0; n--) {
     const other = Math.floor(Math.random() * (n + 1));
-    [order[n], order[other]] = [order[other] as number, order[n] as number];
+    [order[n], order[other]] = [order[other], order[n]];
   }
   return order;
 }
@@ -85,7 +85,7 @@ export async function takeTurns(
     for (const server of servers) clients.push(await startStopped(server, load, keys));
     for (const end = performance.now() + seconds * 1000; performance.now() < end; )
       for (const n of shuffled(servers.length)) {
-        const server = servers[n] as Server;
+        const server = servers[n];
         const before = await performed(server);
         clients[n]?.kill("SIGCONT");
         const begin = performance.now();
@@ -103,12 +103,11 @@ export async function takeTurns(
 
 /** @param others - Turns of the other server in the same rounds. */
 export function standing(turns: readonly number[], others: readonly number[]): Standing {
-  const ratios = turns.map((rate, n) => rate / (others[n] as number)).sort((a, b) => a - b);
+  const ratios = turns.map((rate, n) => rate / others[n]).sort((a, b) => a - b);
   const count = ratios.length;
   // Ranks of the binomial distribution, with the normal approximation.
   const reach = (1.96 * Math.sqrt(count)) / 2;
-  const at = (rank: number): number =>
-    ratios[Math.min(count - 1, Math.max(0, Math.round(rank)))] as number;
+  const at = (rank: number): number => ratios[Math.min(count - 1, Math.max(0, Math.round(rank)))];
   const middle = (count - 1) / 2;
   return {
     rate: turns.reduce((sum, rate) => sum + rate, 0) / count,

@@ -22,7 +22,7 @@ function items(tree: Tree | undefined): Tree[] {
 function fieldsOf(tree: Tree | undefined): Fields {
   const found = new Map<string, Tree>();
   const all = items(tree);
-  for (let i = 0; i < all.length; i += 2) found.set(textOf(all[i]), all[i + 1] as Tree);
+  for (let i = 0; i < all.length; i += 2) found.set(textOf(all[i]), all[i + 1]);
   return found;
 }
 

@@ -31,7 +31,7 @@ export function renderErrors(table: Readonly<Record<string, Row>>): string {
   const sections = Object.keys(table)
     .sort()
     .map((code) => {
-      const row = table[code] as Row;
+      const row = table[code];
       return [
         `## ${code}`,
         "",

@@ -184,8 +184,8 @@ export function putU32(buffer: Uint8Array, value: number, at: number): void {
 
 /** Reads a big-endian u32. The caller has checked the bounds. */
 export function getU32(buffer: Uint8Array, at: number): number {
-  const upper = ((buffer[at] as number) << 16) | ((buffer[at + 1] as number) << 8);
-  return ((upper | (buffer[at + 2] as number)) * 0x100 + (buffer[at + 3] as number)) >>> 0;
+  const upper = (buffer[at] << 16) | (buffer[at + 1] << 8);
+  return ((upper | buffer[at + 2]) * 0x100 + buffer[at + 3]) >>> 0;
 }
 
 /** Writes a safe integer as a big-endian u64. The caller has checked the bounds. */

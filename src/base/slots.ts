@@ -45,7 +45,7 @@ export function parseSlots(text: string): Uint8Array {
 }
 
 export function union(one: Uint8Array, other: Uint8Array): Uint8Array {
-  return one.map((flag, slot) => flag | (other[slot] as number));
+  return one.map((flag, slot) => flag | other[slot]);
 }
 
 export function difference(one: Uint8Array, other: Uint8Array): Uint8Array {

@@ -158,7 +158,7 @@ test("membership: a rotation reaches every node, and a new one", async () => {
   const cluster = new TestCluster();
   const providers = ["a", "b", "c"].map(() => new Providers());
   const open = (at: number) =>
-    cluster.open("abc"[at] as string, { keks: ["test:a"] }, { openKek: providers[at]!.open });
+    cluster.open("abc"[at], { keks: ["test:a"] }, { openKek: providers[at]!.open });
   const nodes = await Promise.all([0, 1, 2].map(open));
   const leader = await leaderOf(nodes);
   const { keyId } = await leader.node.keys.rotate(fresh(), "storage", 0);
@@ -179,8 +179,7 @@ test("membership: every node accepts key operations, and the leader runs them on
   const cluster = new TestCluster();
   const providers = ["a", "b", "c"].map(() => new Providers());
   const keks = ["test:a", "test:b"];
-  const open = (at: number) =>
-    cluster.open("abc"[at] as string, { keks }, { openKek: providers[at]!.open });
+  const open = (at: number) => cluster.open("abc"[at], { keks }, { openKek: providers[at]!.open });
   const nodes = await Promise.all([0, 1, 2].map(open));
   const leader = await leaderOf(nodes);
   const others = nodes.filter((one) => one !== leader);
@@ -193,7 +192,7 @@ test("membership: every node accepts key operations, and the leader runs them on
   });
   await expect(one.retire(fresh(), keyId)).rejects.toMatchObject({ code: "CONTROL_KEY_ACTIVE" });
   await until(() => one.capability().localEpochs[keyId] !== undefined);
-  const epoch = one.capability().localEpochs[keyId] as number;
+  const epoch = one.capability().localEpochs[keyId];
   await one.registerWriter(fresh());
   expect(one.capability().localEpochs[keyId]).toBe(epoch + 1);
   // The operator learns which node cannot use its KEK.

@@ -10,7 +10,7 @@ function handovers(count: number, machines: readonly string[], dead = ""): strin
       const names = { incarnation: `${group}-${n}`, peerAddress: `${host}:${group}${n}` };
       return { ...names, alive: host !== dead } as Member;
     });
-    return { group, members, leader: members[0] as Member, spread: new LeaderSpread() };
+    return { group, members, leader: members[0], spread: new LeaderSpread() };
   });
   const done: string[] = [];
   for (let nowMs = 0; nowMs < 3_600_000; nowMs += 1000) {

@@ -4,7 +4,7 @@
 // leaderships, and kills and restarts nodes, at random moments of a seeded sequence.
 import { expect, test } from "vitest";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";
-import { type TestNode, until } from "../node/testing/harness.ts";
+import { until } from "../node/testing/harness.ts";
 import { chooser } from "../platform/testing/chooser.ts";
 import { type Fate, push } from "./testing/clients.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
@@ -41,7 +41,7 @@ for (const seed of [1, 2])
     const client = async (id: number): Promise<void> => {
       for (let n = 0; !ends; n++) {
         const token = `${id}-${n}`;
-        const node = nodes[Math.floor(random() * nodes.length)] as TestNode;
+        const node = nodes[Math.floor(random() * nodes.length)];
         fates.set(token, await push(node, `list${id % lists}`, token));
         await pause(Math.floor(random() * 3));
       }
@@ -52,8 +52,8 @@ for (const seed of [1, 2])
       if (random() < 0.7) cluster.depose();
       else {
         const at = Math.floor(random() * nodes.length);
-        await cluster.kill(nodes[at] as TestNode);
-        nodes[at] = await cluster.open(names[at] as string);
+        await cluster.kill(nodes[at]);
+        nodes[at] = await cluster.open(names[at]);
       }
     }
     ends = true;

@@ -123,7 +123,7 @@ export class RedisClient {
 
   /** Sends a command and returns its reply, unless that is an error. */
   async call(...words: Word[]): Promise<Value> {
-    const value = (await this.exchange([words]))[0] as Value;
+    const value = (await this.exchange([words]))[0];
     if (value instanceof ReplyError) throw sideError(this.side, `${words[0]}: ${replyText(value)}`);
     return value;
   }
@@ -146,7 +146,7 @@ export class RedisClient {
 
   private add(words: readonly Word[]): void {
     this.requests.add(words);
-    this.names.push(words[0] as Word);
+    this.names.push(words[0]);
     this.sent++;
     if (this.requests.length >= sendBytes) this.flush();
     else if (!this.isScheduled) {

@@ -91,7 +91,7 @@ async function lives(seed: number, mutation: Mutation, rounds: number): Promise<
       if (refused.includes(coded)) request = "";
       else if (!disk.crashed) throw error;
     }
-    const after = disk.fork((fates[Math.floor(random() * 3)] as (typeof fates)[number])(random));
+    const after = disk.fork(fates[Math.floor(random() * 3)](random));
     // The crashed node keeps running on its own copy of the disk, where every operation fails.
     disk.stopAfter(0);
     void node?.node.close().catch(() => {});

@@ -207,7 +207,7 @@ async function stopAt(at: number): Promise<boolean> {
   } catch (error) {
     if (!disk.crashed) throw error;
   }
-  const fate = fates[at % fates.length] as CrashVariant;
+  const fate = fates[at % fates.length];
   const after = disk.fork(fate);
   disk.stopAfter(0);
   void early.node.close().catch(() => {});

@@ -47,7 +47,7 @@ test("integrity: no entry behind a passed one can be removed", async () => {
   for (let life = 0; life < 3; life++) disk = await live(disk);
   const entries = entriesOf(logOf(disk));
   const bad = 2;
-  const damaged = entries[bad - 1] as Buffer;
+  const damaged = entries[bad - 1];
   damaged.writeUInt8(damaged.readUInt8(damaged.length - 1) ^ 1, damaged.length - 1);
   disk = await withLog(disk, entries);
   const halted = await openTestNode(disk, late);

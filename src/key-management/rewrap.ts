@@ -180,7 +180,7 @@ export class Rewrapping {
     const wraps = await keystore.lend(row.id, (raw) =>
       wrapDek({ keyId: row.id, purpose: row.purpose, raw }, cluster, [kek]),
     );
-    return wraps[0] as Wrap;
+    return wraps[0];
   }
 
   /** @throws KEY_LAST_WRAP unless another KEK has just opened the key. */

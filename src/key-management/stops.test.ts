@@ -143,7 +143,7 @@ test.each(Object.entries(changes))(
       life.stopAfter(n);
       const request = fresh();
       const lived = await live(life, change, request);
-      const fate = fates[n % fates.length] as CrashVariant;
+      const fate = fates[n % fates.length];
       const where = `stop at ${n} of ${operations}, ${JSON.stringify(fate)}`;
       // The crashed node keeps running on its own copy of the disk, where every operation fails.
       await judge(life.fork(fate), change, request, lived).catch((error: Error) => {

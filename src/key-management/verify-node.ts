@@ -178,7 +178,7 @@ class Verification {
     const { applied } = this;
     const exchanged = index === applied.index && !equalBytes(this.logDigest, applied.digest);
     if (broken || exchanged) throw new StrongroomError("LOG_HISTORY_BROKEN", `log entry ${index}`);
-    const code = entry[entryHeaderBytes] as number;
+    const code = entry[entryHeaderBytes];
     if (header.keyId === 0) {
       if (isControlOpcode(code)) this.checkMac(index, code, header, entry);
       this.entries++;

@@ -63,7 +63,7 @@ const noUser = "NOPERM this user does not exist any more";
 /** Strongroom's own errors arrive as `ERR [CODE] detail`. Convert them to StrongroomError. */
 function errorOf(reply: ReplyError): Error {
   const match = /^(?:ERR|EXECABORT .*?:) \[([A-Z_]+)\] (.*)$/s.exec(reply.message);
-  if (match === null || !Object.hasOwn(errorTable, match[1] as string)) return reply;
+  if (match === null || !Object.hasOwn(errorTable, match[1])) return reply;
   return new StrongroomError(match[1] as ErrorCode, match[2]);
 }
 

@@ -79,7 +79,7 @@ async function compare(node: TestNode, oracle: Oracle): Promise<void> {
   );
   expect(wrong).toEqual([]);
   expect(fits.length, "half a command").toBeGreaterThan(0);
-  const state = fits[0] as Map<string, string>;
+  const state = fits[0];
   expect(await node.run("dbsize")).toBe(`:${state.size}\r\n`);
   oracle.take(state);
 }

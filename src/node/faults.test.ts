@@ -224,7 +224,7 @@ test("faults: SCAN finds every key while a flush finishes and entries are reused
   while (!done) {
     await new Promise((turn) => setImmediate(turn));
     if (node.node.status().durableIndex === before) continue;
-    for (let n = 0; n < 40; n++) void node.run("get", old[at++ % old.length] as string);
+    for (let n = 0; n < 40; n++) void node.run("get", old[at++ % old.length]);
     const met = new Set((await scan()).match(/\r\n[kn]\d+/g));
     expect(met.size).toBe(old.length + fresh.length);
   }

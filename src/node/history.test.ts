@@ -82,8 +82,8 @@ test("integrity: repeated, swapped and renumbered entries are refused", async ()
   const { disk, entries } = await threeLives();
   const last = entries.length - 1;
   const swapped = [...entries];
-  [swapped[last - 1], swapped[last]] = [entries[last] as Buffer, entries[last - 1] as Buffer];
-  const repeated = [...entries, entries[last] as Buffer];
+  [swapped[last - 1], swapped[last]] = [entries[last], entries[last - 1]];
+  const repeated = [...entries, entries[last]];
   for (const changed of [swapped, repeated])
     expect(await valueIn(await withLog(disk, changed))).toBe("LOG_HISTORY_BROKEN");
   // The attacker also corrects the digests behind the removed entry.
@@ -106,7 +106,7 @@ test("integrity: the session of a cloned node is refused behind newer entries", 
 
 test("integrity: a log that begins with copied wraps is refused", async () => {
   const { disk, entries } = await threeLives();
-  const first = entries[0] as Buffer;
+  const first = entries[0];
   const bootstrap = bootstrapIn(first);
   if (bootstrap === null) throw new Error("no bootstrap");
   const stamp = stampOf(first.subarray(entryHeaderBytes + 1));

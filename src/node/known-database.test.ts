@@ -162,7 +162,7 @@ test("known: after a crash at any operation of a first start, the next one serve
       () => false,
     );
     if (served && !disk.crashed) break;
-    disk.crash(fates[stop % 2] as CrashVariant);
+    disk.crash(fates[stop % 2]);
     expect(await read(disk), `operation ${stop}`).toMatch(/^\$/);
     for (const folder of ["store", "log", "encryption"]) remove(disk, `/data/${folder}`);
     expect(await read(disk), `operation ${stop}`).toBe("DATA_DIR_EMPTIED");

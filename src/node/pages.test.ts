@@ -17,7 +17,7 @@ import { countPages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
 async function payloadOf(...command: string[]): Promise<Buffer> {
   const node = await openTestNode(new MemoryDisk());
   await node.run(...(command as [string]));
-  const reply = Buffer.from(await node.run("dump", command[1] as string), "latin1");
+  const reply = Buffer.from(await node.run("dump", command[1]), "latin1");
   await node.node.close();
   return reply.subarray(reply.indexOf("\n") + 1, -2);
 }
@@ -171,7 +171,7 @@ async function runUntilCrash(disk: MemoryDisk, steps: readonly Step[]): Promise<
   let done = 0;
   try {
     node = await openTestNode(disk, calm);
-    while (done < steps.length && (await perform(node, steps[done] as Step))) done++;
+    while (done < steps.length && (await perform(node, steps[done]))) done++;
     if (!disk.crashed) await node.node.close();
   } catch (error) {
     // Any operation may report the crash, each with its own error.
@@ -200,7 +200,7 @@ test("pages: none leaks and none is lost after a crash at any moment", async () 
     const disk = fresh.fork({ kind: "kept" });
     disk.stopAfter(stop);
     const done = await runUntilCrash(disk, steps);
-    const after = disk.fork(fates[lives % fates.length] as CrashVariant);
+    const after = disk.fork(fates[lives % fates.length]);
     const again = await openTestNode(after, calm);
     const found = await judge(again, states.slice(done, done + 2));
     problems.push(...found.map((problem) => `${problem}: stop ${stop}, step ${done}`));
@@ -212,7 +212,7 @@ test("pages: none leaks and none is lost after a crash at any moment", async () 
 
 /** A random command on a few keys. Most of them delete, replace or copy collections. */
 function randomStep(random: () => number, payload: Buffer): Step {
-  const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)] as T;
+  const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)];
   const [key, other] = [pick(["a", "b", "c", "d"]), pick(["a", "b", "c", "d"])];
   const from = Math.floor(random() * 150);
   return pick<Step>([
@@ -265,7 +265,7 @@ test.each([1, 2, 3, 4])(
       } catch (error) {
         if (!disk.crashed) throw error;
       }
-      const fate = fates[life % fates.length] as CrashVariant;
+      const fate = fates[life % fates.length];
       const after = disk.fork(fate);
       disk.stopAfter(0);
       void node.node.close().catch(() => {});

@@ -264,13 +264,13 @@ function* edits(root: Json, path = "", whole?: (changed: Json) => Json): Generat
         changed[Number(name)] = value;
         return put(changed);
       };
-      yield* edits(root[Number(name)] as Json, at, list);
+      yield* edits(root[Number(name)], at, list);
       continue;
     }
     const without = copy();
     delete without[name];
     yield [`${at} gone`, put(without)];
-    yield* edits((root as Record<string, Json>)[name] as Json, at, set);
+    yield* edits((root as Record<string, Json>)[name], at, set);
   }
 }
 
@@ -284,7 +284,7 @@ function flipped(text: string): string {
 /** Flips one bit and corrects the CRC of its frame. */
 function editSegment(data: Buffer, number: number, frame: number, at: number): Buffer {
   const changed = Buffer.from(data);
-  changed[at] = (changed[at] as number) ^ 1;
+  changed[at] = changed[at] ^ 1;
   const length = changed.readUInt32BE(frame);
   const numbered = Buffer.alloc(8);
   numbered.writeBigUInt64BE(BigInt(number));
@@ -344,7 +344,7 @@ test("manifest: a manual edit of any byte is refused, with and without a sidecar
   for (let at = 8; at < data.length - 4; at += at < 200 ? 1 : 7)
     for (const lost of at % 8 === 0 ? [false, true] : [false]) {
       const changed = Buffer.from(data);
-      changed[at] = (changed[at] as number) ^ 0x10;
+      changed[at] = changed[at] ^ 0x10;
       changed.writeUInt32BE(crc32(changed.subarray(0, -4)), changed.length - 4);
       const forked = copyOf(disk);
       rewriteFile(forked, manifest, changed);

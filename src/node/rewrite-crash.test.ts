@@ -96,7 +96,7 @@ test("rewrite: resumes after a crash at any operation, and loses nothing", async
     const life = disk.fork({ kind: "kept" });
     life.stopAfter(n);
     const answered = await rewrite(life);
-    const fate = fates[n % fates.length] as CrashVariant;
+    const fate = fates[n % fates.length];
     const where = `stop at ${n} of ${operations}, ${JSON.stringify(fate)}`;
     problems.push(...(await judge(life.fork(fate), answered, where)));
   }

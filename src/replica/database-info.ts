@@ -11,7 +11,7 @@ export function databaseInfo(databases: Databases, { lifetimes }: ExpiryCycle): 
   for (let db = 0; db < databases.databaseCount; db++) {
     const keys = databases.directory.count(db);
     const expires = databases.directory.expiring(db);
-    const lifetimeMs = expires === 0 ? 0 : lifetimes.of(databases.ids[db] as number);
+    const lifetimeMs = expires === 0 ? 0 : lifetimes.of(databases.ids[db]);
     if (keys > 0) found.push({ db, keys, expires, lifetimeMs });
   }
   return found;

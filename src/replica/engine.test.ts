@@ -50,7 +50,7 @@ test("engine: pages stay in memory until writes that rely on them are applied", 
   await test.node.checkpoint();
   const { bytes } = resident;
   const limit = bytes * 0.9;
-  const reply = test.run("hset", "h", texts[0] as string, "value");
+  const reply = test.run("hset", "h", texts[0], "value");
   Object.defineProperty(flusher, "residentMax", { value: limit });
   engine.progressed();
   expect(resident.bytes).toBe(bytes);

@@ -152,7 +152,7 @@ export class GroupEngine implements Engine {
     this.setReadTime();
     const { databases } = this.deps.machine;
     databases.counting = databases.accesses.noting = false;
-    return changesNothing(spec, this.contexts[db] as CommandContext, args);
+    return changesNothing(spec, this.contexts[db], args);
   }
 
   read(
@@ -172,7 +172,7 @@ export class GroupEngine implements Engine {
     databases.accesses.noting = spec.touches !== false;
     const begin = (this.readCount++ & sampleMask) === 0 ? this.deps.clock.monotonicMs() : 0;
     try {
-      spec.run(this.contexts[db] as CommandContext, spec.parse(args), reply);
+      spec.run(this.contexts[db], spec.parse(args), reply);
     } catch (error) {
       throw readError(error);
     } finally {

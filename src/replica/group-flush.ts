@@ -171,7 +171,7 @@ export class GroupFlush implements FlusherDeps {
   private addControls(run: RunBuilder, rows: readonly ControlRow[]): void {
     this.unflushed.push(...rows);
     for (; this.carried < this.unflushed.length; this.carried++) {
-      const { table, deleted, key, value } = this.unflushed[this.carried] as ControlRow;
+      const { table, deleted, key, value } = this.unflushed[this.carried];
       run.control(table, deleted, key, value);
     }
   }

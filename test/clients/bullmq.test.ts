@@ -84,6 +84,6 @@ test("bullmq: all jobs complete although the node is killed", { timeout: 2 * msM
   const order = started.map(({ name }) => name);
   expect(order.lastIndexOf("child")).toBeLessThan(order.lastIndexOf("parent"));
   const times = (await completed()).map((job) => job.processedOn as number).sort((a, b) => a - b);
-  const fastest = times.slice(limiter.max).map((time, n) => time - (times[n] as number));
+  const fastest = times.slice(limiter.max).map((time, n) => time - times[n]);
   expect(Math.min(...fastest)).toBeGreaterThanOrEqual(limiter.duration / 2);
 });

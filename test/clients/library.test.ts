@@ -153,7 +153,7 @@ test("library: commands that need a damaged record fail with its code, others wo
   const bytes = readFileSync(join(store, name));
   // In the middle of the only large record.
   const middle = bytes.length / 2;
-  bytes[middle] = (bytes[middle] as number) ^ 1;
+  bytes[middle] = bytes[middle] ^ 1;
   writeFileSync(join(store, name), bytes);
   const db = await open(where);
   await expect(db.execute("GET", "bad")).rejects.toMatchObject({ code: "STORE_RECORD_DAMAGED" });

@@ -24,12 +24,11 @@ class Scanner {
   /** @param size - Number of bytes received so far. */
   scan(bytes: Buffer, size: number): void {
     while (this.at < size) {
-      const kind = kinds[bytes[this.at] as number] as number;
+      const kind = kinds[bytes[this.at]];
       let next = this.at + 1;
       let count = 0;
       const isNegative = bytes[next] === 45;
-      for (; next < size && bytes[next] !== cr; next++)
-        count = count * 10 + (bytes[next] as number) - 48;
+      for (; next < size && bytes[next] !== cr; next++) count = count * 10 + bytes[next] - 48;
       next += 2;
       if (kind === 2 && !isNegative) next += count + 2;
       if (next > size) return;

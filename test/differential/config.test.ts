@@ -104,7 +104,7 @@ const notShown = new Set(["appendonly", "port", "databases", "appendfsync"]);
 
 test("config: changes are accepted, refused and shown as in Redis", async () => {
   for (const words of changes) {
-    const names = words.filter((_, i) => i % 2 === 0 && !notShown.has(words[i] as string));
+    const names = words.filter((_, i) => i % 2 === 0 && !notShown.has(words[i]));
     const shown = names.flatMap((name) => [name, ...(name in pairs ? [pairs[name]] : [])]);
     const [expected, found] = await Promise.all(
       [redis.client, ours].map(async (client) => {

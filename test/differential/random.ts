@@ -21,7 +21,7 @@ export class Choices {
     return this.below(times) === 0;
   }
   of<T>(items: readonly T[]): T {
-    return items[this.below(items.length)] as T;
+    return items[this.below(items.length)];
   }
   /** An array with `count` results of `make`. */
   list<T>(count: number, make: () => T): T[] {

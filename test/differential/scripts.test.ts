@@ -32,7 +32,7 @@ test.each(seeds(1, 2))(
     const history: Buffer[][] = [];
     while (history.length < 3000) {
       const command = randomCommand(choices);
-      const name = (command[0] as Buffer).toString("latin1");
+      const name = command[0].toString("latin1");
       if (local.test(name) || command.some((part) => /block/i.test(part.toString("latin1"))))
         continue;
       const call = [Buffer.from("EVAL"), Buffer.from(choices.of(sources)), Buffer.from("0")];

@@ -33,7 +33,7 @@ function nextStep(choices: Choices, queue: Queue): Buffer[] {
 export function queueAfter(queue: Queue, args: readonly Buffer[], reply: Buffer): Queue {
   // Almost all commands of a long run are outside of transactions.
   if (queue === null && args[0]?.length !== 5) return null;
-  const command = (args[0] as Buffer).toString("latin1").toLowerCase();
+  const command = args[0].toString("latin1").toLowerCase();
   const text = reply.toString("latin1");
   if (command === "multi" && text.startsWith("+OK")) return [];
   if (command === "discard" && text.startsWith("+OK")) return null;
@@ -75,16 +75,13 @@ export async function judgeTransactions(
   const history: Buffer[][] = [];
   for (let n = 0; n < commands; n++) {
     const at = choices.below(redis.length);
-    const queue = queues[at] as Queue;
+    const queue = queues[at];
     const args = nextStep(choices, queue);
     // After SWAPDB and FLUSHDB, EXEC of Strongroom may fail although no watched key has changed.
     const isMoving = queues.some((queued) => queued?.some(movesDatabases));
     if (nameOf(args) === "watch" ? isMoving : movesDatabases(args) && watching.some(Boolean))
       continue;
-    const [one, other] = await Promise.all([
-      (redis[at] as RawClient).send(args),
-      (node[at] as RawClient).send(args),
-    ]);
+    const [one, other] = await Promise.all([redis[at].send(args), node[at].send(args)]);
     history.push([Buffer.from(`${at}:`), ...args]);
     if (!sameReply(args, one, other, queue ?? []))
       throw new Error(`seed ${seed}:\n${describeDifference(history, one, other)}`);

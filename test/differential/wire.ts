@@ -17,7 +17,7 @@ const aggregates = "*%~>|";
 export function replyEnd(bytes: Buffer, at: number): number {
   const lineEnd = bytes.indexOf("\r\n", at);
   if (lineEnd < 0) return -1;
-  const type = String.fromCharCode(bytes[at] as number);
+  const type = String.fromCharCode(bytes[at]);
   const count = Number(bytes.toString("latin1", at + 1, lineEnd));
   if ("$=!".includes(type) && count >= 0) {
     const end = lineEnd + 2 + count + 2;
@@ -39,7 +39,7 @@ export function readTree(bytes: Buffer): Tree {
   const read = (): Tree => {
     const lineEnd = bytes.indexOf("\r\n", at);
     const head = bytes.toString("latin1", at, lineEnd);
-    const type = head[0] as string;
+    const type = head[0];
     const count = Number(head.slice(1));
     at = lineEnd + 2;
     if ("$=!".includes(type) && count >= 0) {

@@ -45,7 +45,7 @@ test("blocking: kills lose no element and deliver none twice", async () => {
         moved.push((await client.call("BLMOVE", "jobs", "done", "LEFT", "RIGHT", 0)) as string);
       }),
       repeat(async (client) => {
-        taken.push(((await client.call("BLPOP", "none", "tasks", 0)) as string[])[1] as string);
+        taken.push(((await client.call("BLPOP", "none", "tasks", 0)) as string[])[1]);
       }),
     ]).flat();
     const producer = repeat(async (client) => {

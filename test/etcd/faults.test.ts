@@ -78,7 +78,7 @@ async function causeFaults(history: History): Promise<void> {
   const all = faults.flatMap((fault) => Array.from({ length: fault[0] }, () => fault));
   while (performance.now() < endMs && nodes.halted.length === 0) {
     await pause(300 + draw(1500));
-    const [, name, run] = all[draw(all.length)] as (typeof faults)[number];
+    const [, name, run] = all[draw(all.length)];
     nodes.note(name);
     await run(history);
   }

@@ -23,7 +23,7 @@ let etcd: EtcdCluster;
 let raw: GrpcConnection;
 beforeAll(async () => {
   etcd = await EtcdCluster.start();
-  raw = new GrpcConnection(etcd.endpoints[0] as string);
+  raw = new GrpcConnection(etcd.endpoints[0]);
 });
 afterAll(async () => {
   raw.close();
@@ -71,7 +71,7 @@ test("late copies: no transaction has an effect when it arrives again", async ()
   const b = (await open("B")).followAlways();
   while (b.entries.length < 20) await a.append(Buffer.alloc(10, 2));
   const deposed = a.log.deposed();
-  const isolated = isolate((logs[0] as TestLog).network);
+  const isolated = isolate(logs[0].network);
   // The next leader finds an entry behind a gap, and deletes it.
   const stray = new GroupKeys(root).entry(a.entries.length + 2);
   await transact({ success: [{ kind: "put", key: stray, value: Buffer.from([0, 1]) }] });

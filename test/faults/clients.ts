@@ -70,14 +70,14 @@ export class Clients {
     const { choices, hosts, marker } = this.options;
     const { beginUs } = this;
     for (let node = number; this.busy; node++) {
-      const host = hosts[node % hosts.length] as string;
+      const host = hosts[node % hosts.length];
       let client = await this.connect(host);
       while (this.busy && client !== null) {
         const generation = Math.floor((nowUs() - beginUs) / 1000 / objectMs);
         const object = `{${marker}:${kind}:${beginUs}:${generation}}`;
         this.objects.set(object, kind);
         const value = `${marker}-${++this.operations}`;
-        const operation = (kinds[kind] as (typeof kinds)[string])(object, value, choices);
+        const operation = kinds[kind](object, value, choices);
         const outcome = await this.perform(client, number, object, operation);
         if (outcome === "unknown") break;
         if (typeof outcome === "object") {

@@ -67,5 +67,5 @@ const importPattern =
 
 /** All imports of a module, including types and workers (`new URL("./x.ts", import.meta.url)`). */
 export function importsOf(text: string): string[] {
-  return [...withoutComments(text).matchAll(importPattern)].map((match) => match[1] as string);
+  return [...withoutComments(text).matchAll(importPattern)].map((match) => match[1]);
 }

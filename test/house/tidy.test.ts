@@ -91,7 +91,7 @@ test("tidy: links between documents are valid", () => {
     .filter((file) => file.path.endsWith(".md"))
     .flatMap((file) =>
       [...file.text.matchAll(/\]\((?!https?:)([^)#\s]+)/g)]
-        .map((match) => posix.join(posix.dirname(file.path), match[1] as string))
+        .map((match) => posix.join(posix.dirname(file.path), match[1]))
         .filter((path) => !existsSync(posix.join(root, path)))
         .map((path) => `${file.path}: ${path}`),
     );

@@ -68,7 +68,7 @@ export async function checkCaches(
   const clients = readers.map(({ port, readonly }, n) =>
     createClient({
       ...{ url: `redis://127.0.0.1:${port}`, RESP: 3, readonly },
-      clientSideCache: caches[n] as BasicClientSideCache,
+      clientSideCache: caches[n],
     }),
   );
   const plain = createClient({ url: `redis://127.0.0.1:${writerPort}` });

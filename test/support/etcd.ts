@@ -60,7 +60,7 @@ export class EtcdCluster {
   }
 
   startMember(n: number): void {
-    const member = this.members[n] as EtcdMember;
+    const member = this.members[n];
     const { tls } = this.options;
     const client = `${this.scheme}://127.0.0.1:${member.port}`;
     const peers = this.members.map(({ name, peerPort }) => `${name}=http://127.0.0.1:${peerPort}`);
@@ -87,7 +87,7 @@ export class EtcdCluster {
       const channel = new EtcdChannel({ connect, endpoints: [endpoint], tls });
       const deadline = Date.now() + readyMsMax;
       for (;;) {
-        const { process: started } = this.members[n] as EtcdMember;
+        const { process: started } = this.members[n];
         if (started?.alive !== true) throw new Error(`no etcd: ${started?.output}`);
         // A linearizable read needs a leader.
         const range = new MessageWriter().data(1, Buffer.from("ready"));
@@ -101,7 +101,7 @@ export class EtcdCluster {
   }
 
   async kill(n: number): Promise<void> {
-    const member = this.members[n] as EtcdMember;
+    const member = this.members[n];
     member.process?.signal("SIGKILL");
     await member.process?.ended;
   }

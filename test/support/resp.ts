@@ -42,7 +42,7 @@ function parse(data: Buffer, at: number): Parsed | null {
   if (end < 0) return null;
   const head = data.toString("latin1", at + 1, end);
   const next = end + 2;
-  switch (String.fromCharCode(data[at] as number)) {
+  switch (String.fromCharCode(data[at])) {
     case "+":
       return { value: head, next };
     case "-":
@@ -131,7 +131,7 @@ export class Client {
 
   /** Sends a command and returns the reply. Error replies are returned as values. */
   send(...args: Argument[]): Promise<Reply> {
-    return this.sendAll([args])[0] as Promise<Reply>;
+    return this.sendAll([args])[0];
   }
 
   /** Sends several commands in one write. */

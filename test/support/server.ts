@@ -94,7 +94,7 @@ export class Process {
   printed = "";
 
   constructor(argv: readonly string[], options: ProcessOptions = {}) {
-    this.child = spawn(argv[0] as string, argv.slice(1), {
+    this.child = spawn(argv[0], argv.slice(1), {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         ...process.env,

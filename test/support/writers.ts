@@ -100,7 +100,7 @@ export class Writer {
     const roll = this.#dice.below(100);
     if (roll < 20) return this.#increment();
     if (roll < 35) return this.#transaction();
-    const unit = this.strings[this.#dice.below(this.strings.length)] as Unit;
+    const unit = this.strings[this.#dice.below(this.strings.length)];
     const [key] = unit.keys as [string];
     const [value] = unit.latest as [string | null];
     if (roll < 45) return { commands: [["GET", key]], replies: [value], unit: null };
@@ -120,14 +120,14 @@ export class Writer {
   }
 
   #increment(): Step {
-    const unit = this.counters[this.#dice.below(this.counters.length)] as Unit;
+    const unit = this.counters[this.#dice.below(this.counters.length)];
     const next = Number(unit.latest[0] ?? 0) + 1;
-    return this.#change(unit, ["INCR", unit.keys[0] as string], next, String(next));
+    return this.#change(unit, ["INCR", unit.keys[0]], next, String(next));
   }
 
   /** Sets or deletes two keys in one transaction. */
   #transaction(): Step {
-    const unit = this.pairs[this.#dice.below(this.pairs.length)] as Unit;
+    const unit = this.pairs[this.#dice.below(this.pairs.length)];
     const [one, other] = unit.keys as [string, string];
     const deletes = this.#dice.below(5) === 0;
     const after = deletes ? [null, null] : [this.#dice.text(2048), this.#dice.text(2048)];

@@ -24,7 +24,7 @@ function join(host: string, port: number): string {
 function hostOf(name: string, text: string): string {
   const match = endpoint.exec(text);
   if (match === null) throw new StrongroomError("CONFIG_INVALID", `${name} must be HOST:PORT`);
-  return match[1] as string;
+  return match[1];
 }
 
 /** @throws CONFIG_INVALID if others could not know how to reach the node. */
@@ -33,8 +33,8 @@ export function clusterAddresses(settings: Settings): ClusterAddresses {
   const port = settings.port || settings["tls-port"];
   if (port === 0) throw new StrongroomError("CONFIG_INVALID", "a cluster needs port or tls-port");
   const hosts = bind.map((address) => parseBind(address).host);
-  const single = hosts.length === 1 && !wildcards.includes(hosts[0] as string);
-  const own = single ? (hosts[0] as string) : null;
+  const single = hosts.length === 1 && !wildcards.includes(hosts[0]);
+  const own = single ? hosts[0] : null;
   if (own === null && announce === undefined) {
     const detail = "set announce, because bind does not name the address that others should use";
     throw new StrongroomError("CONFIG_INVALID", detail);

@@ -24,7 +24,7 @@ function words(line: string, origin: Origin): string[] {
     const match = word.exec(line);
     if (match === null) throw invalid(origin, "a quote is not closed");
     const escaped = match[1]?.replace(/\\(.)/g, "$1");
-    found.push(escaped ?? match[2] ?? (match[3] as string));
+    found.push(escaped ?? match[2] ?? match[3]);
     at = word.lastIndex;
   }
   return found;

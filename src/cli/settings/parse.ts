@@ -33,7 +33,7 @@ function bounded(origin: Origin, value: number, row: CountSetting | SizeSetting)
 
 function parseSize(origin: Origin, text: string, row: SizeSetting): number {
   const match = /^(\d{1,16})\s*([a-z]{0,2})$/i.exec(text.trim());
-  const unit = match === null ? undefined : units[(match[2] as string).toLowerCase()];
+  const unit = match === null ? undefined : units[match[2].toLowerCase()];
   if (match === null || unit === undefined)
     throw invalid(origin, "must be a size in bytes, such as 268435456, 256mb or 1gb");
   return bounded(origin, Number(match[1]) * unit, row);

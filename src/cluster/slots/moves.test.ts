@@ -79,8 +79,8 @@ class Group {
     if (random() < 0.6) this.cluster.depose();
     else {
       const at = Math.floor(random() * this.names.length);
-      await this.cluster.kill(this.members[at] as Member);
-      this.members[at] = await this.open(this.names[at] as string);
+      await this.cluster.kill(this.members[at]);
+      this.members[at] = await this.open(this.names[at]);
     }
   }
 }
@@ -102,13 +102,12 @@ for (const seed of [1, 2])
   test(`slots: moves lose and double no write, seed ${seed}`, { timeout: 120_000 }, async () => {
     const random = chooser(seed);
     const call = async (number: number, request: Buffer): Promise<Buffer> => {
-      const { leader } = groups[number] as Group;
+      const { leader } = groups[number];
       const luck = random();
       if (leader === undefined || luck < 0.01) throw new StrongroomError("PEER_UNREACHABLE");
       const sent = Buffer.from(request);
       const reply = await leader.moves.answer(request);
-      const again = (): void =>
-        void (groups[number] as Group).leader?.moves.answer(sent).catch(() => {});
+      const again = (): void => void groups[number].leader?.moves.answer(sent).catch(() => {});
       if (luck > 0.9) setTimeout(again, random() * 300);
       if (luck > 0.98) throw new StrongroomError("PEER_UNREACHABLE", "the reply was lost");
       return reply;
@@ -116,7 +115,7 @@ for (const seed of [1, 2])
     const groups = [new Group(0, call), new Group(1, call)] as const;
     await Promise.all(groups.map((group) => group.start()));
     for (const [n, to] of [allSlots, "none"].entries()) {
-      const { node } = await leaderOf((groups[n] as Group).members);
+      const { node } = await leaderOf(groups[n].members);
       await node.engine.slots.change([{ name: "owned", from: "", to }]);
     }
     const ticks = setInterval(() => {
@@ -126,7 +125,7 @@ for (const seed of [1, 2])
     let ends = false;
     const client = async (id: number): Promise<void> => {
       for (let n = 0; !ends; n++) {
-        const list = lists[Math.floor(random() * lists.length)] as string;
+        const list = lists[Math.floor(random() * lists.length)];
         const slot = slotOf(Buffer.from(list));
         const member = groups[0].serves(slot) ?? groups[1].serves(slot);
         const token = `${id}-${n}`;
@@ -144,7 +143,7 @@ for (const seed of [1, 2])
       const done = carryOut(groups[from]?.leader, 1 - from, wanted);
       if (round % 4 > 0) {
         await pause(random() * 120);
-        await (groups[Math.floor(random() * 2)] as Group).disturb(random);
+        await groups[Math.floor(random() * 2)].disturb(random);
       }
       if ((await Promise.race([done, pause(2000)])) === true) moved++;
     }

@@ -82,7 +82,7 @@ export class ValueCopies {
 
   private open({ number, nowMs }: Database, key: Buffer): PagedCollection | null {
     const { resident, ids } = this.databases;
-    return openPaged(resident, ids[number] as number, key, nowMs);
+    return openPaged(resident, ids[number], key, nowMs);
   }
 
   /** The last piece comes first, so that the target allocates the string once. */

@@ -51,7 +51,7 @@ export class RemoteSide implements GroupSide {
   async state(): Promise<SlotState> {
     const texts = decode(await this.call(encode(["state"]))).map((part) => part.toString("latin1"));
     const rows = new Map<string, string>();
-    for (let n = 0; n < texts.length; n += 2) rows.set(texts[n] as string, texts[n + 1] as string);
+    for (let n = 0; n < texts.length; n += 2) rows.set(texts[n], texts[n + 1]);
     return new SlotState(rows);
   }
 
@@ -110,7 +110,7 @@ export async function answer(
       return encode([(await side.change(triples(0).map(rowAt))) ? "1" : "0"]);
     case "write": {
       const keys = triples(3).map((at): MovedKey => {
-        const [key, payload] = [parts[at] as Buffer, parts[at + 2] as Buffer];
+        const [key, payload] = [parts[at], parts[at + 2]];
         return { key, expireAt: Number(text(at + 1)), payload };
       });
       return encode([(await side.write(rowAt(0), keys)) ? "1" : "0"]);

@@ -145,7 +145,7 @@ test("snapshot: a running node that was left behind takes one without a restart"
   cluster.group.mayLead = (id) => id !== "c";
   if ((await leaderOf(nodes)) === nodes[2]) cluster.depose();
   const leader = await leaderOf(nodes.slice(0, 2));
-  const behind = nodes[2] as TestNode;
+  const behind = nodes[2];
   const view = behind.node.cluster;
   const { engine } = behind.node;
   await fill(leader);
@@ -211,7 +211,7 @@ test("snapshot: a chunk opens only in its place, unchanged, and with its header"
   const texts = ["one", "two", "three"].map((text) => Buffer.from(text));
   const chunks = texts.map((text, n) => sealer.seal(text, n === 2));
   const opener = () => new SnapshotChunks(primitives, secret, header);
-  const copy = (n: number) => Buffer.from(chunks[n] as Buffer);
+  const copy = (n: number) => Buffer.from(chunks[n]);
   const whole = opener();
   for (const [n, text] of texts.entries())
     expect(whole.open(copy(n))).toEqual({ text, last: n === 2 });
@@ -221,14 +221,14 @@ test("snapshot: a chunk opens only in its place, unchanged, and with its header"
   refuses(copy(1));
   for (let bit = 0; bit < copy(0).length * 8; bit++) {
     const changed = copy(0);
-    changed[bit >> 3] = (changed[bit >> 3] as number) ^ (1 << (bit & 7));
+    changed[bit >> 3] = changed[bit >> 3] ^ (1 << (bit & 7));
     refuses(changed);
   }
   const repeated = opener();
   repeated.open(copy(0));
   refuses(copy(0), repeated);
   const other = Buffer.from(header);
-  other[30] = (other[30] as number) ^ 1;
+  other[30] = other[30] ^ 1;
   refuses(copy(0), new SnapshotChunks(primitives, secret, other));
   refuses(copy(0), new SnapshotChunks(primitives, Buffer.alloc(32, 8), header));
 });

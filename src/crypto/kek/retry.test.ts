@@ -22,7 +22,7 @@ function world(draws: readonly number[] = [1]) {
   const random = {
     bytes: (length: number) => {
       const bytes = Buffer.alloc(length);
-      bytes.writeUInt32BE(Math.floor((draws[drawn++ % draws.length] as number) * 0xffffffff));
+      bytes.writeUInt32BE(Math.floor(draws[drawn++ % draws.length] * 0xffffffff));
       return bytes;
     },
   };

@@ -59,7 +59,7 @@ export class BatchDecoder {
 
   u8(): number {
     this.need(1);
-    return this.buffer[this.at++] as number;
+    return this.buffer[this.at++];
   }
 
   u32(): number {
@@ -79,14 +79,14 @@ export class BatchDecoder {
   get nextCode(): number {
     const { buffer, at } = this;
     if (this.end - at < 2) return 0;
-    return ((buffer[at] as number) << 8) | (buffer[at + 1] as number);
+    return (buffer[at] << 8) | buffer[at + 1];
   }
 
   /** Reads code and database. The caller must then read the rest, depending on the code. */
   command(): void {
     this.need(3);
-    this.code = ((this.buffer[this.at] as number) << 8) | (this.buffer[this.at + 1] as number);
-    this.database = this.buffer[this.at + 2] as number;
+    this.code = (this.buffer[this.at] << 8) | this.buffer[this.at + 1];
+    this.database = this.buffer[this.at + 2];
     this.at += 3;
     if (this.database > 15) throw new StrongroomError("FORMAT_RANGE", "a database above 15");
   }
@@ -116,9 +116,9 @@ export class BatchDecoder {
     let at = this.at;
     let found = 0;
     while (found < starts.length && end - at >= 7) {
-      const code = ((buffer[at] as number) << 8) | (buffer[at + 1] as number);
+      const code = (buffer[at] << 8) | buffer[at + 1];
       if (code < commandCodeMin) break;
-      databases[found] = buffer[at + 2] as number;
+      databases[found] = buffer[at + 2];
       let left = length32(buffer, at + 3);
       at += 7;
       for (let first = true; left > 0 && end - at >= 4; left--, first = false) {
@@ -172,12 +172,7 @@ export class BatchDecoder {
 
 /** Returns a negative number for lengths from 2^31 on. */
 function length32(buffer: Buffer, at: number): number {
-  return (
-    ((buffer[at] as number) << 24) |
-    ((buffer[at + 1] as number) << 16) |
-    ((buffer[at + 2] as number) << 8) |
-    (buffer[at + 3] as number)
-  );
+  return (buffer[at] << 24) | (buffer[at + 1] << 16) | (buffer[at + 2] << 8) | buffer[at + 3];
 }
 
 /** Ordinal of a watched key that did not exist. Its index is then the log index at that time. */
@@ -250,7 +245,7 @@ export class BatchEncoder {
   raw(source: Buffer, start: number, end: number): void {
     const { buffer, at } = this;
     if (end - start <= 24)
-      for (let from = start, to = at; from < end; from++, to++) buffer[to] = source[from] as number;
+      for (let from = start, to = at; from < end; from++, to++) buffer[to] = source[from];
     else source.copy(buffer, at, start, end);
     this.at = at + (end - start);
   }

@@ -41,8 +41,8 @@ export function writeRootHeader(buffer: Buffer, at: number, root: RootHeader): v
 export function readRootHeader(buffer: Buffer, at: number, end: number, into: RootHeader): void {
   if (end - at < rootHeaderBytes)
     throw new StrongroomError("FORMAT_TRUNCATED", "a root is shorter than its header");
-  const flags = buffer[at + 1] as number;
-  const type = buffer[at] as number;
+  const flags = buffer[at + 1];
+  const type = buffer[at];
   if (type === 0 || type > typeMax || (flags & ~rootFlagRaw) !== 0)
     throw new StrongroomError("FORMAT_VERSION", "a root has an unknown type or reserved flags");
   into.type = type;

@@ -63,9 +63,8 @@ export class ChangesTarget {
     const weights = await weigh(this.target, this.record.database, parts);
     for (let at = 0; at < parts.length; ) {
       let end = at + 1;
-      let weight = weights[at] as number;
-      while (end < parts.length && weight + (weights[end] as number) <= weightMax)
-        weight += weights[end++] as number;
+      let weight = weights[at];
+      while (end < parts.length && weight + weights[end] <= weightMax) weight += weights[end++];
       await this.applyTogether(parts.slice(at, end));
       at = end;
     }

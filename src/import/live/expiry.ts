@@ -39,7 +39,7 @@ function movedOption(words: readonly Word[], from: number, nowMs: number): reado
     (word, n) => n >= from && word.length <= 4 && Object.hasOwn(units, String(word).toLowerCase()),
   );
   if (at < 0) return words;
-  const time = moved(words[at + 1] as Word, String(words[at]).toLowerCase(), nowMs);
+  const time = moved(words[at + 1], String(words[at]).toLowerCase(), nowMs);
   return words.with(at, "PXAT").with(at + 1, time);
 }
 
@@ -48,7 +48,7 @@ function movedRestore(words: readonly Word[], nowMs: number): readonly Word[] {
   if (String(words[2]) === "0") return words;
   const options = words.slice(4).map((word) => String(word).toLowerCase());
   const isAbsolute = options.includes("absttl");
-  const time = moved(words[2] as Word, isAbsolute ? "pxat" : "px", nowMs);
+  const time = moved(words[2], isAbsolute ? "pxat" : "px", nowMs);
   return isAbsolute ? words.with(2, time) : [...words.with(2, time), "ABSTTL"];
 }
 

@@ -26,7 +26,7 @@ async function restore(target: RedisClient, keys: readonly Buffer[]): Promise<bo
   const asked = keys.map((key) => ["PEXPIRETIME", key]);
   const times = (await target.exchange([["WATCH", ...keys], ...asked])).slice(1).map(Number);
   const moved = keys.flatMap((key, n) => {
-    const time = (times[n] as number) - expiryShiftMs;
+    const time = times[n] - expiryShiftMs;
     return time >= 0 ? [["PEXPIREAT", key, String(time)]] : [];
   });
   if (moved.length === 0) {

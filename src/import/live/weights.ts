@@ -16,7 +16,7 @@ const changing = new Set([
 
 /** Bytes that a string has at least after the command, according to its offset. */
 function grownTo(name: string, words: readonly Word[]): number {
-  if (name === "setrange") return Number(String(words[2])) + (words[3] as Word).length;
+  if (name === "setrange") return Number(String(words[2])) + words[3].length;
   if (name === "setbit") return Number(String(words[2])) / 8;
   return 0;
 }
@@ -35,10 +35,10 @@ export async function weigh(
     for (const words of commands) {
       const name = String(words[0]).toLowerCase();
       if (name === "select") asked.push(words);
-      else if (changing.has(name)) asked.push(["STRLEN", words[1] as Word]);
+      else if (changing.has(name)) asked.push(["STRLEN", words[1]]);
       else continue;
       owners.push(name === "select" ? -1 : n);
-      weights[n] = (weights[n] as number) + grownTo(name, words);
+      weights[n] = weights[n] + grownTo(name, words);
     }
   if (owners.every((owner) => owner < 0)) return weights;
   const replies = await target.exchange([...asked, ["SELECT", "0"]]);

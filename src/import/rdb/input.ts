@@ -54,7 +54,7 @@ export class PartReader extends RdbReader {
   }
 
   byte(): number {
-    return (this.take(1) as Buffer)[0] as number;
+    return (this.take(1) as Buffer)[0];
   }
 
   /** The bytes from `start` to the current position. */

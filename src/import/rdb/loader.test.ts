@@ -104,7 +104,7 @@ test("rdb: every truncation and every changed byte is refused", async () => {
     await expect(new Database().load(small.subarray(0, length)), `${length}`).rejects.toThrow();
   for (let at = 0; at < small.length; at++) {
     const changed = Buffer.from(small);
-    changed[at] = (changed[at] as number) ^ 0x10;
+    changed[at] = changed[at] ^ 0x10;
     await expect(new Database().load(changed), `${at}`).rejects.toThrow();
   }
 });

@@ -53,7 +53,7 @@ const packedScores =
   (decode: Decode): Step =>
   (reader) => {
     const rows = packed(decode)(reader);
-    return rows.flatMap((_, n) => (n % 2 === 0 ? [rows[n + 1] as Word, rows[n] as Word] : []));
+    return rows.flatMap((_, n) => (n % 2 === 0 ? [rows[n + 1], rows[n]] : []));
   };
 
 /** The command for each type. `isCounted`: the value begins with the number of steps. */

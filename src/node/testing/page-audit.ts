@@ -68,10 +68,10 @@ export interface PageCounts {
 export function damagePages(node: StrongroomNode, disk: MemoryDisk): void {
   const { state } = partsOf(node);
   new IndexCursor(state.index).walk(Number.POSITIVE_INFINITY, (words, at) => {
-    const flags = words[at + wordFlags] as number;
+    const flags = words[at + wordFlags];
     if ((flags & (slotPlaced | slotTombstone | slotRoot)) !== slotPlaced) return false;
-    const { path } = state.segment(words[at + wordSegment] as number);
-    disk.rot(path, (words[at + wordOffset] as number) + frameHeaderBytes + sealedPutOverhead);
+    const { path } = state.segment(words[at + wordSegment]);
+    disk.rot(path, words[at + wordOffset] + frameHeaderBytes + sealedPutOverhead);
     return false;
   });
 }
@@ -100,11 +100,11 @@ export function countPages(node: StrongroomNode): PageCounts {
   const stored = new Set<string>();
   const roots: Buffer[] = [];
   new IndexCursor(state.index).walk(Number.POSITIVE_INFINITY, (words, at) => {
-    const flags = words[at + wordFlags] as number;
+    const flags = words[at + wordFlags];
     const exists = (flags & (slotPlaced | slotTombstone)) === slotPlaced;
-    if (!exists || !databases.isLive(words[at + wordKeyspace] as number)) return false;
+    if (!exists || !databases.isLive(words[at + wordKeyspace])) return false;
     const physical = Buffer.alloc(16);
-    for (let n = 0; n < 4; n++) physical.writeUInt32BE(words[at + n] as number, n * 4);
+    for (let n = 0; n < 4; n++) physical.writeUInt32BE(words[at + n], n * 4);
     if ((flags & slotRoot) === 0) stored.add(physical.toString("hex"));
     else if ((flags & slotCollection) !== 0) roots.push(physical);
     return false;

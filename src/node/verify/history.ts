@@ -160,7 +160,7 @@ class HistoryCheck {
 /** Null if it is not a control entry. */
 function controlOf(index: number, entry: Buffer): ControlEntry | null {
   const header = entryHeaderIn(entry);
-  const opcode = entry[entryHeaderBytes] as number;
+  const opcode = entry[entryHeaderBytes];
   if (header?.keyId !== 0 || !isControlOpcode(opcode)) return null;
   return { index, header, opcode, body: entry.subarray(entryHeaderBytes + 1) };
 }

@@ -118,7 +118,7 @@ class LogCheck {
   }
 
   private learn(index: number, header: EntryHeader, entry: Buffer): void {
-    const code = entry[entryHeaderBytes] as number;
+    const code = entry[entryHeaderBytes];
     if (header.keyId !== 0 || !isControlOpcode(code)) return;
     for (const one of registrationsOf(code, this.bodyOf(index, entry))) {
       const { dek, fullNodeId, epoch, salt } = one;
@@ -141,7 +141,7 @@ class LogCheck {
   }
 
   private entry(index: number, header: EntryHeader, entry: Buffer): void {
-    const code = entry[entryHeaderBytes] as number;
+    const code = entry[entryHeaderBytes];
     if (header.keyId === 0 && isControlOpcode(code)) {
       this.checkMac(index, code, header, entry);
       this.findings.count("control entries");

@@ -89,7 +89,7 @@ export function loadPkcs11(): Pkcs11Driver | null {
       const packed = pack(request);
       try {
         addon.pkcs11(operations[request.operation], packed, (step, code, output) =>
-          resolve({ step: pkcs11Steps[step] as Pkcs11Answer["step"], code, output }),
+          resolve({ step: pkcs11Steps[step], code, output }),
         );
       } finally {
         packed.fill(0);

@@ -19,11 +19,11 @@ export function readEach(
   checkTable(rows, count, readRow);
   for (let n = 0; n < count; n++) {
     const row = n * readRow;
-    const at = rows[row + 1] as number;
+    const at = rows[row + 1];
     rows[row] = 0;
-    const wanted = target.subarray(at, at + (rows[row + 2] as number));
+    const wanted = target.subarray(at, at + rows[row + 2]);
     try {
-      rows[row + 4] = (files[n] as DiskFile).read(wanted, rows[row + 3] as number);
+      rows[row + 4] = files[n].read(wanted, rows[row + 3]);
     } catch {
       rows[row + 4] = failed;
     }

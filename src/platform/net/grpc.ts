@@ -169,7 +169,7 @@ class MessageFrames {
     this.parts.push(data);
     this.bytes += data.length;
     while (this.bytes >= this.needed) {
-      const all = this.parts.length === 1 ? (this.parts[0] as Buffer) : Buffer.concat(this.parts);
+      const all = this.parts.length === 1 ? this.parts[0] : Buffer.concat(this.parts);
       this.parts = [all];
       const end = prefixBytes + all.readUInt32BE(1);
       this.needed = end;

@@ -268,10 +268,10 @@ export class NativeSockets {
     const { rows, input } = this;
     let at = from;
     for (let more = true; more && at < end; at += row) {
-      const result = rows[at + 3] as number;
-      const socket = this.sockets[rows[at] as number];
+      const result = rows[at + 3];
+      const socket = this.sockets[rows[at]];
       if (result <= 0 || socket === null || socket === undefined) continue;
-      const start = rows[at + 2] as number;
+      const start = rows[at + 2];
       more = socket.events.announced(input, start, start + result);
     }
     return at;
@@ -279,12 +279,12 @@ export class NativeSockets {
 
   private handle(at: number): void {
     const { rows } = this;
-    const socket = this.sockets[rows[at] as number];
+    const socket = this.sockets[rows[at]];
     // An earlier event of this tick closed the socket.
     if (socket === null || socket === undefined) return;
-    const result = rows[at + 3] as number;
+    const result = rows[at + 3];
     if (result > 0) {
-      const start = rows[at + 2] as number;
+      const start = rows[at + 2];
       socket.events.received(this.input, start, start + result);
     } else if (result === 0) socket.events.ended();
     else if (result !== EAGAIN) {

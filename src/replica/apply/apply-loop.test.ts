@@ -38,7 +38,7 @@ class SharedLog {
 
   async *follow(from: LogIndex, to: LogIndex = this.last): AsyncGenerator<LogEntry> {
     for (let index = from as number; index <= to; index++)
-      yield { index: index as LogIndex, entry: Buffer.from(this.entries[index - 1] as Buffer) };
+      yield { index: index as LogIndex, entry: Buffer.from(this.entries[index - 1]) };
   }
 }
 

@@ -19,8 +19,8 @@ export class Histogram {
   /** Adds `many` durations of `ms` milliseconds each. */
   add(ms: number, many: number): void {
     let at = 0;
-    while (at < boundsMs.length && ms > (boundsMs[at] as number)) at++;
-    this.counts[at] = (this.counts[at] as number) + many;
+    while (at < boundsMs.length && ms > boundsMs[at]) at++;
+    this.counts[at] = this.counts[at] + many;
     this.count += many;
     this.sumMs += ms * many;
   }

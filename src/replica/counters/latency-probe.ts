@@ -39,7 +39,7 @@ export class CommandProbe implements LatencyProbe {
   times(code: number, bytes: number): number {
     if (this.closely || bytes >= largeBytes) return 1;
     if (code !== set.code && slowCodes.has(code)) return 1;
-    return this.sampling ? callsPerSample(++(this.writes[code & (codesMax - 1)] as number)) : 0;
+    return this.sampling ? callsPerSample(++this.writes[code & (codesMax - 1)]) : 0;
   }
 
   /** The same for a command of a transaction. */

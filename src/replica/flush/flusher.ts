@@ -282,7 +282,7 @@ export class Flusher implements FrozenEntryObserver {
       throw error;
     }
     for (let at = 0; at < frozen.length; at++) {
-      resident.markFlushed(frozen[at] as number);
+      resident.markFlushed(frozen[at]);
       if (at % settledRecords === settledRecords - 1) await scheduler.yieldNow();
     }
     this.retryAtMs = 0;

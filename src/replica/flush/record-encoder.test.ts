@@ -43,7 +43,7 @@ function rig(primitives: Parameters<typeof nativePrimitives>[0]) {
   const replaced = (): void => {};
   const store = {
     hasCollections: false,
-    onDisk: (key: Buffer, at: number) => (key[at] as number) % 2 === 0,
+    onDisk: (key: Buffer, at: number) => key[at] % 2 === 0,
     markPending: (key: Buffer, at: number) => marked.push(key.toString("hex", at, at + 16)),
   } as unknown as Store;
   return { resident, databases, keys, store, marked, replaced };

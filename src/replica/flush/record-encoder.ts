@@ -84,7 +84,7 @@ export class Encoder {
     for (let at = from; at < end; at++) {
       if (this.run.bytes >= full) return at;
       if ((at - from) % prefetchKeysMax === 0) this.prefetchPhysicalKeys(frozen, at);
-      this.beforeChange(frozen[at] as number);
+      this.beforeChange(frozen[at]);
     }
     return end;
   }
@@ -93,7 +93,7 @@ export class Encoder {
     const { ids, order, run } = this;
     const { entries } = this.deps.databases.resident;
     const full = run.bytes + sliceBytes;
-    for (let at = from; at < end; at++) ids[at - from] = frozen[at] as number;
+    for (let at = from; at < end; at++) ids[at - from] = frozen[at];
     order[orderFrom] = 0;
     order[orderEnd] = end - from;
     for (let at = from; ; ) {
@@ -101,13 +101,13 @@ export class Encoder {
       order[orderAtMax] = Math.max(0, Math.min(full, run.room));
       const frames = many(entries.lines, entries.arena.pieces, ids, run.buffer, order);
       run.written(order[orderAt], frames);
-      at = from + (order[orderFrom] as number);
+      at = from + order[orderFrom];
       // Encodes here the record at which the addon stopped, and the deleted ones after it, at which
       // it would stop too.
       do {
         if (at === end || run.bytes >= full) return at;
-        this.beforeChange(frozen[at++] as number);
-      } while (at < end && (entries.flags(frozen[at] as number) & flag.deleted) !== 0);
+        this.beforeChange(frozen[at++]);
+      } while (at < end && (entries.flags(frozen[at]) & flag.deleted) !== 0);
       order[orderFrom] = at - from;
     }
   }
@@ -119,7 +119,7 @@ export class Encoder {
   private findReplaced(frozen: Int32Array, from: number, end: number): void {
     for (let at = from; at < end; at++) {
       if ((at - from) % prefetchKeysMax === 0) this.prefetchPhysicalKeys(frozen, at);
-      this.checkReplaced(frozen[at] as number);
+      this.checkReplaced(frozen[at]);
     }
   }
 
@@ -147,7 +147,7 @@ export class Encoder {
     const end = Math.min(from + prefetchKeysMax, frozen.length);
     let found = 0;
     for (let at = from; at < end; at++) {
-      const id = frozen[at] as number;
+      const id = frozen[at];
       if ((entries.flags(id) & (flag.frozen | flag.physical)) !== flag.frozen) continue;
       const keyAt = entries.keyAt(id);
       const keyEnd = keyAt + entries.keyLength(id);

@@ -156,7 +156,7 @@ export class RewriteJobs {
     const samples = this.samples.get(row.keyId) ?? [];
     this.samples.set(row.keyId, samples);
     samples.push({ ms, bytes: row.bytesTotal - left.bytesLeft });
-    while (samples.length > 2 && ms - (samples[0] as Sample).ms > windowMs) samples.shift();
+    while (samples.length > 2 && ms - samples[0].ms > windowMs) samples.shift();
     if (left.segmentsLeft === 0) this.finish(row).catch(() => {});
     else if (left.segmentsLeft === left.damaged) {
       this.deps.alarm("rewrite-damaged", `key ${row.keyId}: ${left.damaged} damaged segments left`);

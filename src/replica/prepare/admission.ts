@@ -24,7 +24,7 @@ export interface Admission {
 export function admitWrite({ space, role }: Admission, spec: CommandSpec, args: Args): void {
   if (role.refusal !== null) throw role.refusal;
   const { starts, ends, first, count } = args;
-  const bytes = count === 0 ? 0 : (ends[first + count - 1] as number) - (starts[first] as number);
+  const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];
   if (!space.admits(bytes, spec.frees === true))
     throw new CommandError(`ERR ${(space.refusal ?? noSpace).explain()}`);
 }

@@ -87,7 +87,7 @@ class Replicas {
   constructor(seed: number) {
     this.choices = new Choices(seed);
     const { keyspace } = this.damaged;
-    const contexts = this.contexts[1] as CommandContext[];
+    const contexts = this.contexts[1];
     this.needed = new WritePreloader(
       keyspace,
       contexts,
@@ -115,7 +115,7 @@ class Replicas {
       subject.nextEntry();
       subject.keyspace.nowMs = this.nowMs;
       const writer = new RespWriter();
-      runCommand(spec, this.contexts[n]?.[0] as CommandContext, args, writer);
+      runCommand(spec, this.contexts[n]?.[0], args, writer);
       return writer.take().toString("latin1");
     });
     expect(replies[1], text).toBe(replies[0]);

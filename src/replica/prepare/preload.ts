@@ -142,7 +142,7 @@ export class WritePreloader implements KeyPreload {
     if (spec.readsNothing?.(parsed) === true) return;
     this.paged = 0;
     if (this.awaited.length > 0) this.awaited.length = 0;
-    if (spec.preload !== undefined) spec.preload(this.contexts[db] as CommandContext, parsed, this);
+    if (spec.preload !== undefined) spec.preload(this.contexts[db], parsed, this);
     else this.loadAll(spec, db, args);
     if (spec.runsScripts) {
       this.loadForScript(spec, parsed, db);
@@ -212,7 +212,7 @@ export class WritePreloader implements KeyPreload {
         const name = rivals?.(parsed);
         if (preload === undefined || name === undefined || seen.has(name)) continue;
         seen.add(name);
-        preload(contexts[place.database] as CommandContext, parsed, place.key);
+        preload(contexts[place.database], parsed, place.key);
       }
     }
   }
@@ -239,7 +239,7 @@ export class WritePreloader implements KeyPreload {
 
   private ask(db: number, buffer: Buffer, start: number, end: number): void {
     const { ids } = this.databases;
-    if (!this.everywhere) this.lookup(ids[db] as number, buffer, start, end);
+    if (!this.everywhere) this.lookup(ids[db], buffer, start, end);
     else for (const id of ids) this.lookup(id, buffer, start, end);
     if (!this.rehearsal.renamed.isEmpty) this.askRenamed(db, buffer.subarray(start, end));
     if (this.waiting.size === 0) return;
@@ -251,7 +251,7 @@ export class WritePreloader implements KeyPreload {
   /** An earlier write may give another key this name. */
   private askRenamed(db: number, key: Buffer): void {
     const from = this.rehearsal.renamed.find(db, key);
-    if (from !== key) this.lookup(this.databases.ids[db] as number, from as Buffer, 0, from.length);
+    if (from !== key) this.lookup(this.databases.ids[db], from as Buffer, 0, from.length);
   }
 
   /** Call it when a write was refused. */
@@ -284,7 +284,7 @@ export class WritePreloader implements KeyPreload {
     const until = nowMs + applyMsMax;
     const known = (id: number): boolean =>
       existsByIndex(resident, id, key, 0, key.length, nowMs, until) !== null;
-    return this.everywhere ? databases.ids.every(known) : known(databases.ids[db] as number);
+    return this.everywhere ? databases.ids.every(known) : known(databases.ids[db]);
   }
 }
 

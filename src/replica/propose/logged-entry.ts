@@ -50,7 +50,7 @@ export class LoggedEntry implements CommittedEntry {
   }
 
   get isControl(): boolean {
-    const code = this.bytes[entryHeaderBytes] as number;
+    const code = this.bytes[entryHeaderBytes];
     return this.keyId === 0 && code >= opcode.registration && code <= opcode.keyring;
   }
 

@@ -98,15 +98,13 @@ export class Proposer {
   write(client: Client | null, code: number, db: number, args: Args): void {
     const { buffer, starts, ends, first, count } = args;
     let bytes = 7 + 4 * count;
-    for (let n = first; n < first + count; n++)
-      bytes += (ends[n] as number) - (starts[n] as number);
+    for (let n = first; n < first + count; n++) bytes += ends[n] - starts[n];
     const batch = this.open;
     batch.need(bytes);
     const { writer } = batch;
     writer.head(code, db);
     writer.u32(count);
-    for (let n = first; n < first + count; n++)
-      writer.argument(buffer, starts[n] as number, ends[n] as number);
+    for (let n = first; n < first + count; n++) writer.argument(buffer, starts[n], ends[n]);
     const calls = this.deps.probe.times(code, bytes);
     if (calls > 0) batch.time(code, args, calls);
     this.added(batch, client, bytes);

@@ -100,12 +100,12 @@ export class NodeKeyCatalog implements KeyCatalog {
 
   count(database: number): number {
     this.resolve();
-    return this.deps.store.count(this.data.ids[database] as number);
+    return this.deps.store.count(this.data.ids[database]);
   }
 
   expiring(database: number): number {
     this.resolve();
-    const keyspace = this.data.ids[database] as number;
+    const keyspace = this.data.ids[database];
     let count = this.deps.store.expiring(keyspace);
     // Correct the index's count for unflushed entries.
     const { entries, dirty } = this.data.resident;
@@ -130,7 +130,7 @@ export class NodeKeyCatalog implements KeyCatalog {
   scan(database: number, cursor: bigint, count: number, isStrict = false): ScanPage {
     this.resolve();
     const keys: Buffer[] = [];
-    const keyspace = this.data.ids[database] as number;
+    const keyspace = this.data.ids[database];
     const next = this.deps.store.scan(keyspace, cursor, count, (physical) => {
       const name = isStrict
         ? this.nameOf(keyspace, physical)
@@ -142,7 +142,7 @@ export class NodeKeyCatalog implements KeyCatalog {
 
   random(database: number): Buffer | null {
     this.resolve();
-    const keyspace = this.data.ids[database] as number;
+    const keyspace = this.data.ids[database];
     // With few keys, each attempt searches much of the index.
     const attempts = Math.min(randomAttempts, this.deps.store.count(keyspace) * 4);
     for (let attempt = 0; attempt < attempts; attempt++) {

@@ -36,7 +36,7 @@ export class ReadCommands implements InnerCommands {
   }
 
   run(spec: CommandSpec, database: number, args: Args, reply: Reply): string | null {
-    return runCommand(spec, this.contexts[database] as CommandContext, args, reply);
+    return runCommand(spec, this.contexts[database], args, reply);
   }
 
   /** Read-only scripts cannot publish. */

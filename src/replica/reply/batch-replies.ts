@@ -117,7 +117,7 @@ export class BatchReplies implements BatchSink {
     const end = ordinal + count;
     this.place = end - 1;
     for (let n = ordinal; n < end; ) {
-      const client = clients[n] as Client | null;
+      const client = clients[n];
       let own = 1;
       while (n + own < end && clients[n + own] === client) own++;
       n += own;
@@ -130,7 +130,7 @@ export class BatchReplies implements BatchSink {
   replyFor(ordinal: number): Reply {
     this.watch.stop();
     this.endCommand();
-    const client = (this.batch as PendingBatch).clients[ordinal] as Client | null;
+    const client = (this.batch as PendingBatch).clients[ordinal];
     this.last = client;
     this.place = ordinal;
     this.watch.start(ordinal, client);
@@ -172,7 +172,7 @@ export class BatchReplies implements BatchSink {
     this.watch.stop();
     this.runUntilWrite();
     if (this.transaction !== null) {
-      const write = this.transaction.commands[this.transaction.next++] as QueuedCommand;
+      const write = this.transaction.commands[this.transaction.next++];
       this.watch.startInner(this.last, write.spec, write.args);
       if (write.isNoted) this.last?.noted?.(write);
       return this.replyTo(write);
@@ -217,7 +217,7 @@ export class BatchReplies implements BatchSink {
     const { transaction, reply } = this;
     if (transaction === null) return;
     for (; transaction.next < transaction.commands.length; transaction.next++) {
-      const command = transaction.commands[transaction.next] as QueuedCommand;
+      const command = transaction.commands[transaction.next];
       if (isWrite(command.spec)) return;
       // Skip them for a closed client, which for example must not subscribe any more.
       if (this.last?.closed !== false) continue;
@@ -245,7 +245,7 @@ export function failAll(batch: PendingBatch, error: Error, from = 0): void {
   const text = refusalText(error);
   const specs = batch.clients.length === 0 ? [] : specsOf(batch);
   for (let n = from; n < batch.clients.length; n++) {
-    const client = batch.clients[n] as Client | null;
+    const client = batch.clients[n];
     if (client === null) continue;
     client.failed?.(specs[n] ?? null, text);
     for (const write of auditedAt(batch, n)) client.audited?.(recordOf(write, text));

@@ -104,9 +104,9 @@ export class CommandTimer {
     }
     const { timed, timedCodes, timedNames, timedCalls } = batch as PendingBatch;
     const ordinal = this.next;
-    const spec = codeToSpec(timedCodes[this.at] as number);
-    const name = timedNames[this.at] as string;
-    const calls = timedCalls[this.at] as number;
+    const spec = codeToSpec(timedCodes[this.at]);
+    const name = timedNames[this.at];
+    const calls = timedCalls[this.at];
     this.next = timed[++this.at] ?? -1;
     if (client !== null && spec !== undefined)
       probe.sink?.ran(

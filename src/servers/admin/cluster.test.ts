@@ -25,9 +25,9 @@ function member(nodeId: string): Member {
 const members = ["a", "b", "c"].map(member);
 const removed: string[] = [];
 const cluster: ClusterMembership = {
-  self: members[0] as Member,
+  self: members[0],
   members,
-  leader: members[1] as Member,
+  leader: members[1],
   leads: false,
   groups: null,
   administer: async (_, request) => request,

@@ -194,7 +194,7 @@ class Desk {
     }
     const credential = this.#credentialOf(request);
     const admitted = credential !== null;
-    const path = (request.url ?? "").split("?", 1)[0] as string;
+    const path = (request.url ?? "").split("?", 1)[0];
     const page = pageOf(this.#pages, path);
     if (page !== null && (admitted || isLoopback(request.socket.remoteAddress ?? ""))) {
       page(request.method ?? "").then(

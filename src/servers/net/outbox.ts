@@ -85,15 +85,15 @@ export class Outbox {
     this.sockets.calls.socketsSendMany(rows, count, pool.memory);
     for (let n = 0; n < count; n++) {
       const at = n * row;
-      const chunk = chunks[n] as Chunk;
-      const sent = rows[at + 3] as number;
+      const chunk = chunks[n];
+      const sent = rows[at + 3];
       if (sent === rows[at + 2]) {
         pool.give(chunk);
         continue;
       }
-      const from = (rows[at + 1] as number) - chunk.base;
-      const to = from + (rows[at + 2] as number);
-      (senders[n] as Sender).unsent(chunk, from, to, sent === EAGAIN ? 0 : sent);
+      const from = rows[at + 1] - chunk.base;
+      const to = from + rows[at + 2];
+      senders[n].unsent(chunk, from, to, sent === EAGAIN ? 0 : sent);
     }
   }
 }

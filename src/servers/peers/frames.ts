@@ -71,7 +71,7 @@ export class FrameReader {
         break;
       }
       const payload = rest.subarray(at + frameHeaderBytes, end);
-      this.onFrame(rest[at + 4] as number, rest.readUInt32BE(at + 5), payload);
+      this.onFrame(rest[at + 4], rest.readUInt32BE(at + 5), payload);
       at = end;
     }
     if (at === rest.length) return;

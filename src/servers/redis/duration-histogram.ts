@@ -36,7 +36,7 @@ export class DurationHistogram {
   /** @param times - Number of calls that this duration stands for. */
   add(ns: number, times: number): void {
     const bucket = bucketOf(Math.min(Math.max(Math.round(ns), 1), nsMax));
-    (this.counts[bucket] as number) += times;
+    this.counts[bucket] += times;
     this.total += times;
   }
 
@@ -45,7 +45,7 @@ export class DurationHistogram {
     const wanted = Math.max(1, Math.floor((percent / 100) * this.total + 0.5));
     let seen = 0;
     for (let bucket = 0; bucket < bucketCount; bucket++) {
-      seen += this.counts[bucket] as number;
+      seen += this.counts[bucket];
       if (seen >= wanted) return endOf(bucket);
     }
     return 0;
@@ -58,7 +58,7 @@ export class DurationHistogram {
     for (let ns = firstStepNs; seen < this.total; ns *= 2) {
       const before = seen;
       const last = Math.min(bucketOf(ns), bucketCount - 1);
-      for (; bucket <= last; bucket++) seen += this.counts[bucket] as number;
+      for (; bucket <= last; bucket++) seen += this.counts[bucket];
       if (seen > before) found.push([Math.floor(endOf(bucket - 1) / 1000), seen]);
     }
     return found;

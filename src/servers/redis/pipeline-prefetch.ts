@@ -54,13 +54,13 @@ export class PipelinePrefetch {
   private take(buffer: Buffer, at: number, to: number, database: number): number {
     if (at + get.length + 3 > to) return -1;
     for (let n = 0; n < get.length; n++) {
-      const byte = buffer[at + n] as number;
+      const byte = buffer[at + n];
       if ((n >= nameAt && n < nameEnd ? byte | lowerCase : byte) !== get[n]) return -1;
     }
     let start = at + get.length;
     let length = 0;
     for (let digits = 0; ; digits++, start++) {
-      const digit = (buffer[start] as number) - zero;
+      const digit = buffer[start] - zero;
       if (digit < 0 || digit > 9) break;
       if (digits === digitsMax) return -1;
       length = length * 10 + digit;

@@ -57,7 +57,7 @@ function listed(all: Readonly<Record<string, string>>): ListedCommand[] {
   return names.map((name, id) => ({
     id,
     name,
-    categories: (all[name] as string).split(" "),
+    categories: all[name].split(" "),
     subcommands: names.flatMap((other, n) => (other.startsWith(`${name}|`) ? [n] : [])),
   }));
 }

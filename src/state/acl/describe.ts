@@ -73,12 +73,11 @@ function describeCommand(
   reached: Uint8Array,
   words: string[],
 ): void {
-  const allowed = selector.commands[id] as number;
+  const allowed = selector.commands[id];
   if (allowed !== reached[id]) {
     words.push(`${allowed === 1 ? "+" : "-"}${name}`);
     for (const each of [id, ...subcommands]) reached[each] = allowed;
   }
-  for (const each of subcommands)
-    describeCommand(selector, listedCommands[each] as ListedCommand, reached, words);
+  for (const each of subcommands) describeCommand(selector, listedCommands[each], reached, words);
   for (const word of selector.firstArguments.get(id) ?? []) words.push(`+${name}|${word}`);
 }

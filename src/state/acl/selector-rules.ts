@@ -55,12 +55,12 @@ function allowAllCommands(selector: Selector, all: boolean): void {
 function addKeys(selector: Selector, rule: string): string | null {
   if (selector.allKeys) return useless("allkeys", "resetkeys", "patterns");
   const parts = /^(?:~|%(r|w|rw|wr)~)(.*)$/is.exec(rule);
-  if (parts === null || isBlank(parts[2] as string)) return syntaxError;
+  if (parts === null || isBlank(parts[2])) return syntaxError;
   const [, letters = "rw", text] = parts as unknown as [string, string | undefined, string];
   const has = (letter: string): boolean => letters.toLowerCase().includes(letter);
   const allows = (has("r") ? reads : 0) | (has("w") ? writes : 0);
   const at = selector.keys.findIndex((pattern) => pattern.text === text);
-  const known = at < 0 ? 0 : (selector.keys[at] as KeyPattern).allows;
+  const known = at < 0 ? 0 : selector.keys[at].allows;
   const pattern = new KeyPattern(text, allows | known);
   selector.keys = at < 0 ? [...selector.keys, pattern] : selector.keys.with(at, pattern);
   if (text === "*" && pattern.allows === readsAndWrites) allowAllKeys(selector, true);
@@ -86,7 +86,7 @@ function changeCategory(selector: Selector, word: string): string | null {
   const ids = idsIn(word.slice(2));
   if (ids === undefined) return unknownCommand;
   const allowed = word.startsWith("+") ? 1 : 0;
-  for (const id of ids) change(selector, listedCommands[id] as ListedCommand, allowed);
+  for (const id of ids) change(selector, listedCommands[id], allowed);
   return null;
 }
 

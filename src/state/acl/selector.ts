@@ -72,7 +72,7 @@ export class Selector {
   private allowsKey(args: Args, at: number, need: number): boolean {
     const { keys } = this;
     for (let n = 0; n < keys.length; n++) {
-      const pattern = keys[n] as KeyPattern;
+      const pattern = keys[n];
       if ((pattern.allows & need) !== need) continue;
       if (pattern.matches(args.buffer, args.start(at), args.end(at))) return true;
     }

@@ -126,7 +126,7 @@ export class User {
   denial(access: CommandAccess, args: Args): Denial | null {
     let found = this.root.denial(access, args);
     for (let n = 0; found !== null && n < this.selectors.length; n++) {
-      const other = (this.selectors[n] as Selector).denial(access, args);
+      const other = this.selectors[n].denial(access, args);
       if (other === null || isBetter(other, found)) found = other;
     }
     return found;

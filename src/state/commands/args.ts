@@ -46,10 +46,10 @@ export class Args {
   }
 
   start(i: number): number {
-    return this.starts[this.first + i] as number;
+    return this.starts[this.first + i];
   }
   end(i: number): number {
-    return this.ends[this.first + i] as number;
+    return this.ends[this.first + i];
   }
   length(i: number): number {
     return this.end(i) - this.start(i);
@@ -75,7 +75,7 @@ export class Args {
 
   /** The same, but only up to the first zero byte: all that functions in C see. */
   beginningInC(i: number, bytesMax = 128): string {
-    return this.beginning(i, bytesMax).split("\0", 1)[0] as string;
+    return this.beginning(i, bytesMax).split("\0", 1)[0];
   }
 
   /** True if argument i equals `word` in any case. `word` must be in lower case. */
@@ -83,7 +83,7 @@ export class Args {
     const start = this.start(i);
     if (this.end(i) - start !== word.length) return false;
     for (let n = 0; n < word.length; n++) {
-      let byte = this.buffer[start + n] as number;
+      let byte = this.buffer[start + n];
       if (byte >= 65 && byte <= 90) byte += 32;
       if (byte !== word.charCodeAt(n)) return false;
     }
@@ -133,7 +133,7 @@ export function parseInt64(buffer: Uint8Array, start: number, end: number): bigi
   if (length <= 15) {
     let small = 0;
     for (; at < end; at++) {
-      const digit = (buffer[at] as number) - 0x30;
+      const digit = buffer[at] - 0x30;
       if (digit < 0 || digit > 9) return null;
       small = small * 10 + digit;
     }
@@ -141,7 +141,7 @@ export function parseInt64(buffer: Uint8Array, start: number, end: number): bigi
   }
   let value = 0n;
   for (; at < end; at++) {
-    const digit = (buffer[at] as number) - 0x30;
+    const digit = buffer[at] - 0x30;
     if (digit < 0 || digit > 9) return null;
     value = value * 10n + BigInt(digit);
   }

@@ -23,14 +23,14 @@ export function shortDouble(bytes: Uint8Array, start: number, end: number): numb
   let value = 0;
   let point = end;
   for (let at = first; at < end; at++) {
-    const digit = (bytes[at] as number) - 0x30;
+    const digit = bytes[at] - 0x30;
     if (digit >= 0 && digit <= 9) value = value * 10 + digit;
     else if (digit === -2 && point === end) point = at;
     else return Number.NaN;
   }
   const digits = end - first - (point === end ? 0 : 1);
   if (digits < 1 || digits > shortDigitsMax) return Number.NaN;
-  if (point < end - 1) value /= powersOfTen[end - point - 1] as number;
+  if (point < end - 1) value /= powersOfTen[end - point - 1];
   return negative ? -value : value;
 }
 

@@ -19,8 +19,7 @@ export const badExpire = (command: string): CommandError =>
 export const databaseRange = (): CommandError => new CommandError("ERR DB index is out of range");
 
 /** A name for an error reply. Redis ends it at a zero byte. */
-export const nameInError = (name: Buffer): string =>
-  name.toString("latin1").split("\0", 1)[0] as string;
+export const nameInError = (name: Buffer): string => name.toString("latin1").split("\0", 1)[0];
 
 /** @param count - Number of arguments without the name of the command or container. */
 export function arityFits(arity: number, count: number): boolean {

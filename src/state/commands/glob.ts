@@ -36,7 +36,7 @@ class Matcher {
       const symbol = pattern[p];
       if (symbol === 0x2a) return this.star(p, t, nesting);
       if (symbol === 0x5b) {
-        p = this.bracket(p + 1, text[t] as number);
+        p = this.bracket(p + 1, text[t]);
         if (p < 0) return false;
       } else if (symbol !== 0x3f) {
         if (symbol === 0x5c && p + 1 < pattern.length) p++;

@@ -17,7 +17,7 @@ export function keysFrom(args: Args, first: number): Buffer[] {
 export function eachKey(db: Database, keys: readonly Buffer[], visit: (key: Buffer) => void): void {
   for (let n = 0; n < keys.length; n++) {
     if (n % prefetchKeysMax === 0) db.prefetch(keys, n);
-    visit(keys[n] as Buffer);
+    visit(keys[n]);
   }
 }
 
@@ -30,8 +30,8 @@ export function pairsOf(args: Args, command: string): Buffer[] {
 /** Sets keys to values, for MSET and MSETNX. @param pairs - Key, value, key, value … */
 export function setPairs(db: Database, pairs: readonly Buffer[]): void {
   for (let i = 0; i < pairs.length; i += 2) {
-    const key = pairs[i] as Buffer;
-    db.setString(key, pairs[i + 1] as Buffer);
+    const key = pairs[i];
+    db.setString(key, pairs[i + 1]);
     db.notify("$", "set", key);
   }
 }

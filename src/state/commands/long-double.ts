@@ -38,7 +38,7 @@ export const longDoubleZero: LongDouble = {
 export function bitLength(value: bigint): number {
   if (value === 0n) return 0;
   const hex = value.toString(16);
-  return (hex.length - 1) * 4 + (32 - Math.clz32(Number.parseInt(hex[0] as string, 16)));
+  return (hex.length - 1) * 4 + (32 - Math.clz32(Number.parseInt(hex[0], 16)));
 }
 
 /** Divides by 2^bits. Rounds to nearest, ties to even. */

@@ -13,7 +13,7 @@ export function smallInteger(bytes: Uint8Array, start: number, end: number): num
   if (bytes[at] === 0x30) return digits === 1 && !negative ? 0 : Number.NaN;
   let value = 0;
   for (; at < end; at++) {
-    const digit = (bytes[at] as number) - 0x30;
+    const digit = bytes[at] - 0x30;
     if (digit < 0 || digit > 9) return Number.NaN;
     value = value * 10 + digit;
   }

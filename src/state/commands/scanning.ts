@@ -27,7 +27,7 @@ export function scanCursor(args: Args, i: number): bigint {
   const text = args.beginningInC(i, 64);
   const match = /^([+-]?)(\d+)$/.exec(text);
   if (text === "") return 0n;
-  const value = match ? BigInt(match[2] as string) : uint64;
+  const value = match ? BigInt(match[2]) : uint64;
   if (value >= uint64) throw new CommandError("ERR invalid cursor");
   return match?.[1] === "-" ? BigInt.asUintN(64, -value) : value;
 }

@@ -24,7 +24,7 @@ export function slotIn(buffer: Uint8Array, start: number, end: number): number {
   const last = tagged ? close : end;
   let crc = 0;
   for (let at = tagged ? open + 1 : start; at < last; at++)
-    crc = ((crc << 8) & 0xffff) ^ (table[(crc >> 8) ^ (buffer[at] as number)] as number);
+    crc = ((crc << 8) & 0xffff) ^ table[(crc >> 8) ^ buffer[at]];
   return crc % slotCount;
 }
 

@@ -162,7 +162,7 @@ test("databases: a frozen record is encoded once, before it changes", () => {
     change();
     change();
     expect(shelf.early - before).toBe(1);
-    const id = databases.ids[0] as number;
+    const id = databases.ids[0];
     const held = [...shelf.contents()].find(([name]) => name === `${id}:k`);
     expect(`${n} ${held?.[1]?.endsWith("kold")}`).toBe(`${n} true`);
     shelf.land();
@@ -181,7 +181,7 @@ test("databases: SWAPDB and FLUSHDB change no entry; replaced ids are dropped", 
   expect(databases.database(0).getString(bytes("k"))).toEqual(bytes("one"));
   expect(databases.database(1).getString(bytes("k"))).toEqual(bytes("zero"));
   databases.changed = false;
-  const old = databases.ids[0] as number;
+  const old = databases.ids[0];
   for (let n = 0; n < 100; n++) databases.flush(0);
   expect(databases.changed).toBe(true);
   expect(databases.database(0).exists(bytes("k"))).toBe(false);

@@ -106,7 +106,7 @@ export class Databases implements Keyspace, SharedState {
   }
 
   database(number: number): ResidentDatabase {
-    return this.views[number] as ResidentDatabase;
+    return this.views[number];
   }
 
   /** `ResidentSet.applySets` at the current time. It cannot count accesses. */
@@ -138,7 +138,7 @@ export class Databases implements Keyspace, SharedState {
 
   flush(database: number): void {
     assertInteger(database, { min: 0, max: databaseCount - 1 });
-    this.droppedKeyspaces.push(this.ids[database] as number);
+    this.droppedKeyspaces.push(this.ids[database]);
     this.ids[database] = this.nextId++;
     for (const { name, to } of dropCopies(new SlotState(this.slots.all))) this.slots.set(name, to);
     this.remapped();
@@ -146,8 +146,8 @@ export class Databases implements Keyspace, SharedState {
   }
 
   swap(one: number, other: number): void {
-    const id = this.ids[one] as number;
-    this.ids[one] = this.ids[other] as number;
+    const id = this.ids[one];
+    this.ids[one] = this.ids[other];
     this.ids[other] = id;
     this.remapped();
     this.remappedKeys?.(one, other);

@@ -29,7 +29,7 @@ export class DeletionFilter {
   }
 
   last(keyspace: number, key: Uint8Array): number {
-    return this.buckets[bucketOf(keyspace, key, 0, key.length)] as number;
+    return this.buckets[bucketOf(keyspace, key, 0, key.length)];
   }
 }
 
@@ -38,6 +38,6 @@ function bucketOf(keyspace: number, buffer: Uint8Array, start: number, end: numb
   let hash = 0x811c9dc5;
   for (let shift = 24; shift >= 0; shift -= 8)
     hash = Math.imul(hash ^ ((keyspace >>> shift) & 0xff), 0x01000193);
-  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (buffer[at] as number), 0x01000193);
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ buffer[at], 0x01000193);
   return (hash ^ (hash >>> 16)) & (deletionBuckets - 1);
 }

@@ -67,7 +67,7 @@ export class ImpliedEvents {
 
   /** A command creates a key. */
   created(database: number, key: Buffer): void {
-    this.reported.delete(nameOf(this.owner.ids[database] as number, key));
+    this.reported.delete(nameOf(this.owner.ids[database], key));
     this.report("n", "new", database, key);
   }
 
@@ -89,14 +89,14 @@ export class ImpliedEvents {
   /** The state machine has deleted an expired key. */
   expired(database: number, buffer: Buffer, start: number, end: number): void {
     const key = buffer.subarray(start, end);
-    if (this.reported.delete(nameOf(this.owner.ids[database] as number, key))) return;
+    if (this.reported.delete(nameOf(this.owner.ids[database], key))) return;
     this.report("x", "expired", database, key);
   }
 
   /** Reports a key that has expired and is not deleted yet, once. */
   private findExpired(database: number, buffer: Buffer, start: number, end: number): void {
     const { ids, nowMs, resident } = this.owner;
-    const keyspace = ids[database] as number;
+    const keyspace = ids[database];
     let expireAt = 0;
     try {
       const id = resident.lookup(keyspace, buffer, start, end, 0);
@@ -117,7 +117,7 @@ export class ImpliedEvents {
   /** Whether a key exists. Loads its record only if the store's index cannot decide. */
   private isLive(database: number, buffer: Buffer, start: number, end: number): boolean {
     const { ids, nowMs, resident } = this.owner;
-    const keyspace = ids[database] as number;
+    const keyspace = ids[database];
     const id = resident.peek(keyspace, buffer, start, end, nowMs);
     if (id !== 0) return id > 0;
     const known = existsByIndex(resident, keyspace, buffer, start, end, nowMs, nowMs);

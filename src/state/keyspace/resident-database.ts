@@ -57,7 +57,7 @@ export class ResidentDatabase implements Database {
     return this.owner.nowMs;
   }
   get keyspaceId(): number {
-    return this.owner.ids[this.number] as number;
+    return this.owner.ids[this.number];
   }
 
   /**

@@ -15,7 +15,7 @@ export function bitFunctions(lua: LuaInstance): Record<string, HostFunction> {
   const { api } = lua;
   const argument = (L: number, index: number): number => {
     double[0] = api.luaL_checknumber(L, index) + shifted;
-    return halves[0] as number;
+    return halves[0];
   };
   const returning =
     (calculate: (L: number) => number): HostFunction =>

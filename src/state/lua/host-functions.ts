@@ -29,5 +29,5 @@ export function forTable(functions: readonly HostFunction[]): WasmFunction[] {
   ]);
   const imports = { f: Object.fromEntries(functions.entries()) };
   const exports = instantiate<Record<number, WasmFunction>>(compile(bytes), imports);
-  return functions.map((_, n) => exports[n] as WasmFunction);
+  return functions.map((_, n) => exports[n]);
 }

@@ -20,7 +20,7 @@ export interface MemoryImage {
 
 /** End of the heap. Memory behind it was never used, or contains data of earlier runs. */
 export function heapEnd({ words }: LuaInstance): number {
-  return words[breakAt >> 2] as number;
+  return words[breakAt >> 2];
 }
 
 export function takeImage(lua: LuaInstance, fuel = 0): MemoryImage {

@@ -116,7 +116,7 @@ export class LuaInstance implements Instance {
 
   /** Length of the string that the last `api` function with a `length` argument returned. */
   get length(): number {
-    return this.words[this.lengthAt >> 2] as number;
+    return this.words[this.lengthAt >> 2];
   }
 
   /** Address of a string or number in the stack, which becomes a string; 0 for other types. */
@@ -144,7 +144,7 @@ export class LuaInstance implements Instance {
     if (length > shortText) return this.bytes.toString("latin1", at, at + length);
     const { bytes } = this;
     let text = "";
-    for (let n = at; n < at + length; n++) text += String.fromCharCode(bytes[n] as number);
+    for (let n = at; n < at + length; n++) text += String.fromCharCode(bytes[n]);
     return text;
   }
 
@@ -169,7 +169,7 @@ export class LuaInstance implements Instance {
     const at = this.room(L, length);
     if (length <= shortBytes) {
       const { bytes } = this;
-      for (let n = 0; n < length; n++) bytes[at + n] = buffer[start + n] as number;
+      for (let n = 0; n < length; n++) bytes[at + n] = buffer[start + n];
     } else buffer.copy(this.bytes, at, start, end);
     this.pushFrom(L, at, length);
   }
@@ -248,7 +248,7 @@ export class LuaInstance implements Instance {
   /** The source and line of the innermost Lua function; null if it is unknown. */
   position(L: number): { source: string; line: number } | null {
     const { api, recordAt, words } = this;
-    const word = (offset: number): number => words[(recordAt + offset) >> 2] as number;
+    const word = (offset: number): number => words[(recordAt + offset) >> 2];
     const find = (level: number): boolean =>
       api.lua_getstack(L, level, recordAt) !== 0 &&
       api.lua_getinfo(L, this.name("nSl"), recordAt) !== 0;

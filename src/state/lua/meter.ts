@@ -198,7 +198,7 @@ function meterCode(
   const parts: Uint8Array[] = [Uint8Array.from(unsigned(count))];
   for (let n = 0; n < count; n++) {
     const size = reader.u32();
-    const type = types[n] as FunctionType;
+    const type = types[n];
     const body = meterFunction(reader, reader.at + size, code, type, recursive.has(n));
     parts.push(Uint8Array.from(unsigned(sizeOf(body))), ...body);
   }

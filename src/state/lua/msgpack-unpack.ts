@@ -59,7 +59,7 @@ class Unpacker {
     const { api, bytes } = lua;
     lua.charge(1);
     if (depth > nestingMax || api.lua_checkstack(L, 4) === 0) lua.raise(L, malformed);
-    const code = bytes[this.take(L, 1)] as number;
+    const code = bytes[this.take(L, 1)];
     const number = numbers[code];
     const long = lengths[code];
     if (code < 0x80) api.lua_pushnumber(L, code);

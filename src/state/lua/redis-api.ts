@@ -105,7 +105,7 @@ function callFunction(lua: LuaInstance, state: RedisState, raises: boolean): Hos
       pushReply(lua, L, tape, 0);
       return 1;
     }
-    pushError(lua, L, tape.texts[0] as string);
+    pushError(lua, L, tape.texts[0]);
     return raises ? lua.api.lua_error(L) : 1;
   };
 }
@@ -130,7 +130,7 @@ function errorText(given: string): string {
   const text = whole.slice(space + 1).replace(/^[\r\n]+/, "");
   let end = text.length;
   // A pattern for the end would try every place in the text.
-  while (end > 0 && "\r\n".includes(text[end - 1] as string)) end--;
+  while (end > 0 && "\r\n".includes(text[end - 1])) end--;
   return `${space < 0 ? "ERR" : whole.slice(0, space)} ${text.slice(0, end)}`;
 }
 

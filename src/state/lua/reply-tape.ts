@@ -118,7 +118,7 @@ export class ReplyTape implements Reply {
     const { data } = this;
     if (this.isTooLong) return;
     if (length > shortBytes) buffer.copy(data, start, from, to);
-    else for (let n = 0; n < length; n++) data[start + n] = buffer[from + n] as number;
+    else for (let n = 0; n < length; n++) data[start + n] = buffer[from + n];
     this.add(kind.bulk, start, this.dataEnd);
   }
 
@@ -201,8 +201,8 @@ export class ReplyTape implements Reply {
   }
 
   private replayValue(n: number, reply: Reply): void {
-    const number = this.numbers[n] as number;
-    const text = (): string => this.texts[number] as string;
+    const number = this.numbers[n];
+    const text = (): string => this.texts[number];
     switch (this.kinds[n]) {
       case kind.ok:
         reply.ok();
@@ -220,7 +220,7 @@ export class ReplyTape implements Reply {
         reply.integer(BigInt(text()));
         break;
       case kind.bulk:
-        reply.bulkFrom(this.data, number, this.ends[n] as number);
+        reply.bulkFrom(this.data, number, this.ends[n]);
         break;
       case kind.nil:
         reply.nil();

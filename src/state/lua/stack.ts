@@ -14,21 +14,21 @@ const string = { length: 12, text: 16 };
 
 /** Number of values on the stack of the running function, like `lua_gettop`. */
 export function stackSize({ words }: LuaInstance, L: number): number {
-  return ((words[(L + state.top) >> 2] as number) - baseOf(words, L)) / value.bytes;
+  return (words[(L + state.top) >> 2] - baseOf(words, L)) / value.bytes;
 }
 
 function baseOf(words: Int32Array, L: number): number {
-  return words[(L + state.base) >> 2] as number;
+  return words[(L + state.base) >> 2];
 }
 
 /** Address of string n, counted from 1; 0 for another type. */
 export function stringOn({ words }: LuaInstance, L: number, n: number): number {
   const at = baseOf(words, L) + (n - 1) * value.bytes;
   if (words[(at + value.type) >> 2] !== luaType.string) return 0;
-  return (words[at >> 2] as number) + string.text;
+  return words[at >> 2] + string.text;
 }
 
 /** Length in bytes of the string at an address from `stringOn`. */
 export function stringLength({ words }: LuaInstance, at: number): number {
-  return words[(at - string.text + string.length) >> 2] as number;
+  return words[(at - string.text + string.length) >> 2];
 }

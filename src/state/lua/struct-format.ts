@@ -49,7 +49,7 @@ export class StructFormat {
    */
   next(position: number): boolean {
     while (this.at < this.text.length) {
-      this.option = this.text[this.at++] as string;
+      this.option = this.text[this.at++];
       this.size = this.sizeOf();
       this.padding = this.paddingAt(position);
       if (this.size > 0 || this.option === "c" || this.option === "s") return true;

@@ -135,7 +135,7 @@ class Structs {
     const { bytes } = this.lua;
     let bits = 0n;
     for (let n = 0; n < size; n++)
-      bits = (bits << 8n) | BigInt(bytes[at + (isLittle ? size - 1 - n : n)] as number);
+      bits = (bits << 8n) | BigInt(bytes[at + (isLittle ? size - 1 - n : n)]);
     const isSigned = option === option.toLowerCase();
     const width = Math.min(size * 8, 64);
     return Number(isSigned ? BigInt.asIntN(width, bits) : BigInt.asUintN(64, bits));

@@ -16,13 +16,13 @@ const int64Min = -(2n ** 63n);
 /** Pushes value `at` of the tape, with everything in it. @returns the place behind it. */
 export function pushReply(lua: LuaInstance, L: number, tape: ReplyTape, at: number): number {
   const { api } = lua;
-  const number = tape.numbers[at] as number;
+  const number = tape.numbers[at];
   switch (tape.kinds[at]) {
     case kind.integer:
       api.lua_pushnumber(L, number);
       return at + 1;
     case kind.bulk:
-      lua.pushBytes(L, tape.data, number, tape.ends[at] as number);
+      lua.pushBytes(L, tape.data, number, tape.ends[at]);
       return at + 1;
     case kind.nil:
     case kind.nilArray:
@@ -54,7 +54,7 @@ export function pushReply(lua: LuaInstance, L: number, tape: ReplyTape, at: numb
 /** Texts, and the types of RESP3. */
 function pushRare(lua: LuaInstance, L: number, tape: ReplyTape, at: number): void {
   const { api } = lua;
-  const number = tape.numbers[at] as number;
+  const number = tape.numbers[at];
   const text = tape.texts[number] ?? "";
   const field = (name: string, push: () => void): void => {
     api.lua_createtable(L, 0, 1);

@@ -37,7 +37,7 @@ export class WasmReader {
   }
 
   byte(): number {
-    return this.bytes[this.at++] as number;
+    return this.bytes[this.at++];
   }
 
   /** An unsigned LEB128 number. */

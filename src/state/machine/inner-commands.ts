@@ -68,7 +68,7 @@ export class EntryCommands implements InnerCommands {
   run(spec: CommandSpec, database: number, args: Args, reply: Reply): string | null {
     const refusal = isWrite(spec) ? this.state.changeRefusal : null;
     if (refusal !== null) reply.error(refusal);
-    const context = this.state.contexts[database] as CommandContext;
+    const context = this.state.contexts[database];
     const error = refusal ?? runCommand(spec, context, args, reply);
     this.sink?.ranInner(spec, error);
     return error;

@@ -107,7 +107,7 @@ export class StateMachine {
     assert(!this.midEntry, "an entry after one that could not be applied");
     assert(index === this.appliedIndex + 1, "an entry out of order");
     if (at >= end) throw new StrongroomError("FORMAT_TRUNCATED", "a log entry without opcode");
-    const code = payload[at] as number;
+    const code = payload[at];
     if (code < opcode.batch || code > opcode.keyring)
       throw new StrongroomError("ENTRY_OPCODE_UNKNOWN", `opcode 0x${code.toString(16)}`);
     this.loadWaiters();
@@ -275,7 +275,7 @@ export class StateMachine {
     const error =
       spec.waits !== undefined && mayWait
         ? this.waiting.run(spec as WaitingSpec, database, args, this.node, reply, sink)
-        : runCommand(spec, this.contexts[database] as CommandContext, args, reply);
+        : runCommand(spec, this.contexts[database], args, reply);
     implied.writing = false;
     this.databases.isScripted = false;
     if (error !== null) sink.failed(spec, error);
@@ -307,8 +307,7 @@ export class StateMachine {
     reader.arguments();
     const db = this.databases.database(reader.database);
     for (let n = 0; n < reader.argc; n++)
-      if (db.expire(reader.buffer, reader.starts[n] as number, reader.ends[n] as number))
-        this.expiredKeys++;
+      if (db.expire(reader.buffer, reader.starts[n], reader.ends[n])) this.expiredKeys++;
   }
 
   private transaction(ordinal: number, sink: BatchSink): void {

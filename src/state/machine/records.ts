@@ -18,7 +18,7 @@ import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { type Databases, databaseCount } from "../keyspace/databases.ts";
 import { deletionBuckets } from "../keyspace/deletions.ts";
-import { type LimitName, limitNames } from "../keyspace/encoding-limits.ts";
+import { limitNames } from "../keyspace/encoding-limits.ts";
 import { collectionBytes, collectionOffset } from "../keyspace/pages/root.ts";
 import type { DropChange } from "../keyspace/resident/dropped.ts";
 import type { StateMachine } from "./machine.ts";
@@ -123,7 +123,7 @@ function restoreLimits({ limits }: Databases, value: Buffer): void {
     throw new StrongroomError("FORMAT_RANGE", "the record of the compact encodings");
   const values = Array.from({ length: count }, () => reader.u64());
   reader.finish();
-  for (const [n, limit] of values.entries()) limits.set(limitNames[n] as LimitName, limit);
+  for (const [n, limit] of values.entries()) limits.set(limitNames[n], limit);
   limits.changed = false;
 }
 

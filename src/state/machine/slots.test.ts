@@ -18,14 +18,14 @@ const slotsOf = (rig: Rig): SlotState => new SlotState(rig.databases.slots.all);
 function change(rig: Rig, changes: readonly RowChange[]): string {
   const words = changes.flatMap(({ name, from, to }) => [name, from, to]);
   const args = words.map((word) => Buffer.from(word));
-  return rig.replies(1000, { code: slotRows.code, database: 0, args })[0] as string;
+  return rig.replies(1000, { code: slotRows.code, database: 0, args })[0];
 }
 
 /** Writes keys of the move from group 0, as long as the row has this text. */
 function write(rig: Rig, text: string, ...keys: MovedKey[]): string {
   const args = movedKeysArgs({ name: "in:0", from: text, to: text }, keys);
   const parts = Array.from({ length: args.count }, (_, n) => args.bytes(n));
-  return rig.replies(1000, { code: movedKeys.code, database: 0, args: parts })[0] as string;
+  return rig.replies(1000, { code: movedKeys.code, database: 0, args: parts })[0];
 }
 
 function groupWith(slots: string): Rig {

@@ -125,7 +125,7 @@ export class Pair {
       this.subject.exchange(commands),
     ]);
     for (const [i, { step, at }] of sent.entries()) {
-      const [redis, strongroom] = [expected[i] as Buffer, actual[i] as Buffer];
+      const [redis, strongroom] = [expected[i], actual[i]];
       const name = nameOf(step);
       this.compared.set(name, (this.compared.get(name) ?? 0) + 1);
       if (!sameReply(step, redis, strongroom, this.queue ?? []))
@@ -138,7 +138,7 @@ export class Pair {
   /** Sends the steps in batches. @returns the first difference. */
   async play(steps: readonly Step[]): Promise<Difference | null> {
     for (let at = 0; at < steps.length; ) {
-      const first = steps[at] as Step;
+      const first = steps[at];
       const next = steps.findIndex((step, i) => i > at && (isEvent(step) || isLapse(step)));
       const batchEnd = Math.min(at + batchMax, next < 0 ? steps.length : next);
       const end = isEvent(first) ? at + 1 : batchEnd;

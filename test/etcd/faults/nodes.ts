@@ -45,11 +45,11 @@ export class NodeSet {
   }
 
   private file(n: number): string {
-    return join(this.folder, names[n] as string);
+    return join(this.folder, names[n]);
   }
 
   private start(n: number, since: number): NodeProcess {
-    const name = names[n] as string;
+    const name = names[n];
     const args = [this.root, name, this.file(n), String(clockOffsets[n]), ...this.etcd.endpoints];
     const child = fork(program, args);
     const talk = new Talk<TestCalls, NodeCalls>(
@@ -98,7 +98,7 @@ export class NodeSet {
   }
 
   async freeze(n: number, ms: number): Promise<void> {
-    const { child } = this.nodes[n] as NodeProcess;
+    const { child } = this.nodes[n];
     child.kill("SIGSTOP");
     await pause(ms);
     child.kill("SIGCONT");

@@ -33,7 +33,7 @@ export function parseAwsSpec(text: string): AwsSpec {
   if (profile !== null && !/^[\w.@-]{1,64}$/.test(profile)) refuse("profile is not a valid name");
   return {
     arn,
-    region: found[1] as string,
+    region: found[1],
     endpoint: endpointIn(given, refuse)?.origin ?? null,
     profile,
     id: `aws:${arn}`,

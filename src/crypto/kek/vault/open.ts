@@ -93,7 +93,7 @@ class TransitKms implements RemoteKms {
     const used = Number(found[1]);
     if (version !== null && used !== version)
       throw new StrongroomError("KEK_REFUSED", `version ${used} wrapped, not ${version}`);
-    const ciphertext = Buffer.from(found[2] as string, "base64");
+    const ciphertext = Buffer.from(found[2], "base64");
     const wrapped = Buffer.alloc(headBytes + ciphertext.length);
     wrapped.writeUInt8(form, 0);
     wrapped.writeUInt32BE(used, 1);

@@ -79,7 +79,7 @@ function readCommand(reader: BatchDecoder): Command {
   const { code, database } = reader;
   reader.arguments();
   const args = Array.from({ length: reader.argc }, (_, n) =>
-    reader.buffer.subarray(reader.starts[n] as number, reader.ends[n] as number),
+    reader.buffer.subarray(reader.starts[n], reader.ends[n]),
   );
   return { code, database, args: args.map((arg) => Buffer.from(arg)) };
 }

@@ -28,7 +28,7 @@ export class FakeView implements ClusterView {
   private readonly listeners: (() => void)[] = [];
 
   constructor(self: number) {
-    this.self = this.members[self] as Member;
+    this.self = this.members[self];
   }
   get leads(): boolean {
     return this.leader === this.self;

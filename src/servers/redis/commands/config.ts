@@ -92,8 +92,7 @@ function setAll(call: Call): Promise<void> | null {
   const changes = all.filter(({ name }) => name !== "requirepass" && !isShared(name));
   const before = changes.map(({ name }) => settings.get(name) ?? "");
   const restore = (count: number): void => {
-    for (let j = 0; j < count; j++)
-      settings.set((changes[j] as SettingChange).name, before[j] as string);
+    for (let j = 0; j < count; j++) settings.set(changes[j].name, before[j]);
   };
   const refuse = (name: string, why: string, count: number): never => {
     restore(count);

@@ -252,7 +252,7 @@ test("commands: TIME does not go back when its two clocks differ", () => {
   }
   const [last, ...before] = times.reverse();
   expect(before).toEqual(before.toSorted((a, b) => b - a));
-  expect(last).toBeLessThan(before[0] as number);
+  expect(last).toBeLessThan(before[0]);
 });
 
 test("commands: slow commands are logged, and INFO and COMMAND have the fields for tools", () => {

@@ -31,10 +31,10 @@ function countOnes(value: Uint8Array, { first, last }: Span): number {
   const firstByte = Math.floor(first / 8);
   const lastByte = Math.floor(last / 8);
   let ones = 0;
-  for (let at = firstByte; at <= lastByte; at++) ones += onesOf[value[at] as number] as number;
-  const before = (value[firstByte] as number) & ~(0xff >> (first % 8)) & 0xff;
-  const after = (value[lastByte] as number) & (0x7f >> (last % 8));
-  return ones - (onesOf[before] as number) - (onesOf[after] as number);
+  for (let at = firstByte; at <= lastByte; at++) ones += onesOf[value[at]];
+  const before = value[firstByte] & ~(0xff >> (first % 8)) & 0xff;
+  const after = value[lastByte] & (0x7f >> (last % 8));
+  return ones - onesOf[before] - onesOf[after];
 }
 
 export const bitcount = defineCommand<KeyAndArgs>({

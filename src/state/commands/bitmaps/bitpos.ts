@@ -29,7 +29,7 @@ function find(value: Uint8Array, bit: number, { first, last }: Span): number {
   const skipped = bit === 1 ? 0x00 : 0xff;
   let at = first;
   while (at <= last) {
-    const byte = value[Math.floor(at / 8)] as number;
+    const byte = value[Math.floor(at / 8)];
     if (at % 8 === 0 && byte === skipped) {
       at += 8;
       continue;

@@ -33,7 +33,7 @@ export function writeField(
   for (let bit = offset + type.bits - 1; bit >= offset; bit--) {
     const at = Math.floor(bit / 8);
     const mask = 0x80 >> (bit % 8);
-    const byte = bytes[at] as number;
+    const byte = bytes[at];
     bytes[at] = (rest & 1n) === 1n ? byte | mask : byte & ~mask;
     rest >>= 1n;
   }

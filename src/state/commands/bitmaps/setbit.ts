@@ -40,12 +40,12 @@ export const setbit = defineCommand<Parsed>({
     const mask = 0x80 >> (offset % 8);
     const value = db.getString(key);
     const length = value?.length ?? 0;
-    const old = value !== null && byte < length && ((value[byte] as number) & mask) !== 0 ? 1 : 0;
+    const old = value !== null && byte < length && (value[byte] & mask) !== 0 ? 1 : 0;
     // If the bit does not change, do not modify the key: WATCH must not see a change.
     if (old !== bit || byte >= length) {
       const edited = db.editString(key, Math.max(length, byte + 1));
-      if (bit === 1) edited[byte] = (edited[byte] as number) | mask;
-      else edited[byte] = (edited[byte] as number) & ~mask;
+      if (bit === 1) edited[byte] = edited[byte] | mask;
+      else edited[byte] = edited[byte] & ~mask;
       db.notify("$", "setbit", key);
     }
     reply.integer(old);

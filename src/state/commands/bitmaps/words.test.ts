@@ -20,8 +20,7 @@ test("words: long and short strings are merged and inverted correctly", () => {
         const result = Buffer.from(new ArrayBuffer(length + more));
         result.set(bytes(length + more, 2));
         const expected = Buffer.from(result);
-        for (let i = 0; i < length; i++)
-          expected[i] = ops[op](expected[i] as number, source[i] as number);
+        for (let i = 0; i < length; i++) expected[i] = ops[op](expected[i], source[i]);
         mergeBytes(op, result, source, length);
         expect(result.equals(expected), op).toBe(true);
         const inverted = Buffer.from(result).map((byte) => ~byte);

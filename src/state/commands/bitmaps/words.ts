@@ -24,15 +24,9 @@ function merge(
   from: number,
 ): void {
   const shift = from - to;
-  if (op === "and")
-    for (let n = to; n < end; n++)
-      target[n] = (target[n] as number) & (source[n + shift] as number);
-  else if (op === "or")
-    for (let n = to; n < end; n++)
-      target[n] = (target[n] as number) | (source[n + shift] as number);
-  else
-    for (let n = to; n < end; n++)
-      target[n] = (target[n] as number) ^ (source[n + shift] as number);
+  if (op === "and") for (let n = to; n < end; n++) target[n] = target[n] & source[n + shift];
+  else if (op === "or") for (let n = to; n < end; n++) target[n] = target[n] | source[n + shift];
+  else for (let n = to; n < end; n++) target[n] = target[n] ^ source[n + shift];
 }
 
 /** Combines `length` bytes of `result` with those of `source`. `result` must be 4-byte aligned. */
@@ -60,6 +54,6 @@ export function mergeBytes(
 export function invertBytes(result: Uint8Array): void {
   const whole = result.length >>> 2;
   const target = new Uint32Array(result.buffer, result.byteOffset, whole);
-  for (let n = 0; n < whole; n++) target[n] = ~(target[n] as number);
-  for (let n = whole * 4; n < result.length; n++) result[n] = ~(result[n] as number);
+  for (let n = 0; n < whole; n++) target[n] = ~target[n];
+  for (let n = whole * 4; n < result.length; n++) result[n] = ~result[n];
 }

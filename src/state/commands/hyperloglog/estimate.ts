@@ -50,13 +50,13 @@ function tau(share: number): number {
 export function estimate(registers: Uint8Array): bigint {
   counts.fill(0);
   for (let n = 0; n < registerCount; n++) {
-    const rank = registers[n] as number;
-    counts[rank] = (counts[rank] as number) + 1;
+    const rank = registers[n];
+    counts[rank] = counts[rank] + 1;
   }
   const all = registerCount;
-  let sum = all * tau((all - (counts[rankMax] as number)) / all);
-  for (let rank = rankMax - 1; rank >= 1; rank--) sum = (sum + (counts[rank] as number)) * 0.5;
-  sum += all * sigma((counts[0] as number) / all);
+  let sum = all * tau((all - counts[rankMax]) / all);
+  for (let rank = rankMax - 1; rank >= 1; rank--) sum = (sum + counts[rank]) * 0.5;
+  sum += all * sigma(counts[0] / all);
   const result = Math.round((alpha * all * all) / sum);
   return BigInt(result < int64Range ? result : -int64Range);
 }

@@ -63,7 +63,7 @@ export function writeEmpty(buffer: Buffer): number {
 
 /** Null: the registers have changed since the cardinality was cached. */
 export function cachedCount(value: Buffer): bigint | null {
-  return (value[countAt + 7] as number) >= 0x80 ? null : value.readBigUInt64LE(countAt);
+  return value[countAt + 7] >= 0x80 ? null : value.readBigUInt64LE(countAt);
 }
 
 export function cacheCount(value: Buffer, count: bigint): void {
@@ -72,5 +72,5 @@ export function cacheCount(value: Buffer, count: bigint): void {
 
 /** Keeps the other bits of the old cardinality, as Redis does. */
 export function forgetCount(value: Buffer): void {
-  value[countAt + 7] = (value[countAt + 7] as number) | 0x80;
+  value[countAt + 7] = value[countAt + 7] | 0x80;
 }

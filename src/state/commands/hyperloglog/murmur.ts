@@ -57,7 +57,7 @@ function hash(buffer: Uint8Array, start: number, end: number): void {
   low = hashLow;
   if (at < end) {
     for (let n = 0; at < end; at++, n++) {
-      const byte = buffer[at] as number;
+      const byte = buffer[at];
       if (n < 4) low ^= byte << (8 * n);
       else high ^= byte << (8 * (n - 4));
     }
@@ -69,8 +69,8 @@ function hash(buffer: Uint8Array, start: number, end: number): void {
 }
 
 function word(buffer: Uint8Array, at: number): number {
-  const first = (buffer[at] as number) | ((buffer[at + 1] as number) << 8);
-  return first | ((buffer[at + 2] as number) << 16) | ((buffer[at + 3] as number) << 24);
+  const first = buffer[at] | (buffer[at + 1] << 8);
+  return first | (buffer[at + 2] << 16) | (buffer[at + 3] << 24);
 }
 
 /** Number of zero bits below the lowest one. `bits` is not 0. */

@@ -50,7 +50,7 @@ export const pfcount = defineCommand<readonly Buffer[]>({
   parse: (args) => keysFrom(args, 0),
   changesNothing({ db }, keys) {
     if (keys.length > 1) return true;
-    const value = hyperLogLogAt(db, keys[0] as Buffer);
+    const value = hyperLogLogAt(db, keys[0]);
     return value === null || cachedCount(value) !== null;
   },
   run(context, keys, reply) {
@@ -59,7 +59,7 @@ export const pfcount = defineCommand<readonly Buffer[]>({
       reply.integer(countingHits(keyspace, () => countAll(context, keys)));
       return;
     }
-    const key = keys[0] as Buffer;
+    const key = keys[0];
     const value = countingHits(keyspace, () => hyperLogLogAt(db, key));
     let count = value === null ? 0n : cachedCount(value);
     if (count === null) {

@@ -30,7 +30,7 @@ function makeDense({ keyspace, db }: CommandContext, key: Buffer, value: Buffer)
 function decoded(value: Buffer): string {
   const runs: string[] = [];
   for (let at = headerBytes; at < value.length; ) {
-    const first = value[at] as number;
+    const first = value[at];
     const length = lengthOfRun(value, at, value.length);
     if (isValueRun(first)) runs.push(`v:${valueOfRun(first)},${length}`);
     else runs.push(`${bytesOfRun(first) === 2 ? "Z" : "z"}:${length}`);

@@ -51,7 +51,7 @@ export const pfmerge = defineCommand<readonly Buffer[]>({
     sketch.open(hyperLogLogAt(db, target), keyspace.limits.hyperLogLogSparse);
     if (isDense) sketch.makeDense();
     for (let n = 0; n < registerCount; n++) {
-      const rank = registers[n] as number;
+      const rank = registers[n];
       if (rank > 0) sketch.raise(n, rank);
     }
     sketch.save(db, target, true);

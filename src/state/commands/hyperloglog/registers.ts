@@ -15,10 +15,10 @@ export const bytesOfRun = (first: number): number => (first >> 6 === 1 ? 2 : 1);
 
 /** Number of registers of the run at `at`. A second byte that is missing counts as 0. */
 export function lengthOfRun(value: Uint8Array, at: number, end: number): number {
-  const first = value[at] as number;
+  const first = value[at];
   if (first >= 0x80) return (first & 3) + 1;
   if (first < 0x40) return first + 1;
-  return (((first & 63) << 8) | (at + 1 < end ? (value[at + 1] as number) : 0)) + 1;
+  return (((first & 63) << 8) | (at + 1 < end ? value[at + 1] : 0)) + 1;
 }
 
 /**
@@ -32,13 +32,12 @@ export function mergeRegisters(value: Uint8Array, end: number, registers: Uint8A
     return;
   }
   let register = 0;
-  for (let at = headerBytes; at < end; at += bytesOfRun(value[at] as number)) {
+  for (let at = headerBytes; at < end; at += bytesOfRun(value[at])) {
     const next = register + lengthOfRun(value, at, end);
     if (next > registerCount) throw corrupted();
-    const rank = valueOfRun(value[at] as number);
+    const rank = valueOfRun(value[at]);
     if (rank === 0) register = next;
-    for (; register < next; register++)
-      if (rank > (registers[register] as number)) registers[register] = rank;
+    for (; register < next; register++) if (rank > registers[register]) registers[register] = rank;
   }
   if (register !== registerCount) throw corrupted();
 }
@@ -57,11 +56,11 @@ export function registersOf(value: Uint8Array, end = value.length): Uint8Array {
 function mergeDense(value: Uint8Array, registers: Uint8Array): void {
   // Three bytes have four registers.
   for (let n = 0, at = headerBytes; n < registerCount; n += 4, at += 3) {
-    const low = (value[at] as number) | ((value[at + 1] as number) << 8);
-    const four = low | ((value[at + 2] as number) << 16);
+    const low = value[at] | (value[at + 1] << 8);
+    const four = low | (value[at + 2] << 16);
     for (let i = 0; i < 4; i++) {
       const rank = (four >> (6 * i)) & 63;
-      if (rank > (registers[n + i] as number)) registers[n + i] = rank;
+      if (rank > registers[n + i]) registers[n + i] = rank;
     }
   }
 }
@@ -69,8 +68,8 @@ function mergeDense(value: Uint8Array, registers: Uint8Array): void {
 /** Writes the dense encoding of the registers behind the header. */
 export function packRegisters(registers: Uint8Array, value: Uint8Array): void {
   for (let n = 0, at = headerBytes; n < registerCount; n += 4, at += 3) {
-    const low = (registers[n] as number) | ((registers[n + 1] as number) << 6);
-    const four = low | ((registers[n + 2] as number) << 12) | ((registers[n + 3] as number) << 18);
+    const low = registers[n] | (registers[n + 1] << 6);
+    const four = low | (registers[n + 2] << 12) | (registers[n + 3] << 18);
     value[at] = four;
     value[at + 1] = four >> 8;
     value[at + 2] = four >> 16;

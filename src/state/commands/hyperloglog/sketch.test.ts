@@ -52,8 +52,8 @@ test("hyperloglog: the sparse encoding keeps every register until it becomes den
     // Neighbours with few different values, so that runs are split and joined.
     const register = (n * 7919 * (n % 3)) % (n % 2 === 0 ? 400 : registerCount);
     const rank = 1 + (n % 5);
-    expect(sketch.raise(register, rank)).toBe(rank > (expected[register] as number));
-    expected[register] = Math.max(rank, expected[register] as number);
+    expect(sketch.raise(register, rank)).toBe(rank > expected[register]);
+    expected[register] = Math.max(rank, expected[register]);
     if (!sketch.isDense) isSparse = n;
     if (n % 50 === 0) expect(registersOf(sketch.buffer, sketch.length)).toEqual(expected);
   }

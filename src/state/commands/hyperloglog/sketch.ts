@@ -96,7 +96,7 @@ export class Sketch {
     const { buffer } = this;
     const at = headerBytes + ((register * 6) >> 3);
     const shift = (register * 6) & 7;
-    const two = (buffer[at] as number) | ((buffer[at + 1] as number) << 8);
+    const two = buffer[at] | (buffer[at + 1] << 8);
     if (((two >> shift) & 63) >= rank) return false;
     const changed = (two & ~(63 << shift)) | (rank << shift);
     buffer[at] = changed;
@@ -110,23 +110,23 @@ export class Sketch {
     let before = at;
     let first = 0;
     let count = 0;
-    for (; at < end; at += bytesOfRun(buffer[at] as number), first += count) {
+    for (; at < end; at += bytesOfRun(buffer[at]), first += count) {
       count = lengthOfRun(buffer, at, end);
       if (register < first + count) break;
       before = at;
     }
     if (at >= end) throw corrupted();
-    const old = valueOfRun(buffer[at] as number);
+    const old = valueOfRun(buffer[at]);
     if (old >= rank) return false;
     const used = this.split(old, rank, register - first, first + count - 1 - register);
-    const next = Math.min(at + bytesOfRun(buffer[at] as number), end);
+    const next = Math.min(at + bytesOfRun(buffer[at]), end);
     const growth = used - (next - at);
     if (growth > 0 && end + growth > this.sparseLimit) {
       this.makeDense();
       return this.raiseDense(register, rank);
     }
     buffer.copyWithin(next + growth, next, end);
-    for (let n = 0; n < used; n++) buffer[at + n] = this.runs[n] as number;
+    for (let n = 0; n < used; n++) buffer[at + n] = this.runs[n];
     this.length += growth;
     this.join(before);
     return true;
@@ -159,8 +159,8 @@ export class Sketch {
     const { buffer } = this;
     let at = from;
     for (let tries = 0; tries < joinedMax && at < this.length; tries++) {
-      const first = buffer[at] as number;
-      const second = at + 1 < this.length ? (buffer[at + 1] as number) : 0;
+      const first = buffer[at];
+      const second = at + 1 < this.length ? buffer[at + 1] : 0;
       const count = (first & 3) + (second & 3) + 2;
       const joins = isValueRun(first) && valueOfRun(first) === valueOfRun(second);
       if (joins && count <= valuesMax) {

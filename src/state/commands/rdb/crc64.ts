@@ -24,9 +24,9 @@ export class Crc64 {
   add(bytes: Uint8Array, start = 0, end = bytes.length): void {
     let { lo, hi } = this;
     for (let at = start; at < end; at++) {
-      const index = (lo ^ (bytes[at] as number)) & 0xff;
-      lo = (low[index] as number) ^ ((lo >>> 8) | (hi << 24));
-      hi = (high[index] as number) ^ (hi >>> 8);
+      const index = (lo ^ bytes[at]) & 0xff;
+      lo = low[index] ^ ((lo >>> 8) | (hi << 24));
+      hi = high[index] ^ (hi >>> 8);
     }
     this.lo = lo;
     this.hi = hi;

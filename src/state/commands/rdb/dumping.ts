@@ -82,17 +82,14 @@ function listPayload(values: readonly Buffer[]): Buffer {
 
 function sortedSetPayload({ values, scores }: Elements, isCompact: boolean): Buffer {
   if (isCompact) {
-    const rows = values.flatMap((member, n) => [
-      member,
-      Buffer.from(formatDouble(scores[n] as number)),
-    ]);
+    const rows = values.flatMap((member, n) => [member, Buffer.from(formatDouble(scores[n]))]);
     return sealPayload(rdbType.zsetListpack, [listpackOf(rows)]);
   }
   const parts = [encodeLength(values.length)];
   for (let n = values.length - 1; n >= 0; n--) {
     const score = Buffer.alloc(8);
-    score.writeDoubleLE(scores[n] as number);
-    parts.push(encodeString(values[n] as Buffer), score);
+    score.writeDoubleLE(scores[n]);
+    parts.push(encodeString(values[n]), score);
   }
   return sealPayload(rdbType.zset, parts);
 }

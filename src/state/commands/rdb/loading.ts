@@ -151,7 +151,7 @@ export function decodePayload(payload: Buffer, bytesMax?: number): LoadedValue |
   const end = payload.length - footerBytes;
   if (end < 2) return null;
   const reader = new RdbReader(payload.subarray(0, end), 1, bytesMax);
-  const loaded = decodeValue(payload[0] as number, reader);
+  const loaded = decodeValue(payload[0], reader);
   return loaded !== null && isComplete(loaded) ? loaded : null;
 }
 
@@ -176,7 +176,7 @@ function storeElements(db: Database, key: Buffer, loaded: LoadedElements): void 
   const { values } = loaded;
   if (loaded.type === "zset") {
     const sorted = db.sortedSet(key);
-    for (const [n, value] of values.entries()) sorted.set(value, loaded.scores[n] as number);
+    for (const [n, value] of values.entries()) sorted.set(value, loaded.scores[n]);
   } else if (loaded.type === "list") {
     const list = db.list(key);
     for (const value of values) list.insert(list.length, value);
@@ -185,7 +185,6 @@ function storeElements(db: Database, key: Buffer, loaded: LoadedElements): void 
     for (const value of values) set.add(value);
   } else {
     const hash = db.hash(key);
-    for (let n = 0; n < values.length; n += 2)
-      hash.set(values[n] as Buffer, values[n + 1] as Buffer);
+    for (let n = 0; n < values.length; n += 2) hash.set(values[n], values[n + 1]);
   }
 }

@@ -47,22 +47,20 @@ class Compressor {
 
   private hashAt(at: number): number {
     const { input } = this;
-    return (
-      ((input[at] as number) << 16) | ((input[at + 1] as number) << 8) | (input[at + 2] as number)
-    );
+    return (input[at] << 16) | (input[at + 1] << 8) | input[at + 2];
   }
 
   /** Earlier position of the same three bytes, or -1. Records the current position. */
   private findReference(): number {
     const slot = slotOf(this.hashAt(this.ip));
-    const at = (this.table[slot] as number) - 1;
+    const at = this.table[slot] - 1;
     this.table[slot] = this.ip + 1;
     const near = at > 0 && at < this.ip && this.ip - at - 1 < distanceMax;
     return near && this.hashAt(at) === this.hashAt(this.ip) ? at : -1;
   }
 
   private literal(): void {
-    this.output[this.op++] = this.input[this.ip++] as number;
+    this.output[this.op++] = this.input[this.ip++];
     this.literals++;
     if (this.literals === literalsMax) {
       this.output[this.op - this.literals - 1] = this.literals - 1;
@@ -112,7 +110,7 @@ export function lzfDecompress(input: Uint8Array, length: number): Buffer | null 
   let ip = 0;
   let op = 0;
   while (ip < input.length) {
-    const control = input[ip++] as number;
+    const control = input[ip++];
     if (control < literalsMax) {
       const count = control + 1;
       if (op + count > length || ip + count > input.length) return null;
@@ -126,7 +124,7 @@ export function lzfDecompress(input: Uint8Array, length: number): Buffer | null 
     const from = op - ((control & 0x1f) << 8) - (input[ip++] ?? 0) - 1;
     if (ip > input.length || from < 0 || op + count > length) return null;
     // Copy byte by byte, because source and target may overlap.
-    for (let i = 0; i < count; i++) output[op + i] = output[from + i] as number;
+    for (let i = 0; i < count; i++) output[op + i] = output[from + i];
     op += count;
   }
   return op === length ? output : null;

@@ -67,7 +67,7 @@ test("payload: every truncation and every flipped bit is refused", () => {
     expect(isPayload(payload.subarray(0, length))).toBe(false);
   for (let bit = 0; bit < payload.length * 8; bit++) {
     const flipped = Buffer.from(payload);
-    flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7));
+    flipped[bit >> 3] = flipped[bit >> 3] ^ (1 << (bit & 7));
     expect(isPayload(flipped)).toBe(false);
   }
 });

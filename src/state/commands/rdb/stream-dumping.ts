@@ -65,7 +65,7 @@ function packEntry(node: StreamNode, names: readonly Buffer[], entry: Entry): Bu
 const integer = (value: number | bigint): Buffer => encodeEntry(Buffer.from(String(value)));
 
 function packNode(node: StreamNode, entries: readonly Entry[]): Buffer[] {
-  const names = masterNames(node, entries[0] as Entry);
+  const names = masterNames(node, entries[0]);
   const header = [integer(entries.length), integer(0), integer(names.length)];
   const parts = [...header, ...names.map(encodeEntry), integer(0)];
   const pack = joinEntries([...parts, ...entries.flatMap((each) => packEntry(node, names, each))]);

@@ -30,7 +30,7 @@ const payload = reply.subarray(reply.indexOf("\r\n") + 2, -2);
 const body = payload.subarray(1, -footerBytes);
 
 const restore = (changed: Buffer): string =>
-  call("restore", "t", "0", sealPayload(payload[0] as number, [changed]), "replace").toString();
+  call("restore", "t", "0", sealPayload(payload[0], [changed]), "replace").toString();
 
 test("streams: every truncation of a payload is refused", () => {
   for (let size = 0; size < body.length; size++)
@@ -41,7 +41,7 @@ test("streams: every truncation of a payload is refused", () => {
 test("streams: a payload with a changed bit is refused or restored", () => {
   for (let bit = 0; bit < body.length * 8; bit++) {
     const changed = Buffer.from(body);
-    changed[bit >> 3] = (changed[bit >> 3] as number) ^ (1 << (bit & 7));
+    changed[bit >> 3] = changed[bit >> 3] ^ (1 << (bit & 7));
     expect(["+OK\r\n", "-ERR Bad data format\r\n"]).toContain(restore(changed));
     for (const line of ["xinfo stream t full", "xrange t - +", "xadd t * f v", "xtrim t maxlen 1"])
       expect(call(...(line.split(" ") as [string])).length).toBeGreaterThan(0);
@@ -73,7 +73,7 @@ test("streams: a payload with a node that has only deleted entries is refused", 
   const dumped = call("dump", "n");
   const changed = Buffer.from(dumped.subarray(dumped.indexOf("\r\n") + 3, -2 - footerBytes));
   // The node has no entry and a deleted one, and the stream's last id is lower than the node's.
-  const [pack, packBytes] = [19, changed[18] as number];
+  const [pack, packBytes] = [19, changed[18]];
   changed.set([0, 1, 1, 1], pack + 6);
   changed[pack + 17] = 3;
   changed.set([0, 5], pack + packBytes);

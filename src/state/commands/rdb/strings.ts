@@ -93,7 +93,7 @@ export class RdbReader {
     if (first < 0x40) return first;
     if (first < 0x80) {
       const second = this.take(1);
-      return second === null ? -1 : ((first & 0x3f) << 8) | (second[0] as number);
+      return second === null ? -1 : ((first & 0x3f) << 8) | second[0];
     }
     if (first === 0x80) return this.take(4)?.readUInt32BE(0) ?? -1;
     const long = first === 0x81 ? this.take(8) : null;

@@ -130,8 +130,8 @@ function takeName(args: Args): string {
   const [start, end] = [args.start(0), args.end(0)];
   let place = 0;
   for (let at = start; at < end && at < start + nameBytesMax; at++)
-    place = (place * 31 + ((buffer[at] as number) | 0x20)) & placesMask;
-  let name = recentNames[place] as string;
+    place = (place * 31 + (buffer[at] | 0x20)) & placesMask;
+  let name = recentNames[place];
   if (!args.is(0, name)) {
     name = end - start > nameBytesMax ? "" : args.text(0).replace(/[A-Z]+/g, lower);
     recentNames[place] = name;

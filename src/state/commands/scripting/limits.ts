@@ -45,7 +45,7 @@ export function takeLimits(args: Args): ScriptLimits {
   const version = limits.readUInt32BE(0);
   if (version !== engineVersion)
     throw new StrongroomError("FORMAT_VERSION", `a script for version ${version} of the engine`);
-  const restricted = limits[8] as number;
+  const restricted = limits[8];
   if (restricted > 1 || (restricted === 0 && limits.length > fixedBytes))
     throw new StrongroomError("FORMAT_RANGE", "the user of a script");
   args.count = last;

@@ -43,9 +43,7 @@ test("sets: the difference has the members of the first set that are in no other
 test("sets: the intersection has the members of all sets, up to a limit", () => {
   fc.assert(
     fc.property(someSets, fc.integer({ min: 1, max: 9 }), (sets, max) => {
-      const common = (sets[0] as string[]).filter((member) =>
-        sets.every((s) => s.includes(member)),
-      );
+      const common = sets[0].filter((member) => sets.every((s) => s.includes(member)));
       expect(resultOf(intersection, sets)).toEqual(numeric(common));
       const limited = resultOf((views) => intersection(views, max), sets);
       expect(limited.length).toBe(Math.min(max, common.length));

@@ -85,7 +85,7 @@ export class Addition {
     for (let n = 0; n < scores.length; n++) {
       const member = args.bytes(memberAt + n * stride);
       const old = elements.score(member);
-      score = this.scoreAfter(old, scores[n] as number);
+      score = this.scoreAfter(old, scores[n]);
       if (score === null || score === old) continue;
       store(elements, member, score);
       if (Number.isNaN(old)) added++;
@@ -113,7 +113,7 @@ export class Addition {
 
 function optionAt(args: Args, at: number): Option | null {
   // Almost all scores start with a digit, a sign or a point.
-  if ((args.buffer[args.start(at)] as number) < 0x41) return null;
+  if (args.buffer[args.start(at)] < 0x41) return null;
   for (const word of words) if (args.is(at, word)) return word;
   return null;
 }

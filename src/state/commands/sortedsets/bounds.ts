@@ -27,7 +27,7 @@ const leadingSpace = /^[ \t-\r]+/;
 
 /** Like strtod, which accepts leading space and empty text, and stops at a zero byte. */
 function scoreIn(text: string): number {
-  const line = text.split("\0", 1)[0] as string;
+  const line = text.split("\0", 1)[0];
   return line === "" ? 0 : doubleOf(line.replace(leadingSpace, ""));
 }
 

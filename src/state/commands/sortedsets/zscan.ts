@@ -53,7 +53,7 @@ export const zscan = defineCommand<Parsed>({
     reply.array(members.length * 2);
     for (const [n, member] of members.entries()) {
       reply.bulk(member);
-      reply.bulkText(scoreText(scores[n] as number, compact));
+      reply.bulkText(scoreText(scores[n], compact));
     }
   },
 });

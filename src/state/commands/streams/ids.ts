@@ -29,7 +29,7 @@ function unsigned(text: string): bigint | null {
 /** Argument i, up to a zero byte, at which Redis ends it. */
 function textAt(args: Args, i: number): string {
   if (args.length(i) > textBytesMax) throw invalidId();
-  return args.text(i).split("\0", 1)[0] as string;
+  return args.text(i).split("\0", 1)[0];
 }
 
 function parse(text: string, missing: bigint): Buffer {

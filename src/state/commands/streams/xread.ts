@@ -49,7 +49,7 @@ function read(db: Database, call: ReadCall, reply: Reply): boolean {
   const ids = idsOf(open, call);
   const found: Found[] = [];
   for (const [n, key] of call.keys.entries()) {
-    const start = idAfter(ids[n] as Buffer);
+    const start = idAfter(ids[n]);
     const stream = open(key);
     if (start === null || stream === null) continue;
     const available = stream.range(start).count;

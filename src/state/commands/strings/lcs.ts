@@ -61,9 +61,9 @@ function lengthsOf(one: Uint8Array, other: Uint8Array): Uint32Array {
     const byte = one[i - 1];
     for (let j = 1; j <= other.length; j++) {
       const at = i * row + j;
-      const above = lengths[at - row] as number;
-      const before = lengths[at - 1] as number;
-      if (byte === other[j - 1]) lengths[at] = (lengths[at - row - 1] as number) + 1;
+      const above = lengths[at - row];
+      const before = lengths[at - 1];
+      if (byte === other[j - 1]) lengths[at] = lengths[at - row - 1] + 1;
       else lengths[at] = above > before ? above : before;
     }
   }
@@ -90,14 +90,14 @@ function walk(
   while (i > 0 && j > 0) {
     if (one[i - 1] === other[j - 1]) {
       left -= 1;
-      result[left] = one[i - 1] as number;
+      result[left] = one[i - 1];
       run += 1;
       i -= 1;
       j -= 1;
       continue;
     }
     close();
-    if ((lengths[(i - 1) * row + j] as number) > (lengths[i * row + j - 1] as number)) i -= 1;
+    if (lengths[(i - 1) * row + j] > lengths[i * row + j - 1]) i -= 1;
     else j -= 1;
   }
   close();

@@ -28,7 +28,7 @@ export const mget = defineCommand<Buffer[]>({
     keyspace.counting = keyspace.accesses.noting = false;
     reply.array(keys.length);
     for (let n = 0; n < keys.length; n++) {
-      const value = strings[n] === true ? db.getString(keys[n] as Buffer) : null;
+      const value = strings[n] === true ? db.getString(keys[n]) : null;
       if (value === null) reply.nil();
       else reply.bulk(value);
     }

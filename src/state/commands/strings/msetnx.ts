@@ -24,7 +24,7 @@ export const msetnx = defineCommand<Buffer[]>({
   parse: (args) => pairsOf(args, "msetnx"),
   run({ db }, pairs, reply) {
     for (let i = 0; i < pairs.length; i += 2) {
-      if (!db.exists(pairs[i] as Buffer)) continue;
+      if (!db.exists(pairs[i])) continue;
       reply.integer(0);
       return;
     }

@@ -43,7 +43,7 @@ function each<Row>(
   visit: (row: Row) => unknown,
 ): void {
   for (let n = 0, at = from; n < count && at >= 0 && at < list.length; n++, at += step)
-    if (visit(list[at] as Row) === false) return;
+    if (visit(list[at]) === false) return;
 }
 
 export class OracleHash extends OracleCollection implements HashView {

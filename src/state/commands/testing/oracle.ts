@@ -56,7 +56,7 @@ class OracleDatabase implements Database {
     return this.owner.nowMs;
   }
   get entries(): Map<string, Entry> {
-    return this.own ?? (this.owner.contents[this.number] as Map<string, Entry>);
+    return this.own ?? this.owner.contents[this.number];
   }
   find(key: Uint8Array): Entry | undefined {
     const entry = this.entries.get(keyText(key));
@@ -254,20 +254,20 @@ export class OracleKeyspace implements Keyspace {
   }
 
   private live(database: number): Buffer[] {
-    const keys = [...(this.contents[database] as Map<string, Entry>).keys()];
+    const keys = [...this.contents[database].keys()];
     const buffers = keys.map((key) => Buffer.from(key, "latin1"));
     return buffers.filter((key) => this.database(database).exists(key));
   }
 
   database(number: number): OracleDatabase {
-    return this.databases[number] as OracleDatabase;
+    return this.databases[number];
   }
   flush(database: number): void {
     this.contents[database] = new Map();
   }
   swap(one: number, other: number): void {
-    const contents = this.contents[one] as Map<string, Entry>;
-    this.contents[one] = this.contents[other] as Map<string, Entry>;
+    const contents = this.contents[one];
+    this.contents[one] = this.contents[other];
     this.contents[other] = contents;
   }
 

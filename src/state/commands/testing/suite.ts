@@ -22,7 +22,7 @@ export interface Subject {
 function answer(subject: Subject, row: Row, resp3: boolean): string {
   const [name, ...rest] = row.args as [Buffer, ...Buffer[]];
   if (row.line.startsWith("LIST ")) {
-    subject.putList?.(rest[0] as Buffer);
+    subject.putList?.(rest[0]);
     return "";
   }
   subject.before?.();

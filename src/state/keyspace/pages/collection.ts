@@ -88,7 +88,7 @@ export class Collection implements TreeOwner {
     const { buffer, view, start, length } = store;
     this.isSinglePage = buffer[start] !== treesForm;
     if (this.isSinglePage) {
-      tree.kind = buffer[start] as number;
+      tree.kind = buffer[start];
       tree.count = view.getUint16(start + countOffset);
       return;
     }
@@ -99,7 +99,7 @@ export class Collection implements TreeOwner {
 
   private readTree(tree: Tree, at: number): void {
     const { buffer, view } = this.store;
-    tree.kind = buffer[at] as number;
+    tree.kind = buffer[at];
     tree.top = getU48(view, at + topOffset);
     tree.count = view.getUint32(at + elementsOffset);
   }

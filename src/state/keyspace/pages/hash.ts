@@ -39,11 +39,7 @@ export function hashKey(
   let hash = secret.seed ^ tweak;
   let at = start;
   for (const last = end - 3; at < last; at += 4) {
-    let word =
-      (data[at] as number) |
-      ((data[at + 1] as number) << 8) |
-      ((data[at + 2] as number) << 16) |
-      ((data[at + 3] as number) << 24);
+    let word = data[at] | (data[at + 1] << 8) | (data[at + 2] << 16) | (data[at + 3] << 24);
     word = Math.imul(word, first);
     word = (word << 15) | (word >>> 17);
     hash ^= Math.imul(word, second);
@@ -51,7 +47,7 @@ export function hashKey(
     hash = (Math.imul(hash, 5) + 0xe6546b64) | 0;
   }
   let tail = 0;
-  for (let shift = 0; at < end; at++, shift += 8) tail |= (data[at] as number) << shift;
+  for (let shift = 0; at < end; at++, shift += 8) tail |= data[at] << shift;
   tail = Math.imul(tail, first);
   tail = (tail << 15) | (tail >>> 17);
   hash ^= Math.imul(tail, second);

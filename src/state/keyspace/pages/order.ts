@@ -61,7 +61,7 @@ export class NumberKey {
     let high = 0;
     let low = 0;
     for (let at = first; at < end; at++) {
-      const digit = (member[at] as number) - 0x30;
+      const digit = member[at] - 0x30;
       if (digit < 0 || digit > 9) return false;
       low = low * 10 + digit;
       const carry = Math.floor(low / 0x1_0000_0000);

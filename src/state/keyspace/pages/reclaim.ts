@@ -71,7 +71,7 @@ export class DroppedPages {
     const { hasOverflow, store } = this;
     store.open(store.find(page));
     const { buffer, start, view } = store;
-    const level = buffer[start + levelOffset] as number;
+    const level = buffer[start + levelOffset];
     const count = view.getUint16(start + countOffset);
     const pages: number[] = [];
     const last: number[] = [];

@@ -17,7 +17,7 @@ test("scan: elements that stay are returned while others are added and removed",
       const hashes = [...extremes, ...Array.from({ length: 200 }, () => random(2 ** 32) - 2 ** 31)];
       const change = (name: string, add: boolean) => {
         const member = Buffer.from(name);
-        const hash = hashes[Number(name.slice(4)) % hashes.length] as number;
+        const hash = hashes[Number(name.slice(4)) % hashes.length];
         if (add) stored.open().tree.set(hash, member, 0, member.length);
         else stored.open().tree.remove(hash, member, 0, member.length);
       };

@@ -183,7 +183,7 @@ export class RehearsalKeyspace implements Keyspace {
     return { all: this.real.slots.all, set: ignored };
   }
   database(number: number): Database {
-    return this.databases[number] as Database;
+    return this.databases[number];
   }
   get work(): number {
     return this.real.work;

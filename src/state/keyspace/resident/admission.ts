@@ -19,7 +19,7 @@ export class RecentMisses {
     const { marks } = this;
     const at = hash & (rememberedMisses - 2);
     const mark = hash >>> 16;
-    const newer = marks[at] as number;
+    const newer = marks[at];
     if (newer === mark || marks[at + 1] === mark) return true;
     marks[at + 1] = newer;
     marks[at] = mark;

@@ -33,7 +33,7 @@ const sizesOfClasses = Int32Array.from(classSizes);
 /** Size class by number of 8-byte words. A look-up replaces a search. */
 const classOfWords = new Int32Array(slotBytesMax / 8 + 1);
 for (let words = 0, at = 0; words < classOfWords.length; words++) {
-  if (words * 8 > (classSizes[at] as number)) at++;
+  if (words * 8 > classSizes[at]) at++;
   classOfWords[words] = at;
 }
 
@@ -88,7 +88,7 @@ export class Arena {
 
   /** Bytes of all live allocations, rounded up to their slots. */
   get liveBytes(): number {
-    return (this.tally[0] as number) + this.largeBytes;
+    return this.tally[0] + this.largeBytes;
   }
 
   /** State of the allocator for the native addon: slabs, heads, tally, sizes, classes. */
@@ -103,7 +103,7 @@ export class Arena {
   }
 
   private field(number: number, word: number): number {
-    return this.slabs[number * slab.words + word] as number;
+    return this.slabs[number * slab.words + word];
   }
 
   private setField(number: number, word: number, value: number): void {
@@ -111,17 +111,17 @@ export class Arena {
   }
 
   private sizeOf(number: number): number {
-    return classSizes[this.field(number, slab.sizeClass)] as number;
+    return classSizes[this.field(number, slab.sizeClass)];
   }
 
   /** @returns the address of at least `bytes` uninitialised bytes. */
   allocate(bytes: number): number {
     if (bytes > slotBytesMax) return this.allocateLarge(bytes);
-    const sizeClass = classOfWords[(bytes + 7) >>> 3] as number;
+    const sizeClass = classOfWords[(bytes + 7) >>> 3];
     if (this.heads[sizeClass] === 0) this.addSlab(sizeClass);
-    const number = (this.heads[sizeClass] as number) - 1;
-    const size = classSizes[sizeClass] as number;
-    (this.tally[0] as number) += size;
+    const number = this.heads[sizeClass] - 1;
+    const size = classSizes[sizeClass];
+    this.tally[0] += size;
     const used = this.field(number, slab.used) + 1;
     this.setField(number, slab.used, used);
     const slot = this.takeSlot(number, size);
@@ -137,14 +137,14 @@ export class Arena {
       return fresh;
     }
     const address = number * slabBytes + (free - 1) * size;
-    const words = this.pieceWords[Math.floor(address / pieceBytes)] as Int32Array;
-    this.setField(number, slab.free, words[(address % pieceBytes) >>> 2] as number);
+    const words = this.pieceWords[Math.floor(address / pieceBytes)];
+    this.setField(number, slab.free, words[(address % pieceBytes) >>> 2]);
     return free - 1;
   }
 
   private list(number: number): void {
     const sizeClass = this.field(number, slab.sizeClass);
-    const next = this.heads[sizeClass] as number;
+    const next = this.heads[sizeClass];
     this.setField(number, slab.state, this.field(number, slab.state) | listed);
     this.setField(number, slab.previous, 0);
     this.setField(number, slab.next, next);
@@ -175,7 +175,7 @@ export class Arena {
     const at = number * slab.words;
     this.slabs.fill(0, at, at + slab.words);
     this.setField(number, slab.sizeClass, sizeClass);
-    this.setField(number, slab.slots, Math.floor(slabBytes / (classSizes[sizeClass] as number)));
+    this.setField(number, slab.slots, Math.floor(slabBytes / classSizes[sizeClass]));
     this.list(number);
   }
 
@@ -223,13 +223,13 @@ export class Arena {
     assert(used >= 0, "freed twice");
     const size = this.sizeOf(number);
     this.setField(number, slab.used, used);
-    (this.tally[0] as number) -= size;
+    this.tally[0] -= size;
     if (used === 0) {
       this.retire(number);
       return;
     }
     if ((this.field(number, slab.state) & draining) !== 0) return;
-    const words = this.pieceWords[Math.floor(address / pieceBytes)] as Int32Array;
+    const words = this.pieceWords[Math.floor(address / pieceBytes)];
     words[(address % pieceBytes) >>> 2] = this.field(number, slab.free);
     this.setField(number, slab.free, (address % slabBytes) / size + 1);
     if (!this.isListed(number)) this.list(number);
@@ -289,13 +289,13 @@ export class Arena {
   /** Bytes that an allocation of `bytes` bytes takes. */
   static slotBytes(bytes: number): number {
     if (bytes > slotBytesMax) return bytes;
-    return classSizes[classOfWords[(bytes + 7) >>> 3] as number] as number;
+    return classSizes[classOfWords[(bytes + 7) >>> 3]];
   }
 
   /** The buffer that contains an address. The bytes begin at `offset(address)`. */
   buffer(address: number): Buffer {
     if (address < 0) return this.large[-1 - address] as Buffer;
-    return this.buffers[Math.floor(address / slabBytes)] as Buffer;
+    return this.buffers[Math.floor(address / slabBytes)];
   }
 
   offset(address: number): number {

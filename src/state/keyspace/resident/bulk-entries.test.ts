@@ -159,14 +159,14 @@ if (nativeEntries !== null) {
           const made = tables.map((table, n) =>
             n === 67
               ? new Int32Array(Float64Array.from(counts).buffer)
-              : table.map((_, at) => given[(at * (n + 1)) % given.length] as number),
+              : table.map((_, at) => given[(at * (n + 1)) % given.length]),
           );
           const pieces = [Buffer.alloc(1 << 18), Buffer.alloc(8)];
           const at = --generation;
           const order = setOrder(0, batch.length, 1);
           expect(native.setMany(made, pieces, at, batch, order)).toBeLessThanOrEqual(1);
           const eviction = new Int32Array(22);
-          eviction.set([given[0] as number, 200]);
+          eviction.set([given[0], 200]);
           native.evictMany(made, pieces, at, eviction);
         },
       ),

@@ -126,27 +126,27 @@ export class BulkEntries {
     sets[set.ordinal] = place.ordinal;
     sets[set.indexHigh] = place.index / 0x1_0000_0000;
     sets[set.indexLow] = place.index;
-    for (let n = 0; n < databasesMax; n++) sets[set.keyspaces + n] = keyspaces[n] as number;
+    for (let n = 0; n < databasesMax; n++) sets[set.keyspaces + n] = keyspaces[n];
     const { words, pieces, generation } = this.entries.tables;
     const done = native.setMany(words, pieces, generation, run.buffer, sets);
-    run.at = sets[set.at] as number;
+    run.at = sets[set.at];
     return done;
   }
 
   /** Appends the ids that the last `applySets` made dirty. */
   takeDirty(dirty: IdList): void {
     const { sets } = this;
-    dirty.append(sets, set.ids, set.ids + (sets[set.dirty] as number));
+    dirty.append(sets, set.ids, set.ids + sets[set.dirty]);
   }
 
   /** Bytes by which the last `applySets` made the next flush larger. */
   get dirtiedBytes(): number {
-    return this.sets[set.dirtyBytes] as number;
+    return this.sets[set.dirtyBytes];
   }
 
   /** Part of `dirtiedBytes`: entries that the current flush keeps in memory anyway. */
   get dirtiedSharedBytes(): number {
-    return this.sets[set.sharedBytes] as number;
+    return this.sets[set.sharedBytes];
   }
 
   /**
@@ -164,15 +164,15 @@ export class BulkEntries {
     const slots = limit - entries.arena.largeBytes;
     eviction[evict.limitHigh] = Math.floor(slots / 0x1_0000_0000);
     eviction[evict.limitLow] = slots;
-    for (let n = 0; n < databasesMax; n++) eviction[evict.keyspaces + n] = keyspaces[n] as number;
+    for (let n = 0; n < databasesMax; n++) eviction[evict.keyspaces + n] = keyspaces[n];
     const { words, pieces, generation } = entries.tables;
     native.evictMany(words, pieces, generation, eviction);
-    return eviction[evict.steps] as number;
+    return eviction[evict.steps];
   }
 
   /** Position of the hand after the last `evict`. */
   get hand(): number {
-    return this.eviction[evict.hand] as number;
+    return this.eviction[evict.hand];
   }
 
   /** True if the last `evict` visited an entry that is not pinned. */

@@ -120,12 +120,12 @@ export class EntryTable {
   }
 
   get count(): number {
-    return this.counts[countEntries] as number;
+    return this.counts[countEntries];
   }
 
   /** Highest id that was ever used. */
   get top(): number {
-    return this.counts[countTop] as number;
+    return this.counts[countTop];
   }
 
   /** All tables, for bulk operations of the addon. */
@@ -177,10 +177,10 @@ export class EntryTable {
 
   /** @returns the entry's id, or 0. Deleted and expired entries are found, too. */
   find(hash: number, keyspace: number, buffer: Uint8Array, start: number, end: number): number {
-    const shard = this.shards[hash & (shardCount - 1)] as Int32Array;
+    const shard = this.shards[hash & (shardCount - 1)];
     const mask = shard.length - 1;
     for (let at = (hash >>> 5) & mask & ~1; ; at = (at + 2) & mask) {
-      const id = shard[at + 1] as number;
+      const id = shard[at + 1];
       if (id === 0) return 0;
       if (shard[at] === hash && this.hasKey(id, keyspace, buffer, start, end)) return id;
     }
@@ -188,7 +188,7 @@ export class EntryTable {
 
   /** False if no entry has this hash. True does not prove that the key is resident. */
   mayContain(hash: number): boolean {
-    const shard = this.shards[hash & (shardCount - 1)] as Int32Array;
+    const shard = this.shards[hash & (shardCount - 1)];
     const mask = shard.length - 1;
     for (let at = (hash >>> 5) & mask & ~1; shard[at + 1] !== 0; at = (at + 2) & mask)
       if (shard[at] === hash) return true;
@@ -197,8 +197,8 @@ export class EntryTable {
 
   /** Id in the first slot that a look-up of this hash reads, or 0. */
   firstOf(hash: number): number {
-    const shard = this.shards[hash & (shardCount - 1)] as Int32Array;
-    return shard[((hash >>> 5) & (shard.length - 1) & ~1) + 1] as number;
+    const shard = this.shards[hash & (shardCount - 1)];
+    return shard[((hash >>> 5) & (shard.length - 1) & ~1) + 1];
   }
 
   /** Whether an entry has this key. False for an unused id. */
@@ -207,7 +207,7 @@ export class EntryTable {
     const line = id * words;
     if (this.i32[line + wordKeyLength] !== length) return false;
     if (this.i32[line + wordKeyspace] !== (keyspace | 0)) return false;
-    const address = this.f64[id * doubles + doubleAddress] as number;
+    const address = this.f64[id * doubles + doubleAddress];
     const own = this.arena.buffer(address);
     const at = this.arena.offset(address) + physicalBytes;
     return sameBytes(own, at, buffer, start, length);
@@ -240,22 +240,21 @@ export class EntryTable {
     f64[id * doubles + doubleExpireAt] = 0;
     const own = this.arena.buffer(address);
     const at = this.arena.offset(address) + physicalBytes;
-    if (keyLength <= 32)
-      for (let n = 0; n < keyLength; n++) own[at + n] = buffer[start + n] as number;
+    if (keyLength <= 32) for (let n = 0; n < keyLength; n++) own[at + n] = buffer[start + n];
     else own.set(buffer.subarray(start, end), at);
     this.place(id, hash);
-    (this.counts[countEntries] as number)++;
+    this.counts[countEntries]++;
     return id;
   }
 
   private takeId(): number {
     const { counts } = this;
-    const free = counts[countFreeIds] as number;
+    const free = counts[countFreeIds];
     if (free > 0) {
       counts[countFreeIds] = free - 1;
-      return this.freeIds[free - 1] as number;
+      return this.freeIds[free - 1];
     }
-    const id = (counts[countTop] as number) + 1;
+    const id = counts[countTop] + 1;
     counts[countTop] = id;
     if (id === this.capacity) this.grow();
     return id;
@@ -275,18 +274,18 @@ export class EntryTable {
 
   private place(id: number, hash: number): void {
     const number = hash & (shardCount - 1);
-    let shard = this.shards[number] as Int32Array;
-    const used = (this.shardUsed[number] as number) + 1;
+    let shard = this.shards[number];
+    const used = this.shardUsed[number] + 1;
     this.shardUsed[number] = used;
     if (used * 3 > shard.length) shard = this.growShard(number);
     putSlot(shard, hash, id);
   }
 
   private growShard(number: number): Int32Array {
-    const old = this.shards[number] as Int32Array;
+    const old = this.shards[number];
     const shard = new Int32Array(old.length * 2);
     for (let at = 0; at < old.length; at += 2)
-      if (old[at + 1] !== 0) putSlot(shard, old[at] as number, old[at + 1] as number);
+      if (old[at + 1] !== 0) putSlot(shard, old[at], old[at + 1]);
     this.shards[number] = shard;
     this.moves++;
     return shard;
@@ -295,28 +294,28 @@ export class EntryTable {
   /** Removes an entry and frees its memory. */
   remove(id: number): void {
     assert((this.flags(id) & pinned) === 0, "a pinned entry was removed");
-    const hash = this.i32[id * words + wordHash] as number;
+    const hash = this.i32[id * words + wordHash];
     const number = hash & (shardCount - 1);
-    const shard = this.shards[number] as Int32Array;
+    const shard = this.shards[number];
     const mask = shard.length - 1;
     let at = (hash >>> 5) & mask & ~1;
     while (shard[at + 1] !== id) at = (at + 2) & mask;
     shiftBack(shard, at);
-    this.shardUsed[number] = (this.shardUsed[number] as number) - 1;
-    this.arena.free(this.f64[id * doubles + doubleAddress] as number);
+    this.shardUsed[number] = this.shardUsed[number] - 1;
+    this.arena.free(this.f64[id * doubles + doubleAddress]);
     this.i32[id * words + wordFlags] = 0;
     this.i32[id * words + wordKeyspace] = 0;
     const { counts } = this;
-    this.freeIds[counts[countFreeIds] as number] = id;
-    (counts[countFreeIds] as number)++;
-    (counts[countEntries] as number)--;
+    this.freeIds[counts[countFreeIds]] = id;
+    counts[countFreeIds]++;
+    counts[countEntries]--;
   }
 
   /** Resizes the value to `length` bytes. Keeps the first min(old, new) bytes. */
   resize(id: number, length: number): void {
     const head = physicalBytes + this.keyLength(id);
     const needed = head + length;
-    const room = this.i32[id * words + wordRoom] as number;
+    const room = this.i32[id * words + wordRoom];
     if (needed > room || needed * 2 < room) {
       const keep = head + Math.min(length, this.valueLength(id));
       const wanted = needed > slotBytesMax && needed > room ? Math.ceil(needed * 1.25) : needed;
@@ -338,40 +337,40 @@ export class EntryTable {
   }
 
   private address(id: number): number {
-    return this.f64[id * doubles + doubleAddress] as number;
+    return this.f64[id * doubles + doubleAddress];
   }
   hash(id: number): number {
-    return this.i32[id * words + wordHash] as number;
+    return this.i32[id * words + wordHash];
   }
   flags(id: number): number {
-    return this.i32[id * words + wordFlags] as number;
+    return this.i32[id * words + wordFlags];
   }
   setFlags(id: number, flags: number): void {
     this.i32[id * words + wordFlags] = flags;
   }
   keyLength(id: number): number {
-    return this.i32[id * words + wordKeyLength] as number;
+    return this.i32[id * words + wordKeyLength];
   }
   valueLength(id: number): number {
-    return this.i32[id * words + wordValueLength] as number;
+    return this.i32[id * words + wordValueLength];
   }
   /** u32; 0 for an unused id. */
   keyspace(id: number): number {
-    return (this.i32[id * words + wordKeyspace] as number) >>> 0;
+    return this.i32[id * words + wordKeyspace] >>> 0;
   }
   /** Milliseconds since 1970; 0: no expiry. */
   expireAt(id: number): number {
-    return this.f64[id * doubles + doubleExpireAt] as number;
+    return this.f64[id * doubles + doubleExpireAt];
   }
   setExpireAt(id: number, expireAt: number): void {
     this.f64[id * doubles + doubleExpireAt] = expireAt;
   }
   /** Log index of the last change. */
   index(id: number): number {
-    return this.f64[id * doubles + doubleIndex] as number;
+    return this.f64[id * doubles + doubleIndex];
   }
   ordinal(id: number): number {
-    return (this.i32[id * words + wordOrdinal] as number) >>> 0;
+    return this.i32[id * words + wordOrdinal] >>> 0;
   }
   setModified(id: number, index: number, ordinal: number): void {
     this.f64[id * doubles + doubleIndex] = index;
@@ -379,7 +378,7 @@ export class EntryTable {
   }
   /** Seconds since 1970 of the last access. */
   access(id: number): number {
-    return (this.i32[id * words + wordAccess] as number) >>> 0;
+    return this.i32[id * words + wordAccess] >>> 0;
   }
   setAccess(id: number, seconds: number): void {
     this.i32[id * words + wordAccess] = seconds;

@@ -17,10 +17,10 @@ export function shiftBack(shard: Int32Array, from: number): void {
   const mask = shard.length - 1;
   let hole = from;
   for (let at = (hole + 2) & mask; shard[at + 1] !== 0; at = (at + 2) & mask) {
-    const home = ((shard[at] as number) >>> 5) & mask & ~1;
+    const home = (shard[at] >>> 5) & mask & ~1;
     if (((at - home) & mask) < ((at - hole) & mask)) continue;
-    shard[hole] = shard[at] as number;
-    shard[hole + 1] = shard[at + 1] as number;
+    shard[hole] = shard[at];
+    shard[hole + 1] = shard[at + 1];
     hole = at;
   }
   shard[hole + 1] = 0;

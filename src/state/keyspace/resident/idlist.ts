@@ -20,7 +20,7 @@ export class IdList {
     const { length } = this;
     const wanted = length + end - from;
     if (wanted > this.ids.length) this.room(wanted);
-    for (let at = from, to = length; at < end; at++, to++) this.ids[to] = source[at] as number;
+    for (let at = from, to = length; at < end; at++, to++) this.ids[to] = source[at];
     this.length = wanted;
   }
 

@@ -32,11 +32,7 @@ export class KeyBatch {
   hashHere(n: number, buffer: Buffer): number {
     const { rows, secret } = this;
     const at = head + n * row;
-    const [start, end, tweak] = [
-      rows[at] as number,
-      rows[at + 1] as number,
-      rows[at + 2] as number,
-    ];
+    const [start, end, tweak] = [rows[at], rows[at + 1], rows[at + 2]];
     const hash = hashKey(secret, tweak, buffer, start, end);
     rows[at + 3] = hash;
     return hash;
@@ -44,7 +40,7 @@ export class KeyBatch {
 
   /** Hash of key `n`, after the prefetch. */
   hash(n: number): number {
-    return this.rows[head + n * row + 3] as number;
+    return this.rows[head + n * row + 3];
   }
 
   /** Layout with the first `count` keys. */

@@ -36,9 +36,9 @@ export class KeyPrefetch {
   ): void {
     const { bulk } = this.resident;
     for (let n = 0; n < count; n++) {
-      const keyspace = this.ids[databases[n] as number] ?? 0;
-      const start = starts[n] as number;
-      const end = Math.min(ends[n] as number, start + touchedKeyBytesMax);
+      const keyspace = this.ids[databases[n]] ?? 0;
+      const start = starts[n];
+      const end = Math.min(ends[n], start + touchedKeyBytesMax);
       bulk.named.add(n, keyspace, start, end);
     }
     bulk.cachePrefetchKeys(buffer, count);
@@ -59,8 +59,8 @@ export class KeyPrefetch {
       for (let n = 0; n < count; n++) {
         if (resident.entries.mayContain(resident.bulk.named.hash(n))) continue;
         if (absent++ === 0) resident.source.beginPrefetch();
-        const keyspace = this.ids[databases[n] as number] as number;
-        resident.source.prefetch(keyspace, buffer, starts[n] as number, ends[n] as number);
+        const keyspace = this.ids[databases[n]];
+        resident.source.prefetch(keyspace, buffer, starts[n], ends[n]);
       }
       if (absent > 0) resident.source.endPrefetch();
     } catch {
@@ -75,7 +75,7 @@ export class KeyPrefetch {
     let at = 0;
     let count = 0;
     for (let n = from; n < end; n++) {
-      const key = keys[n] as Uint8Array;
+      const key = keys[n];
       if (key.length > touchedKeyBytesMax) break;
       prefetched.bytes.set(key, at);
       prefetched.starts[count] = at;

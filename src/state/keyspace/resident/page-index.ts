@@ -26,7 +26,7 @@ export class PageIndex {
    */
   find(keyspace: number, key: Buffer, keyBytes: number, place: number): number {
     const { entries, ids } = this;
-    let id = ids[place & placesMask] as number;
+    let id = ids[place & placesMask];
     if (!entries.hasKey(id, keyspace, key, 0, keyBytes)) {
       id = entries.find(entries.hashOf(keyspace, key, 0, keyBytes), keyspace, key, 0, keyBytes);
       if (id === 0) return 0;

@@ -39,7 +39,7 @@ export class ResidentPages implements PageStore {
   select(keyspace: number, buffer: Buffer, at: number): void {
     this.keyspace = (keyspace | pageBit) >>> 0;
     const { key } = this;
-    for (let n = 0; n < collectionBytes; n++) key[n] = buffer[at + n] as number;
+    for (let n = 0; n < collectionBytes; n++) key[n] = buffer[at + n];
     this.firstPlace = Math.imul(this.keyView.getInt32(4) + this.keyView.getInt32(8), spread);
   }
 
@@ -117,7 +117,7 @@ export class ResidentPages implements PageStore {
 
   open(id: number): void {
     const { entries } = this.resident;
-    const buffer = id < 0 ? (this.passing[~id] as Buffer) : entries.buffer(id);
+    const buffer = id < 0 ? this.passing[~id] : entries.buffer(id);
     if (buffer !== this.buffer) {
       this.buffer = buffer;
       this.view = viewOf(buffer);

@@ -48,7 +48,7 @@ export function newEntry(parts: readonly Buffer[]): NewEntry {
   let at = putLength(bytes, 0, count);
   const put = (first: number): void => {
     for (let n = first; n < parts.length; n += 2) {
-      const part = parts[n] as Buffer;
+      const part = parts[n];
       at = putLength(bytes, at, part.length);
       at += part.copy(bytes, at);
     }
@@ -76,12 +76,12 @@ export class EntryReader {
   }
 
   private lengthAt(at: number): number {
-    const first = this.buffer[at] as number;
+    const first = this.buffer[at];
     return first < longMark ? first : this.buffer.readUInt32BE(at + 1);
   }
 
   private startAt(at: number): number {
-    return at + ((this.buffer[at] as number) < longMark ? 1 : 5);
+    return at + (this.buffer[at] < longMark ? 1 : 5);
   }
 
   private endAt(at: number): number {

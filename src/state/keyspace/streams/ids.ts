@@ -30,7 +30,7 @@ export function idBefore(id: Buffer): Buffer | null {
 function step(id: Buffer, carried: number, change: number): Buffer | null {
   const next = Buffer.from(id);
   for (let at = idBytes - 1; at >= 0; at--) {
-    next[at] = (id[at] as number) + change;
+    next[at] = id[at] + change;
     if (id[at] !== carried) return next;
   }
   return null;

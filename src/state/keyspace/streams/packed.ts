@@ -27,7 +27,7 @@ export function packedInteger(value: number): number {
 /** Bytes of a string. Canonical integers are stored as such. */
 export function packedBytes(value: Buffer): number {
   const { length } = value;
-  const first = value[0] as number;
+  const first = value[0];
   if (length > 0 && length <= 20 && (first === 0x2d || (first >= 0x30 && first <= 0x39))) {
     const integer = length < 16 ? shortInteger(value) : longInteger(value.toString("latin1"));
     if (integer !== null) return packedInteger(integer);
@@ -44,7 +44,7 @@ function shortInteger(value: Buffer): number | null {
   if (start === value.length || (value[start] === 0x30 && value.length > 1)) return null;
   let integer = 0;
   for (let at = start; at < value.length; at++) {
-    const digit = (value[at] as number) - 0x30;
+    const digit = value[at] - 0x30;
     if (digit < 0 || digit > 9) return null;
     integer = integer * 10 + digit;
   }

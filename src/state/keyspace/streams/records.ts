@@ -109,7 +109,7 @@ const fixedNodeBytes = 24;
 
 function copyOf(bytes: Buffer, start: number): Buffer {
   const id = Buffer.allocUnsafe(idBytes);
-  for (let n = 0; n < idBytes; n++) id[n] = bytes[start + n] as number;
+  for (let n = 0; n < idBytes; n++) id[n] = bytes[start + n];
   return id;
 }
 

@@ -188,7 +188,7 @@ export class Shelf implements RecordSource, FrozenEntryObserver, KeyCatalog {
   private names(database: number): Buffer[] {
     const { resident, ids, nowMs } = this.data;
     const { entries } = resident;
-    const keyspace = ids[database] as number;
+    const keyspace = ids[database];
     const found = new Map<string, boolean>();
     const isOver = (expireAt: number): boolean => expireAt !== 0 && expireAt <= nowMs;
     const prefix = `${keyspace}:`;

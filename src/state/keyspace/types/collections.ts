@@ -37,7 +37,7 @@ export class ViewPool<View extends CollectionView> {
     const { views, used } = this;
     if (used === views.length) views.push(this.make());
     this.used++;
-    return views[used] as View;
+    return views[used];
   }
 }
 

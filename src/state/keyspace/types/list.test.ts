@@ -24,7 +24,7 @@ test("list: random changes at the ends find every change between them", () => {
 
   const change = (name: string, items: string[]): void => {
     const key = Buffer.from(name);
-    const other = names[pick(names.length)] as string;
+    const other = names[pick(names.length)];
     const chance = pick(400);
     const atEnd = next() < 0.5;
     if (chance === 0) {
@@ -58,7 +58,7 @@ test("list: random changes at the ends find every change between them", () => {
     resident.index++;
     keyspace.beginCommand(false);
     // A client usually changes the same list several times.
-    const name = names[(round >> 4) % names.length] as string;
+    const name = names[(round >> 4) % names.length];
     change(name, expected.get(name) as string[]);
     if (pick(300) === 0) {
       shelf.begin();

@@ -60,7 +60,7 @@ export class OpenCollections {
     this.isUsed = true;
     for (let tries = 0; tries < open.length; tries++) {
       this.next = (this.next + 1) % open.length;
-      const taken = open[this.next] as OpenCollection;
+      const taken = open[this.next];
       // The first views of a command find the collections of earlier commands free.
       if (taken.visits > 0 || (taken.owner !== null && open.length < sharedMax)) continue;
       taken.owner = owner;

@@ -77,8 +77,8 @@ export class WholeCollections {
     if (id === 0 || ++this.visited > visitedMax) return false;
     store.open(id);
     const { buffer, start, view } = store;
-    const kind = buffer[start] as number;
-    const level = buffer[start + levelOffset] as number;
+    const kind = buffer[start];
+    const level = buffer[start + levelOffset];
     if (level === 0 && !hasOverflow) return true;
     const slotBytes = slotBytesOf(kind, level);
     const slots = start + headerBytes;

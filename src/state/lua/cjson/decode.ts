@@ -45,7 +45,7 @@ class JsonDecoder {
   private next(): number {
     const { bytes } = this.lua;
     for (; this.at < this.end; this.at++) {
-      const byte = bytes[this.at] as number;
+      const byte = bytes[this.at];
       if (byte !== 32 && byte !== 10 && byte !== 13 && byte !== 9) return byte;
     }
     return -1;
@@ -199,7 +199,7 @@ class JsonDecoder {
     const { bytes } = this.lua;
     let value = 0;
     for (let at = this.at; at < this.end && at - this.at < shortDigits; at++) {
-      const byte = bytes[at] as number;
+      const byte = bytes[at];
       if (byte >= char.zero && byte <= char.nine) value = value * 10 + byte - char.zero;
       else if (byte === char.comma || byte === char.closeArray || byte === char.closeObject) {
         this.at = at;

@@ -85,8 +85,8 @@ class JsonEncoder {
     const { bytes } = this.lua;
     let { at } = out;
     for (let n = from; n < to; n++) {
-      const byte = bytes[n] as number;
-      const escaped = escapes[byte] as string | null;
+      const byte = bytes[n];
+      const escaped = escapes[byte];
       if (escaped === null) buffer[at++] = byte;
       else for (let k = 0; k < escaped.length; k++) buffer[at++] = escaped.charCodeAt(k);
     }

@@ -49,7 +49,7 @@ export function describeToken(text: string, from: number): Token {
   let at = from;
   while (" \t\n\r".includes(text[at] ?? "x")) at++;
   if (at >= text.length) return { name: "T_END", at };
-  const first = text[at] as string;
+  const first = text[at];
   if (punctuation[first] !== undefined) return { name: punctuation[first], at };
   if (first === '"') return describeString(text, at);
   const rest = text.slice(at, at + 64);

@@ -61,12 +61,12 @@ function callsOf(reader: WasmReader, imported: number, invoke: number): Calls {
 /** Whether a function reaches itself through direct calls. */
 function reaches(functions: readonly Calls[], from: number): boolean {
   const seen = new Set<number>();
-  const open = [...(functions[from] as Calls).direct];
+  const open = [...functions[from].direct];
   for (let n = open.pop(); n !== undefined; n = open.pop()) {
     if (n === from) return true;
     if (seen.has(n)) continue;
     seen.add(n);
-    open.push(...(functions[n] as Calls).direct);
+    open.push(...functions[n].direct);
   }
   return false;
 }

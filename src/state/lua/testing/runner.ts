@@ -16,7 +16,7 @@ export const testFuel = 20_000_000;
 /** Answers each command with its arguments. */
 const echo = ({ buffer, starts, ends, count }: CallArguments, reply: ReplyTape): number => {
   reply.array(count);
-  for (let n = 0; n < count; n++) reply.bulkFrom(buffer, starts[n] as number, ends[n] as number);
+  for (let n = 0; n < count; n++) reply.bulkFrom(buffer, starts[n], ends[n]);
   return 0;
 };
 

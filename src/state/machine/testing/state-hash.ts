@@ -106,5 +106,5 @@ function writeValue(db: Database, key: Uint8Array, writer: ByteWriter): void {
 
 function add(sum: Buffer, digest: Buffer): void {
   assert(digest.length === digestBytes);
-  for (let n = 0; n < digestBytes; n++) sum[n] = (sum[n] as number) ^ (digest[n] as number);
+  for (let n = 0; n < digestBytes; n++) sum[n] = sum[n] ^ digest[n];
 }

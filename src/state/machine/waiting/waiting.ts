@@ -47,7 +47,7 @@ export class Waiting {
     sink: BatchSink,
   ): string | null {
     const number = numberAt(args, --args.count);
-    const context = this.contexts[database] as CommandContext;
+    const context = this.contexts[database];
     try {
       if (!arityFits(spec.arity, args.count)) throw wrongArity(spec.name);
       this.databases.beginCommand(false);
@@ -124,7 +124,7 @@ export class Waiting {
     const { waits } = spec;
     const rivals = waits.rivals?.(parsed);
     if (rivals !== undefined && unserved.has(rivals)) return false;
-    const isServed = waits.isServed?.(this.contexts[database] as CommandContext, parsed, key);
+    const isServed = waits.isServed?.(this.contexts[database], parsed, key);
     if (!isServed && rivals !== undefined) unserved.add(rivals);
     return isServed === true;
   }
@@ -135,7 +135,7 @@ export class Waiting {
     this.databases.beginCommand(false);
     const reply = sink.replyToWaiter(waiter);
     try {
-      const context = this.contexts[database] as CommandContext;
+      const context = this.contexts[database];
       this.databases.implied.writing = true;
       spec.waits.serve(context, parsed, key, reply);
     } catch (error) {

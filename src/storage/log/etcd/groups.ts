@@ -148,8 +148,8 @@ export class EtcdGroups implements ClusterGroups {
     [owners, ...states]: readonly [KeyValue[], ...KeyValue[][]],
   ): void {
     groups.forEach((group, n) => {
-      const [leader] = states[2 * n] as KeyValue[];
-      const lives = states[2 * n + 1] as KeyValue[];
+      const [leader] = states[2 * n];
+      const lives = states[2 * n + 1];
       this.views.get(group)?.load({ leader, lives, lost: undefined, synced: [] });
     });
     const version = owners.map(({ modRevision }) => modRevision).join();

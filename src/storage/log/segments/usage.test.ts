@@ -37,7 +37,7 @@ test("log: entries are counted per key without control entries, also after a res
   const disk = new MemoryDisk();
   const log = await filled(disk);
   const bytes = 10 * (entryHeaderBytes + 3000);
-  const inClear = 2 * entryHeaderBytes + (clear[0] as string).length + (clear[3] as string).length;
+  const inClear = 2 * entryHeaderBytes + clear[0].length + clear[3].length;
   const expected = [
     [0, 2, inClear],
     [2, 10, bytes],

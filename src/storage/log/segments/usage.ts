@@ -46,7 +46,7 @@ export class FileUsage {
   private countOf(buffer: Buffer, at: number, length: number): Count {
     const keyId = length < entryHeaderBytes ? 0 : buffer.readUInt32BE(at + keyIdAt);
     if (keyId === 0 && length > entryHeaderBytes + 1) {
-      const code = buffer[at + entryHeaderBytes] as number;
+      const code = buffer[at + entryHeaderBytes];
       const secret = length > tagAt && buffer[at + tagAt] === clearIndexKeyTag;
       const control = code >= opcode.registration && code <= opcode.keyring;
       if (control && !(code === opcode.keyring && secret)) return this.control;

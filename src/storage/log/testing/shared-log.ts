@@ -276,7 +276,7 @@ export class SharedLog implements ClusterLog {
         for (; reader.next <= Math.min(to ?? group.last, group.last); reader.next++) {
           if (reader.next < group.first)
             throw new StrongroomError("LOG_TRUNCATED", `entry ${reader.next}`);
-          const entry = group.entries[reader.next - group.first] as Buffer;
+          const entry = group.entries[reader.next - group.first];
           this.delivered = reader.next;
           yield { index: reader.next as LogIndex, entry: Buffer.from(entry) };
         }

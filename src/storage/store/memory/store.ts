@@ -208,7 +208,7 @@ export class MemoryStore implements Store {
       commitTs: buffer.readBigUInt64BE(at + commitTsAt),
       sequence: ++this.sequence,
       keyspace,
-      role: buffer[at + roleAt] as number,
+      role: buffer[at + roleAt],
       put,
     });
   }

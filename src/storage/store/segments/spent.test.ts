@@ -24,9 +24,9 @@ function watching(nonces: Map<string, string[]>, locations: string[]): Primitive
       const sealMany = aead.sealMany.bind(aead);
       aead.sealMany = (buffer, table, count) => {
         for (let row = 0; row < count; row++) {
-          const at = (table[row * 3] as number) + (table[row * 3 + 1] as number);
+          const at = table[row * 3] + table[row * 3 + 1];
           used.push(Buffer.from(buffer.subarray(at, at + 12)).toString("hex"));
-          const location = buffer.subarray(table[row * 3], (table[row * 3] as number) + 4);
+          const location = buffer.subarray(table[row * 3], table[row * 3] + 4);
           locations.push(`${subkey} ${Buffer.from(location).toString("hex")}`);
         }
         sealMany(buffer, table, count);

@@ -42,7 +42,7 @@ function writtenPlace(data: Buffer, draw: (bound: number) => number): number {
   const starts: number[] = [];
   for (let start = 0; start < data.length; start += blockBytes)
     if (data.subarray(start, start + blockBytes).some((byte) => byte !== 0)) starts.push(start);
-  const start = starts[draw(starts.length)] as number;
+  const start = starts[draw(starts.length)];
   return start + draw(Math.min(blockBytes, data.length - start));
 }
 
@@ -58,7 +58,7 @@ export function damage(
   draw: (bound: number) => number,
 ): string | null {
   const names = disk.list(storeDirectory);
-  const name = names[draw(names.length)] as string;
+  const name = names[draw(names.length)];
   const path = `${storeDirectory}/${name}`;
   const data = disk.readFile(path);
   const say = (what: string) => `${name} (${data.length} bytes): ${what}`;
@@ -66,17 +66,17 @@ export function damage(
   switch (kind) {
     case "bit-flip": {
       const changed = Buffer.from(data);
-      changed[place] = (changed[place] as number) ^ (1 << draw(8));
+      changed[place] = changed[place] ^ (1 << draw(8));
       rewriteFile(disk, path, changed);
       return say(`bit of byte ${place} flipped`);
     }
     case "tail-cut": {
-      const cut = 1 + draw(Math.min(data.length, [64, blockBytes, 1 << 30][draw(3)] as number));
+      const cut = 1 + draw(Math.min(data.length, [64, blockBytes, 1 << 30][draw(3)]));
       rewriteFile(disk, path, data.subarray(0, data.length - cut));
       return say(`last ${cut} bytes cut`);
     }
     case "mid-cut": {
-      const cut = 1 + draw([2, 64, blockBytes][draw(3)] as number);
+      const cut = 1 + draw([2, 64, blockBytes][draw(3)]);
       rewriteFile(disk, path, Buffer.concat([data.subarray(0, place), data.subarray(place + cut)]));
       return say(`${cut} bytes cut out at ${place}`);
     }
@@ -120,9 +120,9 @@ function duplicate(
   draw: (bound: number) => number,
 ): string | null {
   const digits = [...path.matchAll(/\d/g)].map((match) => match.index);
-  let target = path + ([".copy", ".1", "~"][draw(3)] as string);
+  let target = path + [".copy", ".1", "~"][draw(3)];
   if (digits.length > 0 && draw(3) > 0) {
-    const at = digits[draw(digits.length)] as number;
+    const at = digits[draw(digits.length)];
     target = path.slice(0, at) + ((Number(path[at]) + 1) % 10) + path.slice(at + 1);
   }
   if (disk.status(target) !== null) return null;

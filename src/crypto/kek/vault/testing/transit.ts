@@ -118,7 +118,7 @@ export class Transit {
     if (cipher === undefined)
       return refusal(400, `'[0].associated_data' provided for non-AEAD cipher suite ${key.type}`);
     const aad = given ? Buffer.from(String(body.associated_data), "base64") : Buffer.alloc(0);
-    const raw = key.versions[version - 1] as Buffer;
+    const raw = key.versions[version - 1];
     if (!key.derived) return { cipher, key: raw, aad };
     if (body.context === undefined)
       return refusal(

@@ -41,8 +41,8 @@ function checkTrees(length: number): void {
 function checkSlots(buffer: Buffer, start: number, end: number): void {
   if (end - start < headerBytes)
     throw new StrongroomError("FORMAT_TRUNCATED", "a page is shorter than its header");
-  const kind = buffer[start] as number;
-  const level = buffer[start + levelOffset] as number;
+  const kind = buffer[start];
+  const level = buffer[start + levelOffset];
   const isKnown = (kind & ~(keyed | valued | hashed | single)) === 0;
   const isUsed = (kind & (keyed | valued)) !== 0;
   const isKeyed = (kind & keyed) !== 0 || (kind & (hashed | single)) === 0;

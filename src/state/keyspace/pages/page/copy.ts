@@ -34,8 +34,8 @@ export class PageCopy {
     }
     const { buffer, view } = this;
     store.buffer.copy(buffer, 0, start, start + length);
-    this.kind = buffer[0] as number;
-    this.level = buffer[levelOffset] as number;
+    this.kind = buffer[0];
+    this.level = buffer[levelOffset];
     this.count = view.getUint16(countOffset);
     this.slotBytes = slotBytesOf(this.kind, this.level);
     this.heap = headerBytes + view.getUint16(capacityOffset) * this.slotBytes;

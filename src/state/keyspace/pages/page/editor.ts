@@ -81,8 +81,8 @@ export class PageEditor {
     const { store } = this;
     store.open(id);
     const { buffer, view, start, length } = store;
-    const kind = buffer[start] as number;
-    const level = buffer[start + levelOffset] as number;
+    const kind = buffer[start];
+    const level = buffer[start + levelOffset];
     const hasSlot = view.getUint16(start + countOffset) < view.getUint16(start + capacityOffset);
     const needed = length + bytes + (hasSlot ? 0 : slotBytesOf(kind, level));
     return needed <= this.bytesMaxOf(kind, level);
@@ -97,8 +97,8 @@ export class PageEditor {
     const { store } = this;
     store.open(id);
     const { length } = store;
-    const kind = store.buffer[store.start] as number;
-    const level = store.buffer[store.start + levelOffset] as number;
+    const kind = store.buffer[store.start];
+    const level = store.buffer[store.start + levelOffset];
     const slotBytes = slotBytesOf(kind, level);
     const count = store.view.getUint16(store.start + countOffset);
     const capacity = store.view.getUint16(store.start + capacityOffset);
@@ -154,8 +154,8 @@ export class PageEditor {
     const { store } = this;
     store.open(id);
     const { buffer, view, start, length } = store;
-    const kind = buffer[start] as number;
-    const level = buffer[start + levelOffset] as number;
+    const kind = buffer[start];
+    const level = buffer[start + levelOffset];
     const slotBytes = slotBytesOf(kind, level);
     const count = view.getUint16(start + countOffset);
     const slots = start + headerBytes;
@@ -180,7 +180,7 @@ export class PageEditor {
     const { store } = this;
     store.open(id);
     const { buffer, view, start, length } = store;
-    const slotBytes = slotBytesOf(buffer[start] as number, buffer[start + levelOffset] as number);
+    const slotBytes = slotBytesOf(buffer[start], buffer[start + levelOffset]);
     const free = view.getUint16(start + capacityOffset) - view.getUint16(start + countOffset);
     const unused = view.getUint16(start + holesOffset) + free * slotBytes;
     if (unused === 0 || unused * 8 < length) return false;
@@ -260,9 +260,6 @@ const shortMove = 16;
 /** Moves buffer[start, end) to buffer[to]. The ranges may overlap. */
 function moveBytes(buffer: Buffer, to: number, start: number, end: number): void {
   if (end - start > shortMove) buffer.copyWithin(to, start, end);
-  else if (to < start)
-    for (let n = start, m = to; n < end; n++, m++) buffer[m] = buffer[n] as number;
-  else
-    for (let n = end - 1, m = to + end - start - 1; n >= start; n--, m--)
-      buffer[m] = buffer[n] as number;
+  else if (to < start) for (let n = start, m = to; n < end; n++, m++) buffer[m] = buffer[n];
+  else for (let n = end - 1, m = to + end - start - 1; n >= start; n--, m--) buffer[m] = buffer[n];
 }

@@ -57,7 +57,7 @@ export class Field {
 
   /** Reads the position from a heap. @returns the offset behind the field. */
   read(buffer: Buffer, view: DataView, at: number): number {
-    const first = buffer[at] as number;
+    const first = buffer[at];
     if (first < 128) {
       this.set(buffer, at + 1, at + 1 + first);
       return at + 1 + first;
@@ -68,7 +68,7 @@ export class Field {
       return at + referenceBytes;
     }
     const start = at + 2;
-    const end = start + (((first & 127) << 8) | (buffer[at + 1] as number));
+    const end = start + (((first & 127) << 8) | buffer[at + 1]);
     this.set(buffer, start, end);
     return end;
   }
@@ -103,7 +103,7 @@ export class Element {
 
   /** Reads slot `index` of the leaf at buffer[page]. */
   read(buffer: Buffer, view: DataView, page: number, index: number): void {
-    const kind = buffer[page] as number;
+    const kind = buffer[page];
     const slotBytes = slotBytesOf(kind, 0);
     const slot = page + headerBytes + index * slotBytes;
     const heap = page + headerBytes + view.getUint16(page + capacityOffset) * slotBytes;

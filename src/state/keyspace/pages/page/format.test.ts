@@ -85,7 +85,7 @@ test("format: reads of a changed page end, with a result or a StrongroomError", 
       for (const mask of [1, 0x80, 0xff]) {
         shelf.evict(() => true);
         const changed = Buffer.from(bytes);
-        changed[at] = (changed[at] as number) ^ mask;
+        changed[at] = changed[at] ^ mask;
         shelf.stored.set(name, changed);
         const error = read();
         if (error !== null) {

@@ -98,9 +98,9 @@ export function isReference(buffer: Buffer, at: number): boolean {
 
 /** Offset behind a key or value in the heap. */
 export function fieldEnd(buffer: Buffer, at: number): number {
-  const first = buffer[at] as number;
+  const first = buffer[at];
   if (first < 128) return at + 1 + first;
-  const length = ((first & 127) << 8) | (buffer[at + 1] as number);
+  const length = ((first & 127) << 8) | buffer[at + 1];
   return length === referenceMark ? at + referenceBytes : at + 2 + length;
 }
 
@@ -127,7 +127,7 @@ const shortBytes = 48;
 /** Copies from[start, end) to to[at]. */
 export function copyBytes(to: Buffer, at: number, from: Buffer, start: number, end: number): void {
   if (end - start > shortBytes) from.copy(to, at, start, end);
-  else for (let n = start, m = at; n < end; n++, m++) to[m] = from[n] as number;
+  else for (let n = start, m = at; n < end; n++, m++) to[m] = from[n];
 }
 
 /** Compares one[start, end) with other[otherStart, otherEnd). */
@@ -142,7 +142,7 @@ export function compareBytes(
   const common = Math.min(end - start, otherEnd - otherStart);
   if (common > shortBytes) return one.compare(other, otherStart, otherEnd, start, end);
   for (let n = 0; n < common; n++) {
-    const difference = (one[start + n] as number) - (other[otherStart + n] as number);
+    const difference = one[start + n] - other[otherStart + n];
     if (difference !== 0) return difference;
   }
   return end - start - (otherEnd - otherStart);

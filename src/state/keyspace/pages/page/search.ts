@@ -38,8 +38,8 @@ export function searchPage(
   end: number,
 ): number {
   const { buffer, view, start: page } = store;
-  const kind = buffer[page] as number;
-  const level = buffer[page + levelOffset] as number;
+  const kind = buffer[page];
+  const level = buffer[page + levelOffset];
   const count = view.getUint16(page + countOffset);
   const slotBytes = slotBytesOf(kind, level);
   const prefixes = page + headerBytes + prefixOffsetOf(kind);
@@ -74,8 +74,8 @@ function searchEqual(
   end: number,
 ): number {
   const { buffer, view, start: page } = store;
-  const kind = buffer[page] as number;
-  const slotBytes = slotBytesOf(kind, buffer[page + levelOffset] as number);
+  const kind = buffer[page];
+  const slotBytes = slotBytesOf(kind, buffer[page + levelOffset]);
   const prefixes = page + headerBytes + prefixOffsetOf(kind);
   let high = view.getUint16(page + countOffset);
   while (low < high) {
@@ -99,13 +99,13 @@ function compareKey(
   end: number,
 ): number {
   const { buffer, view, start: page } = store;
-  const kind = buffer[page] as number;
-  const slotBytes = slotBytesOf(kind, buffer[page + levelOffset] as number);
+  const kind = buffer[page];
+  const slotBytes = slotBytesOf(kind, buffer[page + levelOffset]);
   const slots = page + headerBytes;
   const heap = slots + view.getUint16(page + capacityOffset) * slotBytes;
   const at = heap + heapOffsetAt(view, slots + slot * slotBytes, kind);
   if (!isReference(buffer, at)) {
-    const from = (buffer[at] as number) < 128 ? at + 1 : at + 2;
+    const from = buffer[at] < 128 ? at + 1 : at + 2;
     return compareBytes(buffer, from, fieldEnd(buffer, at), key, start, end);
   }
   openOverflow(store, getU48(view, at + 2), view.getUint32(at + 8));

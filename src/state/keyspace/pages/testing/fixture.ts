@@ -81,7 +81,7 @@ function auditPage(tree: Tree, page: number, level: number): Sums {
   const { editor, store } = tree.collection;
   const id = store.find(page);
   store.open(id);
-  const own = store.buffer[store.start + levelOffset] as number;
+  const own = store.buffer[store.start + levelOffset];
   const count = store.view.getUint16(store.start + countOffset);
   if (level !== -1) expect(own).toBe(level);
   const { innerBytesMax, leafBytesMax } = editor.limits;

@@ -131,7 +131,7 @@ export class ShelfPages implements PageStore {
 
   select(keyspace: number, buffer: Buffer, at: number): void {
     this.keyspace = keyspace;
-    for (let n = 0; n < 12; n++) this.key[n] = buffer[at + n] as number;
+    for (let n = 0; n < 12; n++) this.key[n] = buffer[at + n];
   }
 
   newCollection(buffer: Buffer, at: number): void {

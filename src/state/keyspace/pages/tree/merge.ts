@@ -21,9 +21,9 @@ export function shrink(tree: TreeState): void {
 function shrinkPage(tree: TreeState, depth: number): boolean {
   const { collection, path } = tree;
   const { editor, store } = collection;
-  const parent = path.ids[depth - 1] as number;
-  const slot = path.slots[depth - 1] as number;
-  store.open(path.ids[depth] as number);
+  const parent = path.ids[depth - 1];
+  const slot = path.slots[depth - 1];
+  store.open(path.ids[depth]);
   const isEmpty = store.view.getUint16(store.start + countOffset) === 0;
   const { innerBytesMax, leafBytesMax } = editor.limits;
   const bytesMax = store.buffer[store.start + levelOffset] === 0 ? leafBytesMax : innerBytesMax;

@@ -40,11 +40,11 @@ export class Path {
   }
 
   get leaf(): number {
-    return this.ids[this.depth] as number;
+    return this.ids[this.depth];
   }
 
   get slot(): number {
-    return this.slots[this.depth] as number;
+    return this.slots[this.depth];
   }
 
   /** Must precede each change of the leaf, which the store may not have kept. */
@@ -62,7 +62,7 @@ export class Path {
   /** Starts at the top page. @returns its level, which is the depth of the leaf. */
   private begin(top: number): number {
     this.store.open(top);
-    const level = this.store.buffer[this.store.start + levelOffset] as number;
+    const level = this.store.buffer[this.store.start + levelOffset];
     if (level > levelMax) throw malformed();
     this.ids[0] = top;
     this.depth = level;
@@ -98,7 +98,7 @@ export class Path {
   toKey(top: number, prefix: number, key: Buffer, start: number, end: number): boolean {
     const leafDepth = this.begin(top);
     for (let depth = 0; depth < leafDepth; depth++) {
-      const found = searchPage(this.store, this.ids[depth] as number, prefix, key, start, end);
+      const found = searchPage(this.store, this.ids[depth], prefix, key, start, end);
       this.enter(depth, found >= 0 ? found : ~found - 1);
     }
     const found = searchPage(this.store, this.leaf, prefix, key, start, end);
@@ -181,10 +181,10 @@ export class Path {
     const { store, ids, slots } = this;
     let position = this.slot;
     for (let depth = 0; depth < this.depth; depth++) {
-      store.open(ids[depth] as number);
+      store.open(ids[depth]);
       const { view } = store;
       let at = store.start + headerBytes + childCountOffset;
-      const end = at + (slots[depth] as number) * innerSlotBytes;
+      const end = at + slots[depth] * innerSlotBytes;
       for (; at < end; at += innerSlotBytes) position += view.getUint32(at);
     }
     return position;
@@ -204,14 +204,14 @@ export class Path {
     const { store, ids, slots } = this;
     let depth = this.depth - 1;
     for (; depth >= 0; depth--) {
-      store.open(ids[depth] as number);
-      const slot = (slots[depth] as number) + step;
+      store.open(ids[depth]);
+      const slot = slots[depth] + step;
       if (slot >= 0 && slot < store.view.getUint16(store.start + countOffset)) break;
     }
     if (depth < 0) return false;
     this.leads = false;
     this.leafPosition = Number.NaN;
-    this.enter(depth, (slots[depth] as number) + step);
+    this.enter(depth, slots[depth] + step);
     for (depth++; depth <= this.depth; depth++) {
       const last = store.view.getUint16(store.start + countOffset) - 1;
       const slot = step === 1 ? 0 : last;

@@ -46,8 +46,8 @@ function splitPage(tree: TreeState, depth: number): void {
   }
   const { collection, path } = tree;
   const { editor, store } = collection;
-  const id = path.ids[depth] as number;
-  const parent = path.ids[depth - 1] as number;
+  const id = path.ids[depth];
+  const parent = path.ids[depth - 1];
   const separatorBytes = Math.max(fieldBytes(editor.limits.separatorBytesMax), referenceBytes);
   if (!editor.hasRoom(parent, separatorBytes)) {
     if (!editor.packForInsert(parent)) splitPage(tree, depth - 1);
@@ -65,7 +65,7 @@ function splitPage(tree: TreeState, depth: number): void {
   editor.write(id, copy, 0, middle);
   const moved = elementsIn(copy, middle);
   if (level > 0) putFirstSeparator(editor, right, noSeparator);
-  const slot = path.slots[depth - 1] as number;
+  const slot = path.slots[depth - 1];
   insertChild(editor, parent, slot + 1, separator, { page, count: moved });
   const left = childAt(store, slot);
   putChild(store, slot, { page: left.page, count: left.count - moved });
@@ -76,7 +76,7 @@ function addLevel(tree: TreeState): void {
   const { collection, count, kind, top } = tree;
   const { editor, store } = collection;
   store.open(store.find(top));
-  const level = (store.buffer[store.start + levelOffset] as number) + 1;
+  const level = store.buffer[store.start + levelOffset] + 1;
   assert(level <= levelMax, "a tree has too many levels");
   tree.top = collection.takePage();
   insertChild(editor, editor.create(tree.top, kind, level), 0, noSeparator, { page: top, count });
@@ -104,7 +104,7 @@ function isAtEdge(tree: TreeState, depth: number, last: boolean): boolean {
   const { collection, path } = tree;
   const { store } = collection;
   for (let above = 0; above <= depth; above++) {
-    store.open(path.ids[above] as number);
+    store.open(path.ids[above]);
     const count = store.view.getUint16(store.start + countOffset);
     const edge = last ? count - (above < path.depth ? 1 : 0) : 0;
     if (path.slots[above] !== edge) return false;

@@ -49,8 +49,7 @@ test("tree: a hash equals a Map, in the order of the members' hashes", () => {
   withSeeds((random, limits) => {
     const stored = new StoredCollection(limits, treeKind.hash);
     const model = new Map<string, string>();
-    const size = () =>
-      random(100) === 0 ? (lengths[random(lengths.length)] as number) : random(40);
+    const size = () => (random(100) === 0 ? lengths[random(lengths.length)] : random(40));
     for (let phase = 0; phase < 4; phase++) {
       for (let step = 0; step < 3000; step++) {
         const { tree } = stored.open();
@@ -119,12 +118,12 @@ test("tree: a list equals an array", () => {
   withSeeds((random, limits) => {
     const stored = new StoredCollection(limits, treeKind.list);
     const model: string[] = [];
-    const place = (end: number) => [0, end, random(end + 1)][random(3)] as number;
+    const place = (end: number) => [0, end, random(end + 1)][random(3)];
     for (let phase = 0; phase < 6; phase++) {
       for (let step = 0; step < 2000; step++) {
         const { tree } = stored.open();
         const isLong = random(200) === 0;
-        const text = `${step}`.padEnd(isLong ? (lengths[random(6)] as number) : random(40), ".");
+        const text = `${step}`.padEnd(isLong ? lengths[random(6)] : random(40), ".");
         const value = Buffer.from(text);
         const action = random(100);
         if (action < (phase % 2 === 0 ? 70 : 10)) {
@@ -170,7 +169,7 @@ test("tree: elements with scores are in the order of their scores, then of their
     const key = new NumberKey();
     for (let step = 0; step < 6000; step++) {
       const { tree } = stored.open();
-      const length = random(300) === 0 ? (lengths[random(6)] as number) : 0;
+      const length = random(300) === 0 ? lengths[random(6)] : 0;
       const name = `${"long".padEnd(length, ".")}${random(1000)}`;
       const old = model.get(name);
       if (old !== undefined) {
@@ -178,8 +177,7 @@ test("tree: elements with scores are in the order of their scores, then of their
         expect(tree.remove(key.prefix, key.bytes, 0, key.end)).toBe(true);
         model.delete(name);
       } else {
-        const score =
-          random(2) === 0 ? (scores[random(scores.length)] as number) : random(100) - 50;
+        const score = random(2) === 0 ? scores[random(scores.length)] : random(100) - 50;
         key.setScore(score, Buffer.from(name));
         expect(tree.set(key.prefix, key.bytes, 0, key.end)).toBe(true);
         model.set(name, score);

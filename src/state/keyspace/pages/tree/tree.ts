@@ -324,10 +324,10 @@ export class Tree extends TreeState {
     const { store } = this.collection;
     this.count += change;
     for (let depth = 0; depth < path.depth; depth++) {
-      const id = path.ids[depth] as number;
+      const id = path.ids[depth];
       store.beforeUpdate(id);
       store.open(id);
-      const slot = store.start + headerBytes + (path.slots[depth] as number) * innerSlotBytes;
+      const slot = store.start + headerBytes + path.slots[depth] * innerSlotBytes;
       const count = store.view.getUint32(slot + childCountOffset);
       store.view.setUint32(slot + childCountOffset, count + change);
     }

@@ -76,7 +76,7 @@ export class EtcdChannel {
     if (this.closed) throw new GrpcError(grpcStatus.unavailable, "the channel is closed");
     if (this.connection?.closed === true) this.leave(this.connection);
     const { connect, endpoints, tls } = this.servers;
-    this.connection ??= connect(endpoints[this.at % endpoints.length] as string, tls ?? {});
+    this.connection ??= connect(endpoints[this.at % endpoints.length], tls ?? {});
     return this.connection;
   }
 

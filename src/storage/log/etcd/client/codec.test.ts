@@ -94,7 +94,7 @@ test("responses: truncations and flipped bits give a result or a coded error", (
     for (let size = 0; size < whole.length; size++) damaged.push(whole.subarray(0, size));
     for (let bit = 0; bit < whole.length * 8; bit++) {
       const copy = Buffer.from(whole);
-      copy[bit >> 3] = (copy[bit >> 3] as number) ^ (1 << (bit & 7));
+      copy[bit >> 3] = copy[bit >> 3] ^ (1 << (bit & 7));
       damaged.push(copy);
     }
     let refused = 0;

@@ -131,7 +131,7 @@ export class MessageReader {
     let value = 0;
     for (let factor = 1, n = 0; n < 10; n++, factor *= 0x80) {
       if (this.at === this.end) throw new StrongroomError("FORMAT_TRUNCATED", "an integer");
-      const byte = this.buffer[this.at++] as number;
+      const byte = this.buffer[this.at++];
       value += (byte & 0x7f) * factor;
       if (byte < 0x80) return value;
     }

@@ -126,7 +126,7 @@ export class Observer {
         return result.revision;
       }
       // This node is far behind. The number of entries tells where the log ends.
-      const first = indexIn((oldest.found[0] as KeyValue).key);
+      const first = indexIn(oldest.found[0].key);
       from = Math.max(first, first + oldest.count - gapMax);
     }
   }

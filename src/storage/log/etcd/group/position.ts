@@ -32,7 +32,7 @@ export async function compareWithLog(
   const range = keys.entriesFrom(Math.max(1, held.index));
   const get = { kind: "get", ...range, limit: 1, keysOnly: true } as const;
   const { ranges } = await channel.transact({ success: [get] }, timeoutMs);
-  return classify(held, ranges[0] as RangeResult);
+  return classify(held, ranges[0]);
 }
 
 function classify(

@@ -33,7 +33,7 @@ export class RecentEntries {
       now.atMs - atMs >= this.keptMs || now.bytes - bytes >= this.keptBytes;
     const last = this.samples.findLastIndex(isOld);
     this.samples.splice(0, last);
-    return last < 0 ? 0 : (this.samples[0] as Sample).index;
+    return last < 0 ? 0 : this.samples[0].index;
   }
 
   /** Another leader may have appended entries: all of them count as recent. */

@@ -116,7 +116,7 @@ export class Space {
     if (durable.length < storesMin || durable.some(({ nodeId }) => nodeId < self.nodeId))
       return false;
     const indexes = durable.map(({ index }) => index).sort((one, other) => other - one);
-    const held = indexes[storesMin - 1] as number;
+    const held = indexes[storesMin - 1];
     // Followers can be ahead of the entries that were acknowledged to the leader.
     const before = leadership.leads ? Math.min(held, tail.last) : held;
     const { revision } = view.leader;

@@ -93,7 +93,7 @@ export class Truncator {
     const notRecent = this.notRecent();
     if (durable.length < storesMin) return;
     const held = pressed
-      ? (durable[storesMin - 1] as number)
+      ? durable[storesMin - 1]
       : Math.min(durable.at(-1) as number, keepsRecent ? notRecent : Number.POSITIVE_INFINITY);
     const { last, lastRevision } = tail;
     const before = Math.min(held + 1, last);

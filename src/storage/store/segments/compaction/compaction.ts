@@ -219,8 +219,8 @@ export class Compaction {
     } as const;
     const outcome = await this.job(job, key);
     for (const [i, record] of copied.entries()) {
-      const offset = outcome.places[i * placeRow] as number;
-      const length = outcome.places[i * placeRow + 1] as number;
+      const offset = outcome.places[i * placeRow];
+      const length = outcome.places[i * placeRow + 1];
       const control = record - source.hint.records;
       if (control >= 0) source.controlCopies.set(control, { offset, length });
       else source.copies.set([offset, length], record * 2);

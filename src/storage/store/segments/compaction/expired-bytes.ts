@@ -40,12 +40,12 @@ export class ExpiredBytes {
     const found = new Map<number, number>();
     this.sweep.restart();
     const count = (words: Uint32Array, at: number): boolean => {
-      const expiry = words[at + wordExpiry] as number;
-      const flags = words[at + wordFlags] as number;
+      const expiry = words[at + wordExpiry];
+      const flags = words[at + wordFlags];
       const isCollection = (flags & slotCollection) !== 0;
       if (expiry === 0 || expiry > nowMs / 1000 || isCollection || !isLiveRoot(flags)) return false;
-      const segment = words[at + wordSegment] as number;
-      const bytes = frameHeaderBytes + (words[at + wordLength] as number);
+      const segment = words[at + wordSegment];
+      const bytes = frameHeaderBytes + words[at + wordLength];
       found.set(segment, (found.get(segment) ?? 0) + bytes);
       return false;
     };

@@ -99,7 +99,7 @@ function inOrder({ hint }: Source, live: Uint32Array): Uint32Array {
     offsets[n] = hint.entries.readUInt32BE(record * hintEntryBytes + hintOffsetAt);
   const ranks = ranksOf(offsets);
   const ordered = new Uint32Array(live.length);
-  for (const [n, rank] of ranks.entries()) ordered[rank] = live[n] as number;
+  for (const [n, rank] of ranks.entries()) ordered[rank] = live[n];
   detachBuffer(offsets);
   detachBuffer(ranks);
   return ordered;

@@ -109,7 +109,7 @@ function followRecord(
   const { entries } = source.hint;
   const at = record * hintEntryBytes;
   const copied = source.fates[record] !== recordDead;
-  const length = source.copies[record * 2 + 1] as number;
+  const length = source.copies[record * 2 + 1];
   if (!copied) index.keyspaceCounts.of(entries.readUInt32BE(at + keyspaceAt)).records--;
   if (!index.find(entries, at + physicalAt)) {
     if (copied) storeState.markDead(output, length);
@@ -122,7 +122,7 @@ function followRecord(
       return;
     }
     const expired = source.fates[record] === recordExpired;
-    index.move(output, source.copies[record * 2] as number, length, expired);
+    index.move(output, source.copies[record * 2], length, expired);
     if (index.droppable) storeState.markDead(output, length);
   } else if (copied) {
     storeState.markDead(output, length);

@@ -64,10 +64,10 @@ function placeMany(
   const { segment, buffer, places, bodies, order } = placing;
   const { index } = storeState;
   for (let n = from, at = 0; n < end; n++, at += row) {
-    const record = order[n] as number;
-    rows[at] = bodies[record] as number;
-    rows[at + 1] = places[record * placeRow] as number;
-    rows[at + 2] = places[record * placeRow + 1] as number;
+    const record = order[n];
+    rows[at] = bodies[record];
+    rows[at + 1] = places[record * placeRow];
+    rows[at + 2] = places[record * placeRow + 1];
     rows[at + 3] = 0;
   }
   const { words, capacity, generation } = index.shards;
@@ -76,24 +76,24 @@ function placeMany(
   if (!index.keyspaceCounts.sweeping)
     native(words, capacity, generation, buffer, segment.header.number, rows, end - from);
   for (let n = from, at = 0; n < end; n++, at += row) {
-    const length = rows[at + 2] as number;
-    const what = rows[at + 3] as number;
+    const length = rows[at + 2];
+    const what = rows[at + 3];
     if (what === 0) {
-      storeState.placeRecord(segment, buffer, rows[at] as number, rows[at + 1] as number, length);
+      storeState.placeRecord(segment, buffer, rows[at], rows[at + 1], length);
       continue;
     }
-    storeState.indexed(segment, length, rows[at + 4] as number, rows[at + 1] as number);
-    index.count(rows[at] as number, what);
+    storeState.indexed(segment, length, rows[at + 4], rows[at + 1]);
+    index.count(rows[at], what);
   }
 }
 
 function placeEach(storeState: StoreState, placing: IndexedRun, from: number, end: number): void {
   const { segment, buffer, places, bodies, order } = placing;
   for (let n = from; n < end; n++) {
-    const record = order[n] as number;
-    const offset = places[record * placeRow] as number;
-    const length = places[record * placeRow + 1] as number;
-    storeState.placeRecord(segment, buffer, bodies[record] as number, offset, length);
+    const record = order[n];
+    const offset = places[record * placeRow];
+    const length = places[record * placeRow + 1];
+    storeState.placeRecord(segment, buffer, bodies[record], offset, length);
   }
 }
 
@@ -102,7 +102,7 @@ function bodiesOf(segment: Segment, buffer: Buffer, places: Uint32Array): Uint32
   const bodies = new Uint32Array(places.length / placeRow);
   const sealed = segment.header.keyId !== 0;
   for (let record = 0, at = 0; record < bodies.length; record++) {
-    const length = sealed ? (places[record * placeRow + 1] as number) : buffer.readUInt32BE(at);
+    const length = sealed ? places[record * placeRow + 1] : buffer.readUInt32BE(at);
     bodies[record] = at + frameHeaderBytes;
     at += frameHeaderBytes + length;
   }
@@ -113,12 +113,11 @@ function bodiesOf(segment: Segment, buffer: Buffer, places: Uint32Array): Uint32
 function byShard(places: Uint32Array): Uint32Array {
   const starts = new Uint32Array(shardCount + 1);
   for (let at = 0; at < places.length; at += placeRow) starts[shardOf(places, at) + 1]!++;
-  for (let shard = 0; shard < shardCount; shard++) starts[shard + 1]! += starts[shard] as number;
+  for (let shard = 0; shard < shardCount; shard++) starts[shard + 1]! += starts[shard];
   const order = new Uint32Array(places.length / placeRow);
   for (let record = 0; record < order.length; record++)
     order[starts[shardOf(places, record * placeRow)]!++] = record;
   return order;
 }
 
-const shardOf = (places: Uint32Array, at: number): number =>
-  (places[at + 2] as number) >>> (32 - shardBits);
+const shardOf = (places: Uint32Array, at: number): number => places[at + 2] >>> (32 - shardBits);

@@ -12,7 +12,7 @@ export function copyBytes(
   toAt: number,
   length: number,
 ): void {
-  for (let i = 0; i < length; i++) to[toAt + i] = from[fromAt + i] as number;
+  for (let i = 0; i < length; i++) to[toAt + i] = from[fromAt + i];
 }
 
 export function viewOf(bytes: Uint8Array): DataView {
@@ -42,7 +42,7 @@ export function ranksOf(heads: Uint32Array): Uint32Array {
   const low = pass(heads, places, 0);
   const order = pass(heads, low, 16);
   detachBuffer(low);
-  for (let rank = 0; rank < order.length; rank++) places[order[rank] as number] = rank;
+  for (let rank = 0; rank < order.length; rank++) places[order[rank]] = rank;
   detachBuffer(order);
   return places;
 }
@@ -51,10 +51,10 @@ export function ranksOf(heads: Uint32Array): Uint32Array {
 function pass(heads: Uint32Array, places: Uint32Array, shift: number): Uint32Array {
   const starts = new Uint32Array(0x1_0001);
   for (const head of heads) starts[((head >>> shift) & 0xffff) + 1]!++;
-  for (let digit = 0; digit < 0xffff; digit++) starts[digit + 1]! += starts[digit] as number;
+  for (let digit = 0; digit < 0xffff; digit++) starts[digit + 1]! += starts[digit];
   const ordered = new Uint32Array(places.length);
   for (const place of places) {
-    const digit = ((heads[place] as number) >>> shift) & 0xffff;
+    const digit = (heads[place] >>> shift) & 0xffff;
     ordered[starts[digit]!++] = place;
   }
   detachBuffer(starts);

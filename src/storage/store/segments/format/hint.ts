@@ -125,7 +125,7 @@ function sortInto(hint: HintEntries, target: Buffer, at: number): void {
   const ranks = ranksOf(heads);
   const sorted = viewOf(target);
   for (let i = 0; i < heads.length; i++) {
-    const to = at + (ranks[i] as number) * hintEntryBytes;
+    const to = at + ranks[i] * hintEntryBytes;
     copyWords(entries, i * hintEntryBytes, sorted, to, hintEntryBytes);
   }
   detachBuffer(heads);

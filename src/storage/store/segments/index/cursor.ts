@@ -22,7 +22,7 @@ export type Visit = (physical: Buffer) => void;
 const physical = Buffer.alloc(16);
 
 function keyOf(words: Uint32Array, at: number): Buffer {
-  for (let word = 0; word < 4; word++) physical.writeUInt32BE(words[at + word] as number, word * 4);
+  for (let word = 0; word < 4; word++) physical.writeUInt32BE(words[at + word], word * 4);
   return physical;
 }
 
@@ -71,24 +71,24 @@ function scan(
   let budget = Math.max(examinedMin, count * 8);
   let wanted = count;
   for (let shard = from0 >>> (32 - shardBits); shard < shardCount; shard++) {
-    const words = index.shards.words[shard] as Uint32Array;
+    const words = index.shards.words[shard];
     const stride = index.shards.stride;
     const first = from0 >>> (32 - shardBits) === shard;
     let at = first ? index.shards.seek(shard, from0, from1, 0, 0) : 0;
     let last0 = -1;
     let last1 = -1;
     for (; at < words.length; at += stride) {
-      const flags = words[at + wordFlags] as number;
+      const flags = words[at + wordFlags];
       if ((flags & slotUsed) === 0) continue;
-      const w0 = words[at] as number;
-      const w1 = words[at + 1] as number;
+      const w0 = words[at];
+      const w1 = words[at + 1];
       // Keys with the same cursor must be returned together.
       if ((wanted <= 0 || budget <= 0) && (w0 !== last0 || w1 !== last1))
         return (BigInt(w0) << 32n) | BigInt(w1);
       last0 = w0;
       last1 = w1;
       budget--;
-      if (!isWanted(flags, words[at + wordKeyspace] as number)) continue;
+      if (!isWanted(flags, words[at + wordKeyspace])) continue;
       wanted--;
       visit(keyOf(words, at));
     }
@@ -106,10 +106,10 @@ export function randomRoot(index: RecordIndex, keyspace: number, draw: number): 
   const within = draw * shardCount - start;
   const stride = index.shards.stride;
   for (let step = 0; step <= shardCount; step++) {
-    const words = index.shards.words[(start + step) % shardCount] as Uint32Array;
+    const words = index.shards.words[(start + step) % shardCount];
     let at = step === 0 ? Math.floor((within * words.length) / stride) * stride : 0;
     for (; at < words.length; at += stride)
-      if (words[at + wordKeyspace] === keyspace && isLiveRoot(words[at + wordFlags] as number))
+      if (words[at + wordKeyspace] === keyspace && isLiveRoot(words[at + wordFlags]))
         return keyOf(words, at);
   }
   return null;
@@ -144,9 +144,9 @@ export class IndexCursor {
     if (this.index.expiring === 0) return;
     const now = Math.floor(nowMs / 1000);
     this.walk(budget, (words, at) => {
-      const expiry = words[at + wordExpiry] as number;
-      if (expiry === 0 || !isLiveRoot(words[at + wordFlags] as number)) return false;
-      if (expiry > now) alive(words[at + wordKeyspace] as number, expiry * 1000 - nowMs);
+      const expiry = words[at + wordExpiry];
+      if (expiry === 0 || !isLiveRoot(words[at + wordFlags])) return false;
+      if (expiry > now) alive(words[at + wordKeyspace], expiry * 1000 - nowMs);
       else visit(keyOf(words, at));
       return false;
     });
@@ -159,9 +159,9 @@ export class IndexCursor {
   walk(budget: number, each: (words: Uint32Array, at: number, shard: number) => boolean): boolean {
     const shards = this.index.shards;
     for (let left = budget; left > 0; ) {
-      const words = shards.words[this.shard] as Uint32Array;
+      const words = shards.words[this.shard];
       for (let at = this.start(); at < words.length; left--) {
-        const used = ((words[at + wordFlags] as number) & slotUsed) !== 0;
+        const used = (words[at + wordFlags] & slotUsed) !== 0;
         if (used && left <= 0) {
           this.next = words.slice(at, at + 4);
           return false;

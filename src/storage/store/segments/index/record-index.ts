@@ -86,7 +86,7 @@ export class RecordIndex {
   constructor(loading: boolean) {
     this.loading = loading;
     this.shards = new Shards(loading ? loadingWords : slotWords);
-    this.words = this.shards.words[0] as Uint32Array;
+    this.words = this.shards.words[0];
   }
 
   private take(key: Uint8Array, at: number): void {
@@ -108,12 +108,12 @@ export class RecordIndex {
 
   private locate(): boolean {
     const at = this.shards.seek(this.shard, this.w0, this.w1, this.w2, this.w3);
-    const words = this.shards.words[this.shard] as Uint32Array;
+    const words = this.shards.words[this.shard];
     this.words = words;
     this.at = at;
     return (
       at < words.length &&
-      ((words[at + wordFlags] as number) & slotUsed) !== 0 &&
+      (words[at + wordFlags] & slotUsed) !== 0 &&
       words[at + 3] === this.w3 &&
       words[at + 2] === this.w2 &&
       words[at + 1] === this.w1 &&
@@ -123,7 +123,7 @@ export class RecordIndex {
 
   private create(keyspace: number): void {
     this.at = this.shards.insert(this.shard, this.at, this.w0, this.w1, this.w2, this.w3);
-    this.words = this.shards.words[this.shard] as Uint32Array;
+    this.words = this.shards.words[this.shard];
     this.words[this.at + wordKeyspace] = keyspace;
   }
 
@@ -134,37 +134,37 @@ export class RecordIndex {
   }
 
   get flags(): number {
-    return (this.words[this.at + wordFlags] as number) & 0xff;
+    return this.words[this.at + wordFlags] & 0xff;
   }
   get copies(): number {
-    return (this.words[this.at + wordFlags] as number) >>> copiesShift;
+    return this.words[this.at + wordFlags] >>> copiesShift;
   }
   get segment(): number {
-    return this.words[this.at + wordSegment] as number;
+    return this.words[this.at + wordSegment];
   }
   get offset(): number {
-    return this.words[this.at + wordOffset] as number;
+    return this.words[this.at + wordOffset];
   }
   get length(): number {
-    return this.words[this.at + wordLength] as number;
+    return this.words[this.at + wordLength];
   }
   /** Expiry of the newest record on disk in Unix seconds, rounded up; 0: none. */
   get expiry(): number {
-    return this.words[this.at + wordExpiry] as number;
+    return this.words[this.at + wordExpiry];
   }
   get keyspace(): number {
-    return this.words[this.at + wordKeyspace] as number;
+    return this.words[this.at + wordKeyspace];
   }
 
   /** Returns true if the slot holds a tombstone without older copies. It already counts as dead. */
   private shadowsNothing(): boolean {
-    const flags = this.words[this.at + wordFlags] as number;
+    const flags = this.words[this.at + wordFlags];
     return (flags & slotTombstone) !== 0 && flags >>> copiesShift === 0;
   }
 
   private setFlags(flags: number, copies: number): void {
     const at = this.at + wordFlags;
-    const before = isLiveRoot(this.words[at] as number);
+    const before = isLiveRoot(this.words[at]);
     this.words[at] = (flags | (copies << copiesShift)) >>> 0;
     const after = isLiveRoot(flags);
     if (before !== after) this.keyspaceCounts.of(this.keyspace).live += after ? 1 : -1;
@@ -253,8 +253,8 @@ export class RecordIndex {
   }
 
   private sequence(): number {
-    const high = this.words[this.at + wordSequence] as number;
-    return high * 0x1_0000_0000 + (this.words[this.at + wordSequence + 1] as number);
+    const high = this.words[this.at + wordSequence];
+    return high * 0x1_0000_0000 + this.words[this.at + wordSequence + 1];
   }
 
   /** True if a record of the key is on disk. */
@@ -345,7 +345,7 @@ export class RecordIndex {
   /** Selects the slot at word offset `at` of `shard` as the current one. */
   use(shard: number, at: number): void {
     this.shard = shard;
-    this.words = this.shards.words[shard] as Uint32Array;
+    this.words = this.shards.words[shard];
     this.at = at;
   }
 

@@ -75,7 +75,7 @@ export class Shards {
   /** Returns the slot at which the search for a key begins. */
   home(shard: number, w0: number, w1: number): number {
     const rest = ((w0 << shardBits) | (w1 >>> (32 - shardBits))) >>> 0;
-    return (rest * (this.capacity[shard] as number) * perTwo32) >>> 0;
+    return (rest * this.capacity[shard] * perTwo32) >>> 0;
   }
 
   /**
@@ -83,21 +83,21 @@ export class Shards {
    * equal or greater key. Returns the array length if there is none.
    */
   seek(shard: number, w0: number, w1: number, w2: number, w3: number): number {
-    const words = this.words[shard] as Uint32Array;
+    const words = this.words[shard];
     const stride = this.stride;
     const end = words.length;
     let at = this.home(shard, w0, w1) * stride;
     for (; at < end; at += stride) {
-      if (((words[at + wordFlags] as number) & slotUsed) === 0) return at;
-      const first = words[at] as number;
+      if ((words[at + wordFlags] & slotUsed) === 0) return at;
+      const first = words[at];
       if (first < w0) continue;
       if (first > w0) return at;
-      const second = words[at + 1] as number;
+      const second = words[at + 1];
       if (second < w1) continue;
       if (second > w1) return at;
-      const third = words[at + 2] as number;
+      const third = words[at + 2];
       if (third < w2) continue;
-      if (third > w2 || (words[at + 3] as number) >= w3) return at;
+      if (third > w2 || words[at + 3] >= w3) return at;
     }
     return at;
   }
@@ -108,18 +108,18 @@ export class Shards {
    */
   insert(shard: number, sought: number, w0: number, w1: number, w2: number, w3: number): number {
     let at = sought;
-    const used = this.used[shard] as number;
-    if (used + 1 > (this.capacity[shard] as number) * 0.8) {
+    const used = this.used[shard];
+    if (used + 1 > this.capacity[shard] * 0.8) {
       this.grow(shard);
       at = this.seek(shard, w0, w1, w2, w3);
     }
-    let free = this.nextFree(this.words[shard] as Uint32Array, at);
+    let free = this.nextFree(this.words[shard], at);
     while (free < 0) {
       this.grow(shard);
       at = this.seek(shard, w0, w1, w2, w3);
-      free = this.nextFree(this.words[shard] as Uint32Array, at);
+      free = this.nextFree(this.words[shard], at);
     }
-    const words = this.words[shard] as Uint32Array;
+    const words = this.words[shard];
     const { stride } = this;
     if (free - at > shiftWordsMax) words.copyWithin(at + stride, at, free);
     else for (let to = free + stride - 1; to >= at + stride; to--) words[to] = words[to - stride]!;
@@ -152,33 +152,33 @@ export class Shards {
   private nextFree(words: Uint32Array, from: number): number {
     const stride = this.stride;
     for (let at = from; at < words.length; at += stride)
-      if (((words[at + wordFlags] as number) & slotUsed) === 0) return at;
+      if ((words[at + wordFlags] & slotUsed) === 0) return at;
     return -1;
   }
 
   /** Removes the slot at word offset `at` and moves later ones towards their homes. */
   remove(shard: number, at: number): void {
-    const words = this.words[shard] as Uint32Array;
+    const words = this.words[shard];
     const stride = this.stride;
     let end = at + stride;
     for (; end < words.length; end += stride) {
-      if (((words[end + wordFlags] as number) & slotUsed) === 0) break;
-      if (this.home(shard, words[end] as number, words[end + 1] as number) * stride === end) break;
+      if ((words[end + wordFlags] & slotUsed) === 0) break;
+      if (this.home(shard, words[end], words[end + 1]) * stride === end) break;
     }
     words.copyWithin(at, at + stride, end);
     words.fill(0, end - stride, end);
-    this.used[shard] = (this.used[shard] as number) - 1;
+    this.used[shard] = this.used[shard] - 1;
     this.total--;
   }
 
   private grow(shard: number): void {
-    const wanted = Math.ceil((this.capacity[shard] as number) * growth);
+    const wanted = Math.ceil(this.capacity[shard] * growth);
     this.rebuild(shard, Math.max(wanted, capacityMin), this.stride);
   }
 
   /** Rebuilds a shard with at least `capacity` homes and another stride. */
   private rebuild(shard: number, capacity: number, stride: number): void {
-    const old = this.words[shard] as Uint32Array;
+    const old = this.words[shard];
     for (let homes = capacity; ; homes += (homes >>> 3) + 8) {
       this.capacity[shard] = homes;
       const words = new Uint32Array((homes + slackOf(homes)) * stride);
@@ -194,11 +194,11 @@ export class Shards {
     const kept = Math.min(stride, this.stride);
     let next = 0;
     for (let from = 0; from < old.length; from += this.stride) {
-      if (((old[from + wordFlags] as number) & slotUsed) === 0) continue;
-      const home = this.home(shard, old[from] as number, old[from + 1] as number) * stride;
+      if ((old[from + wordFlags] & slotUsed) === 0) continue;
+      const home = this.home(shard, old[from], old[from + 1]) * stride;
       const to = home > next ? home : next;
       if (to >= words.length) return false;
-      for (let word = 0; word < kept; word++) words[to + word] = old[from + word] as number;
+      for (let word = 0; word < kept; word++) words[to + word] = old[from + word];
       next = to + stride;
     }
     return true;
@@ -207,8 +207,7 @@ export class Shards {
   /** Frees the words that only loading needs. */
   finishLoading(): void {
     for (let shard = 0; shard < shardCount; shard++)
-      if (this.capacity[shard] !== 0)
-        this.rebuild(shard, homesFor(this.used[shard] as number), slotWords);
+      if (this.capacity[shard] !== 0) this.rebuild(shard, homesFor(this.used[shard]), slotWords);
     this.stride = slotWords;
   }
 
@@ -216,10 +215,10 @@ export class Shards {
   check(): void {
     let total = 0;
     for (let shard = 0; shard < shardCount; shard++) {
-      const words = this.words[shard] as Uint32Array;
+      const words = this.words[shard];
       let count = 0;
       for (let at = 0; at < words.length; at += this.stride) {
-        if (((words[at + wordFlags] as number) & slotUsed) === 0) continue;
+        if ((words[at + wordFlags] & slotUsed) === 0) continue;
         count++;
         const key = Array.from(words.subarray(at, at + 4)) as [number, number, number, number];
         assert(this.seek(shard, ...key) === at, "a slot is out of reach or out of order");

@@ -88,7 +88,7 @@ export class RecordPrefetch {
     }
     if (sealed > 0) this.opener.openAll(memory);
     for (let n = 0; n < count; n++)
-      if (this.order[n] !== -1 && !this.opener.opened(this.order[n] as number)) this.whole[n] = 0;
+      if (this.order[n] !== -1 && !this.opener.opened(this.order[n])) this.whole[n] = 0;
     this.ready = true;
     return sealed;
   }
@@ -99,18 +99,18 @@ export class RecordPrefetch {
   private check(n: number): boolean {
     const { memory, rows } = this;
     const row = n * readRow;
-    const frame = rows[row + 1] as number;
-    const length = this.length[n] as number;
+    const frame = rows[row + 1];
+    const length = this.length[n];
     const at = frame + frameHeaderBytes;
     this.at[n] = at;
     if (rows[row + 4] !== rows[row + 2] || getU32(memory, frame) !== length) return false;
     if (memory[at] !== kindPut || length < recordHeaderBytes) return false;
-    const { opener, seed } = this.segments[n] as OpenSegment;
+    const { opener, seed } = this.segments[n];
     if (opener === null) {
       this.bodyStart[n] = at + recordHeaderBytes;
       this.bodyEnd[n] = at + length;
       this.compressed[n] = 0;
-      return frameIsWhole(memory, frame, length, seed, rows[row + 3] as number);
+      return frameIsWhole(memory, frame, length, seed, rows[row + 3]);
     }
     if (length < sealedPutOverhead) return false;
     try {
@@ -121,13 +121,13 @@ export class RecordPrefetch {
     this.bodyStart[n] = opener.bodyStart;
     this.bodyEnd[n] = opener.bodyEnd;
     this.compressed[n] = opener.compressed ? 1 : 0;
-    this.order[n] = this.opener.add(opener, memory, at, length, rows[row + 3] as number);
+    this.order[n] = this.opener.add(opener, memory, at, length, rows[row + 3]);
     return true;
   }
 
   /** Returns the segment of record `n` if it had to be read from disk, or -1. */
   waitedFor(n: number): number {
-    return this.rows[n * readRow] === 1 ? (this.segments[n] as OpenSegment).number : -1;
+    return this.rows[n * readRow] === 1 ? this.segments[n].number : -1;
   }
 
   /** Returns the index of a prefetched record, or -1. Records are usually requested in order. */

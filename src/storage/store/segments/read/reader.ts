@@ -229,9 +229,9 @@ export class SegmentReader {
     keyAt: number,
   ): OpenedRecord {
     const { memory, bodyStart, bodyEnd, compressed } = this.ahead;
-    const at = this.ahead.at[n] as number;
+    const at = this.ahead.at[n];
     if (!isOf(memory, at, physical, keyAt)) throw damaged(segment, offset);
-    const [start, end] = [bodyStart[n] as number, bodyEnd[n] as number];
+    const [start, end] = [bodyStart[n], bodyEnd[n]];
     return this.filled(memory, at, start, end, compressed[n] === 1);
   }
 
@@ -258,7 +258,7 @@ export class SegmentReader {
     opened.expireAt = getSafe64(buffer, at + expireAtAt);
     opened.sequence = getSafe64(buffer, at + sequenceAt);
     opened.keyspace = getU32(buffer, at + keyspaceAt);
-    opened.role = buffer[at + roleAt] as number;
+    opened.role = buffer[at + roleAt];
     opened.body = compressed
       ? decompressText(buffer.subarray(start, end), unpackedBytesMax)
       : buffer;

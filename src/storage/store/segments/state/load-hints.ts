@@ -76,7 +76,7 @@ function take(index: RecordIndex, records: SegmentRecords, end: number, died: Di
       view.getUint32(at + hintOffsetAt),
       length,
       view.getUint32(at + keyspaceAt),
-      flagsOf(entries[at] as number, entries[at + roleAt] as number),
+      flagsOf(entries[at], entries[at + roleAt]),
       expirySeconds(readSafe64(entries, at + expireAtAt)),
       sequence,
     );

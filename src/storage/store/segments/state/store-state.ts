@@ -101,7 +101,7 @@ export class StoreState {
     });
     loadRecords(this.index, read, (segment, length) => this.markDead(segment, length));
     for (const [at, { segment, hint }] of all.entries()) {
-      const { bytes, sequence } = read[at] as SegmentRecords;
+      const { bytes, sequence } = read[at];
       segment.records += hint.records;
       segment.recordBytes += bytes;
       this.nextSequence = Math.max(this.nextSequence, sequence + 1);
@@ -135,7 +135,7 @@ export class StoreState {
       offset,
       length,
       buffer.readUInt32BE(bodyAt + keyspaceAt),
-      flagsOf(buffer[bodyAt] as number, buffer[bodyAt + roleAt] as number),
+      flagsOf(buffer[bodyAt], buffer[bodyAt + roleAt]),
       expirySeconds(readSafe64(buffer, bodyAt + expireAtAt)),
       readSafe64(buffer, bodyAt + sequenceAt),
     );

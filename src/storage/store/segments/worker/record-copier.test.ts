@@ -32,11 +32,11 @@ let keyId = 5;
 let proofs: Buffer;
 
 function offsetOf(record: number): number {
-  return places[record * placeRow] as number;
+  return places[record * placeRow];
 }
 
 function lengthOf(record: number): number {
-  return places[record * placeRow + 1] as number;
+  return places[record * placeRow + 1];
 }
 
 /** Writes puts of one key (body n is filled with byte n), then a tombstone and a control record. */

@@ -108,7 +108,7 @@ export class CopyReader {
     let bytes = runTailBytes;
     for (const { length } of controls) bytes += frameHeaderBytes + length;
     for (let row = 0; row < table.length; row += copyRowWords)
-      bytes += frameHeaderBytes + (table[row + 1] as number) + sealedPutOverhead;
+      bytes += frameHeaderBytes + table[row + 1] + sealedPutOverhead;
     return bytes;
   }
 
@@ -122,8 +122,8 @@ export class CopyReader {
     const { table } = list;
     let to = 0;
     for (let row = 0, n = 0; row < table.length; row += copyRowWords, n++) {
-      const offset = table[row] as number;
-      const length = table[row + 1] as number;
+      const offset = table[row];
+      const length = table[row + 1];
       this.load(table, row);
       this.prove(list, n, offset, length);
       to = this.lay(offset, length, table[row + 2] === copyExpired, image, to);
@@ -151,14 +151,14 @@ export class CopyReader {
 
   /** Reads the record of this row together with nearby ones after it. */
   private load(table: Uint32Array, row: number): void {
-    const offset = table[row] as number;
-    const bytes = frameHeaderBytes + (table[row + 1] as number);
+    const offset = table[row];
+    const bytes = frameHeaderBytes + table[row + 1];
     if (offset >= this.windowFrom && offset + bytes <= this.windowFrom + this.windowLength) return;
     let end = offset + bytes;
     const gapMax = this.source.cold ? coldGapBytesMax : gapBytesMax;
     for (let next = row + copyRowWords; next < table.length; next += copyRowWords) {
-      const from = table[next] as number;
-      const to = from + frameHeaderBytes + (table[next + 1] as number);
+      const from = table[next];
+      const to = from + frameHeaderBytes + table[next + 1];
       if (from < end || from - end > gapMax || to - offset > windowBytesMax) break;
       end = to;
     }
