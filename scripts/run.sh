@@ -9,7 +9,7 @@ find_node
 if [ "$1" = --tool ]; then
   tool="$root/node_modules/.bin/$2"
   shift 2
-  PATH="$(dirname -- "$node_bin"):$PATH"
+  PATH="$(dirname -- "$node_bin"):$root/node_modules/.bin:$PATH"
   export PATH
   exec "$node_bin" "$tool" "$@"
 fi

@@ -16,7 +16,7 @@ import { type AuditEvent, codeOf, noAudit } from "./audit/event.ts";
 import type { AuditLog } from "./audit/log.ts";
 import { openAuditLog } from "./audit/place.ts";
 import { StrongroomError } from "./base/errors.ts";
-import { type Argument, Session } from "./library/session.ts";
+import { type Argument, LibraryClient } from "./library/client.ts";
 import { openNode, type StrongroomNode } from "./node/open.ts";
 import { defaultStateDir } from "./node/state-directory.ts";
 import { NodeDisk } from "./platform/disk/disk.ts";
@@ -28,7 +28,7 @@ import { cacheBytesFor, valueBytesFor } from "./replica/api/memory-budget.ts";
 import { type Value as RawValue, ReplyError } from "./resp/values.ts";
 
 export type { ErrorCode } from "./base/errors.ts";
-export type { Argument } from "./library/session.ts";
+export type { Argument } from "./library/client.ts";
 export type { KeyStatus, NodeStatus, RotateResult } from "./replica/api/api.ts";
 export { ReplyError, StrongroomError };
 
@@ -132,12 +132,12 @@ const caller = { who: `process ${process.pid}`, from: "library" } as const;
 
 /** Commands on one of the 16 databases. */
 export class Database {
-  readonly #session: Session;
+  readonly #session: LibraryClient;
   readonly #db: number;
   readonly #user: string | null;
 
   /** Use `open`, `select` and `as`. */
-  constructor(session: Session, db: number, user: string | null = null) {
+  constructor(session: LibraryClient, db: number, user: string | null = null) {
     this.#session = session;
     this.#db = db;
     this.#user = user;
@@ -177,12 +177,12 @@ export class Database {
 /** An open node. Its commands use database 0; see `select`. */
 export class Strongroom extends Database {
   readonly #node: StrongroomNode;
-  readonly #session: Session;
+  readonly #session: LibraryClient;
   readonly #auditLog: AuditLog | null;
   #closing: Promise<void> | null = null;
 
   /** Use `open`. */
-  constructor(node: StrongroomNode, session: Session, auditLog: AuditLog | null) {
+  constructor(node: StrongroomNode, session: LibraryClient, auditLog: AuditLog | null) {
     super(session, 0);
     this.#node = node;
     this.#session = session;
@@ -269,7 +269,7 @@ export async function open(options: OpenOptions): Promise<Strongroom> {
     const { nodeId, clusterId } = node.status();
     if (auditLog !== null) auditLog.nodeId = nodeId;
     audit.note({ ...event, detail: { cluster: clusterId } });
-    return new Strongroom(node, new Session(node, audit, caller), auditLog);
+    return new Strongroom(node, new LibraryClient(node, audit, caller), auditLog);
   } catch (error) {
     audit.note({ ...event, code: codeOf(error) });
     await auditLog?.close();

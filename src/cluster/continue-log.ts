@@ -10,15 +10,15 @@ import { isStrongroomError } from "../base/errors.ts";
 import { planIncarnation } from "../control/planning.ts";
 import { payloadOf, proposeRegistration } from "../control/start.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../formats/codec/log-entry.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
 /** Does nothing if the log contains this node's last entry. */
-export async function continueLog(runtime: GroupRuntime, log: ClusterLog): Promise<void> {
-  const next = (runtime.machine.appliedIndex + 1) as LogIndex;
+export async function continueLog(replica: Replica, log: ClusterLog): Promise<void> {
+  const next = (replica.machine.appliedIndex + 1) as LogIndex;
   if (!(await hasLost(log, next))) return;
-  const entry = await registrationEntry(runtime);
-  if (await log.adopt(next, entry)) runtime.node.alarm("log-continued", `at entry ${next}`);
+  const entry = await registrationEntry(replica);
+  if (await log.adopt(next, entry)) replica.node.alarm("log-continued", `at entry ${next}`);
 }
 
 /** Asks for the next entry, which also tells the other nodes that entries are lost. */
@@ -37,17 +37,16 @@ async function hasLost(log: ClusterLog, next: LogIndex): Promise<boolean> {
 }
 
 /** An entry that follows the history of this node: the registration of a new session. */
-async function registrationEntry({ node, deps, executor }: GroupRuntime): Promise<Buffer> {
+async function registrationEntry({ node, control, place, executor }: Replica): Promise<Buffer> {
   const { keeper, random, macs } = node;
-  const { state, place } = deps;
-  const load = planIncarnation(state, keeper.document, random);
-  const { session, log } = load;
+  const incarnation = planIncarnation(control, keeper.document, random);
+  const { session, log } = incarnation;
   await keeper.raiseEpochs(new Map([[log.dek, log.epoch]]));
   executor.planned(log.salt);
-  const at = { session, seq: 0, previous: state.logDigest };
+  const at = { session, seq: 0, previous: control.logDigest };
   const { cluster } = keeper.document;
-  const proposal = proposeRegistration(load, "log");
-  const payload = payloadOf(proposal, { cluster, group: place.group, ...at }, state, macs);
+  const proposal = proposeRegistration(incarnation, "log");
+  const payload = payloadOf(proposal, { cluster, group: place.group, ...at }, control, macs);
   const entry = Buffer.alloc(entryHeaderBytes + payload.length);
   writeEntryHeader(entry, 0, { keyId: 0, ...at });
   payload.copy(entry, entryHeaderBytes);

@@ -5,8 +5,8 @@
  * keys. The storage accepts one document, and every node takes that one.
  * @module
  */
-import type { SidecarDocument, SidecarKey } from "../control/document.ts";
-import { decodeSidecar, encodeSidecar } from "../control/keyring-file.ts";
+import type { KeyringFileDocument, KeyringFileKey } from "../control/document.ts";
+import { decodeKeyringFile, encodeKeyringFile } from "../control/keyring-file.ts";
 import type { MacSource } from "../control/macs.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 
@@ -14,16 +14,19 @@ import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 const ofAllNodes = "cluster";
 
 /** The document with this node's id, without epochs. */
-export function withoutEpochs(document: SidecarDocument, nodeId: string): SidecarDocument {
-  const keys = new Map<number, SidecarKey>();
+export function withoutEpochs(document: KeyringFileDocument, nodeId: string): KeyringFileDocument {
+  const keys = new Map<number, KeyringFileKey>();
   for (const [id, key] of document.keys) keys.set(id, { ...key, localEpoch: 0 });
   const clear = document.clear && { ...document.clear, localEpoch: 0 };
   return { ...document, nodeId, keys, clear };
 }
 
 /** The shared document with the id and the epochs of this node. */
-export function withEpochs(shared: SidecarDocument, own: SidecarDocument): SidecarDocument {
-  const keys = new Map<number, SidecarKey>();
+export function withEpochs(
+  shared: KeyringFileDocument,
+  own: KeyringFileDocument,
+): KeyringFileDocument {
+  const keys = new Map<number, KeyringFileKey>();
   for (const [id, key] of shared.keys)
     keys.set(id, { ...key, localEpoch: own.keys.get(id)?.localEpoch ?? 0 });
   const localEpoch = own.clear?.localEpoch ?? 0;
@@ -36,8 +39,8 @@ export function withEpochs(shared: SidecarDocument, own: SidecarDocument): Sidec
 }
 
 /** The bytes that the cluster shares. */
-export function keyringBytes(document: SidecarDocument, macs: MacSource): Buffer {
-  return encodeSidecar(withoutEpochs(document, ofAllNodes), macs);
+export function keyringBytes(document: KeyringFileDocument, macs: MacSource): Buffer {
+  return encodeKeyringFile(withoutEpochs(document, ofAllNodes), macs);
 }
 
 /** Keeps the shared document up to date while this node leads. */
@@ -54,13 +57,13 @@ export class KeyringPublisher {
   }
 
   /** Publishes a document that is newer than the shared one. May be called often. */
-  async publish(document: SidecarDocument): Promise<void> {
+  async publish(document: KeyringFileDocument): Promise<void> {
     if (this.busy || document.appliedIndex <= this.published) return;
     this.busy = true;
     try {
       const seen = await this.root.keyring();
       if (seen === null) return;
-      const older = decodeSidecar(seen).document.appliedIndex < document.appliedIndex;
+      const older = decodeKeyringFile(seen).document.appliedIndex < document.appliedIndex;
       const replaced =
         !older || (await this.root.replaceKeyring(seen, keyringBytes(document, this.macs)));
       if (replaced) this.published = document.appliedIndex;

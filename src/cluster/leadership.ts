@@ -11,7 +11,7 @@
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Encryption } from "../control/guards.ts";
 import { registerWriter, rotateSoon } from "../key-management/register.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import { refuseOldCopy } from "./storage-registration.ts";
 
@@ -22,7 +22,7 @@ const failedPauseMs = 1000;
 const pollMs = 1;
 
 export class Leadership {
-  private readonly runtime: GroupRuntime;
+  private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly encryption: Encryption;
   private stopping = false;
@@ -32,20 +32,20 @@ export class Leadership {
   private registering: Promise<void> = Promise.resolve();
   private running: Promise<void> = Promise.resolve();
 
-  constructor(runtime: GroupRuntime, log: ClusterLog, encryption: Encryption) {
-    this.runtime = runtime;
+  constructor(replica: Replica, log: ClusterLog, encryption: Encryption) {
+    this.replica = replica;
     this.log = log;
     this.encryption = encryption;
-    runtime.follow(this.notLeader());
+    replica.follow(this.notLeader());
     log.onChange(() => {
       // The error for writes names the present leader.
-      if (runtime.role.refusal !== null && !this.ends) runtime.follow(this.notLeader());
+      if (replica.role.refusal !== null && !this.ends) replica.follow(this.notLeader());
     });
   }
 
   /** True while this node leads and accepts writes. */
   get serves(): boolean {
-    return this.log.leads && this.runtime.following === null;
+    return this.log.leads && this.replica.following === null;
   }
 
   /** Resolves when this node has ceased to apply entries. */
@@ -58,7 +58,7 @@ export class Leadership {
     this.running = this.run().catch((error: Error) => {
       if (this.stopping) return;
       const isBehind = isStrongroomError(error, "LOG_TRUNCATED");
-      this.runtime.applier.halt(isBehind ? new StrongroomError("NODE_LEFT_BEHIND") : error);
+      this.replica.applier.halt(isBehind ? new StrongroomError("NODE_LEFT_BEHIND") : error);
     });
   }
 
@@ -69,12 +69,12 @@ export class Leadership {
   }
 
   private get ends(): boolean {
-    return this.stopping || this.runtime.applier.haltedBy !== null;
+    return this.stopping || this.replica.applier.haltedBy !== null;
   }
 
   private async run(): Promise<void> {
     while (!this.ends) {
-      await this.runtime.applier.follow();
+      await this.replica.applier.follow();
       this.lead();
       await this.log.deposed();
       await this.stepDown();
@@ -83,61 +83,61 @@ export class Leadership {
 
   /** The log has ended, and no other node can append to it. Registers, then accepts writes. */
   private lead(): void {
-    const { runtime, log } = this;
+    const { replica, log } = this;
     const term = ++this.term;
     const leads = (): boolean => this.term === term && log.leads;
-    runtime.clockFloorMs = log.clockFloorMs;
+    replica.clockFloorMs = log.clockFloorMs;
     // Entries that are not in the log by now can never get there.
-    runtime.proposer.giveUp(this.notLeader());
+    replica.proposer.giveUp(this.notLeader());
     const before = this.registering;
     this.registering = this.register(before, leads).catch(async (error: Error) => {
       if (!leads() || this.stopping) return;
       if (!isStrongroomError(error) || !(error as StrongroomError).retryable) {
-        runtime.applier.halt(error);
+        replica.applier.halt(error);
         return;
       }
-      runtime.node.alarm("leadership-failed", error.message);
-      await runtime.node.scheduler.delay(failedPauseMs);
+      replica.node.alarm("leadership-failed", error.message);
+      await replica.node.scheduler.delay(failedPauseMs);
       if (leads()) await log.resign();
     });
   }
 
   private async register(before: Promise<void>, leads: () => boolean): Promise<void> {
-    const { runtime, encryption } = this;
+    const { replica, encryption } = this;
     await before;
     if (!leads()) return;
-    const { needed } = runtime.deps.port;
-    if (needed !== 0) refuseOldCopy(runtime, needed);
-    runtime.proposer.restart();
-    const ended = runtime.takeOver();
+    const { needed } = replica.storageKeys;
+    if (needed !== 0) refuseOldCopy(replica, needed);
+    replica.proposer.restart();
+    const ended = replica.takeOver();
     ended.catch(() => {});
-    const purposes = await registerWriter(runtime, encryption, leads);
+    const purposes = await registerWriter(replica, encryption, leads);
     if (!leads()) return;
-    runtime.lead();
+    replica.lead();
     await ended;
     // A halt has its own alarm, and the next leader tries again.
-    rotateSoon(runtime, purposes).catch(() => {});
+    rotateSoon(replica, purposes).catch(() => {});
   }
 
   /** Refuses writes, and waits until everything that is durable has been applied. */
   private async stepDown(): Promise<void> {
-    const { runtime } = this;
-    const { applier, node } = runtime;
+    const { replica } = this;
+    const { applier, node } = replica;
     this.term++;
-    runtime.follow(this.notLeader());
+    replica.follow(this.notLeader());
     while (!applier.idle && !this.ends) await node.scheduler.delay(pollMs);
     void this.settle(this.term).catch(() => {});
   }
 
   /** True if the clients of a write have waited too long for its outcome. */
   get isLate(): boolean {
-    const { proposer, node } = this.runtime;
+    const { proposer, node } = this.replica;
     return node.clock.monotonicMs() - proposer.oldestMs > outcomeMsMax;
   }
 
   /** Answers the writes that did not get into the log, once that is certain. */
   private async settle(term: number): Promise<void> {
-    const { proposer, machine, node } = this.runtime;
+    const { proposer, machine, node } = this.replica;
     if (!proposer.hasOpenOutcomes) return;
     const last = await this.log.settled();
     const isOver = (): boolean => this.ends || this.term !== term;
@@ -148,14 +148,14 @@ export class Leadership {
   /** Lets another node lead, after all writes have been answered. */
   async resign(successor?: string): Promise<void> {
     if (!this.log.leads) return;
-    const { runtime } = this;
-    runtime.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
+    const { replica } = this;
+    replica.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
     await this.drained();
     if (this.log.leads) await this.log.resign(successor);
   }
 
   private async drained(): Promise<void> {
-    const { proposer, node, applier } = this.runtime;
+    const { proposer, node, applier } = this.replica;
     if (applier.haltedBy !== null) return;
     await Promise.race([proposer.drained(), node.scheduler.delay(outcomeMsMax)]);
   }
@@ -163,7 +163,7 @@ export class Leadership {
   /** Ends the membership. Must come before the group stops. */
   async stop(): Promise<void> {
     this.stopping = true;
-    const { proposer, node } = this.runtime;
+    const { proposer, node } = this.replica;
     proposer.refuse(new StrongroomError("NODE_STOPPING"));
     if (this.log.leads) await this.drained();
     // This also hands over, but does not wait long for a log that cannot be reached.

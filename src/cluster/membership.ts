@@ -6,7 +6,7 @@
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Encryption } from "../control/guards.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog, ClusterRoot, Member } from "../storage/log/cluster-log.ts";
 import { KeyringPublisher } from "./keyring.ts";
 import { Leadership } from "./leadership.ts";
@@ -31,7 +31,7 @@ export class Membership {
   /** Null if there is only one group. */
   readonly slotMoves: SlotMoves | null = null;
   private readonly groupCalls: GroupCalls | null = null;
-  private readonly runtime: GroupRuntime;
+  private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly registration: StorageRegistration;
   private readonly publisher: KeyringPublisher;
@@ -50,29 +50,29 @@ export class Membership {
 
   /** @param changed - Called after each change of `leads`. */
   constructor(
-    runtime: GroupRuntime,
+    replica: Replica,
     log: ClusterLog,
     { root, peers }: { readonly root: ClusterRoot; readonly peers: PeerNetwork },
     encryption: Encryption,
     changed: () => void,
   ) {
-    this.runtime = runtime;
+    this.replica = replica;
     this.log = log;
     this.peers = peers;
     this.root = root;
     this.enrolled = log.self.incarnation;
     this.changed = changed;
-    runtime.onRole = changed;
-    runtime.registerStore = async () => {
+    replica.onRole = changed;
+    replica.registerStore = async () => {
       if (!(await this.registration.attempt(true))) throw new StrongroomError("CLUSTER_NO_LEADER");
     };
-    this.leadership = new Leadership(runtime, log, encryption);
-    this.registration = new StorageRegistration(runtime, log, peers);
-    this.publisher = new KeyringPublisher(root, runtime.node.macs);
-    const groups = runtime.node.cluster?.groups;
+    this.leadership = new Leadership(replica, log, encryption);
+    this.registration = new StorageRegistration(replica, log, peers);
+    this.publisher = new KeyringPublisher(root, replica.node.macs);
+    const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
-    this.groupCalls = new GroupCalls(groups, peers, runtime.node.scheduler);
-    this.slotMoves = new SlotMoves(runtime, this.groupCalls);
+    this.groupCalls = new GroupCalls(groups, peers, replica.node.scheduler);
+    this.slotMoves = new SlotMoves(replica, this.groupCalls);
   }
 
   /**
@@ -80,9 +80,9 @@ export class Membership {
    * @throws the reason why the cluster refuses this node; NODE_LEFT_BEHIND; NODE_STOPPING.
    */
   async join(): Promise<void> {
-    const { node, applier, machine } = this.runtime;
+    const { node, applier, machine } = this.replica;
     const { last } = this.log;
-    this.runtime.state = "serving";
+    this.replica.phase = "serving";
     this.leadership.start();
     while (applier.haltedBy === null) {
       if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
@@ -97,7 +97,7 @@ export class Membership {
 
   /** Call it a few times per second. */
   tick(): void {
-    const { applier, node } = this.runtime;
+    const { applier, node } = this.replica;
     this.checkLog();
     this.enroll();
     void this.spreadLeaders();
@@ -105,7 +105,7 @@ export class Membership {
     else if (applier.haltedBy === null) void this.register();
     if (!this.leadership.serves || !node.keeper.exists) return;
     this.slotMoves?.tick();
-    node.cluster?.groups?.publish(this.runtime.engine.slots.text, this.log.self.incarnation);
+    node.cluster?.groups?.publish(this.replica.engine.slots.text, this.log.self.incarnation);
     this.publisher.publish(node.keeper.document).catch((error: Error) => {
       node.alarm("keyring-not-published", error.message);
     });
@@ -123,9 +123,9 @@ export class Membership {
   }
 
   private checkLeader(): void {
-    const { applier, executor, node } = this.runtime;
+    const { applier, executor, node } = this.replica;
     const now = node.clock.monotonicMs();
-    const refuses = this.leadership.serves && this.runtime.writeRefusal !== null;
+    const refuses = this.leadership.serves && this.replica.writeRefusal !== null;
     if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
     else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
     const stuck = this.stuckSinceMs !== 0 && now - this.stuckSinceMs > stuckMsMax;
@@ -136,7 +136,7 @@ export class Membership {
 
   /** A leader that only refuses writes stays if no other node would accept them. */
   private async handOver(): Promise<void> {
-    const { applier, executor } = this.runtime;
+    const { applier, executor } = this.replica;
     const fails = applier.haltedBy !== null || executor.waiting;
     if (fails || (await this.othersWrite())) await this.leadership.resign();
   }
@@ -159,7 +159,7 @@ export class Membership {
 
   /** Hands over to a node on a machine with fewer leaders. A move of slots would begin again. */
   private async spreadLeaders(): Promise<void> {
-    const { node, machine } = this.runtime;
+    const { node, machine } = this.replica;
     const groups = node.cluster?.groups;
     if (groups === undefined || node.options.keepsLeader === true) return;
     const to = this.spread.successor(groups.all, groups.own, node.clock.monotonicMs());
@@ -174,11 +174,11 @@ export class Membership {
    * sends its write again after each closed connection would have it executed many times.
    */
   private checkLog(): void {
-    const { runtime, log, leadership } = this;
-    const waits = runtime.node.clock.monotonicMs() - runtime.proposer.oldestMs > answerMsMax;
+    const { replica, log, leadership } = this;
+    const waits = replica.node.clock.monotonicMs() - replica.proposer.oldestMs > answerMsMax;
     // `mayRead` alone proves nothing: a log may want to confirm every read.
     const silent = leadership.isLate || (waits && !log.mayRead && leadership.serves);
-    if (silent) runtime.proposer.abandon();
+    if (silent) replica.proposer.abandon();
     if (silent === this.cutOff) return;
     this.cutOff = silent;
     this.changed();
@@ -186,7 +186,7 @@ export class Membership {
 
   /** Registers the store through the leader, if necessary. */
   private async register(): Promise<void> {
-    const { applier, node } = this.runtime;
+    const { applier, node } = this.replica;
     const now = node.clock.monotonicMs();
     if (this.attempting || this.registration.done || now < this.retryAtMs) return;
     this.attempting = true;
@@ -203,17 +203,17 @@ export class Membership {
 
   /** True while this node accepts writes. */
   get leads(): boolean {
-    return this.log.leads && this.runtime.role.refusal === null && !this.cutOff;
+    return this.log.leads && this.replica.role.refusal === null && !this.cutOff;
   }
 
   /** True while this node applies the entries of the log. */
   get follows(): boolean {
-    return this.runtime.applier.haltedBy === null;
+    return this.replica.applier.haltedBy === null;
   }
 
   /** True if this node needs the state of another one to continue. */
   get isLeftBehind(): boolean {
-    return isStrongroomError(this.runtime.applier.haltedBy, "NODE_LEFT_BEHIND");
+    return isStrongroomError(this.replica.applier.haltedBy, "NODE_LEFT_BEHIND");
   }
 
   /** @throws CLUSTER_NONE, and as `GroupCalls.call`. */

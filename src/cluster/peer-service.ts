@@ -13,7 +13,7 @@ import { noStamp } from "../formats/codec/stamp.ts";
 import { keyOperations } from "../key-management/operations.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import type { HeldFiles, PeerCalls } from "../replica/api/peer-api.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { statusOf } from "../replica/status.ts";
 import { sharedOperations } from "./key-forwarding.ts";
 import type { SlotMoves } from "./slots/slot-moves.ts";
@@ -21,41 +21,41 @@ import { sendSnapshot } from "./snapshot/send.ts";
 
 export class PeerService implements PeerCalls {
   /** Replaced when a snapshot has replaced the state of this node. */
-  runtime: GroupRuntime;
+  replica: Replica;
   /** Null before the node has joined its group, and if there is only one group. */
   slotMoves: SlotMoves | null = null;
   readonly admin: PeerCalls["admin"];
   private readonly secret: Uint8Array;
 
   /** @param secret - Shared by the members. Snapshots are encrypted under a key derived from it. */
-  constructor(runtime: GroupRuntime, secret: Uint8Array, admin: PeerCalls["admin"]) {
+  constructor(replica: Replica, secret: Uint8Array, admin: PeerCalls["admin"]) {
     this.admin = admin;
-    this.runtime = runtime;
+    this.replica = replica;
     this.secret = secret;
   }
 
   /** Registers the storage incarnation of another node. */
   async propose(request: Uint8Array): Promise<LogIndex> {
-    const { runtime } = this;
-    if (runtime.following !== null) throw runtime.following;
+    const { replica } = this;
+    if (replica.following !== null) throw replica.following;
     const registration = decodeRegistration(Buffer.from(request));
-    const { state } = runtime.deps;
-    if (state.keys.get(registration.dek)?.purpose !== "storage")
+    const { control } = replica;
+    if (control.keys.get(registration.dek)?.purpose !== "storage")
       throw new StrongroomError("CONTROL_KEY_PURPOSE", `key ${registration.dek}`);
-    const stamp = { ...noStamp, timeMs: runtime.node.clock.nowMs() };
+    const stamp = { ...noStamp, timeMs: replica.node.clock.nowMs() };
     const body = encodeRegistration(registration, stamp);
     const proposal = { opcode: controlOpcodes.registration, body, opens: false };
-    return (await runtime.propose(proposal, null)) as LogIndex;
+    return (await replica.propose(proposal, null)) as LogIndex;
   }
 
   async status(): Promise<NodeStatus> {
-    return statusOf(this.runtime);
+    return statusOf(this.replica);
   }
 
   async durable(): Promise<LogIndex> {
-    const { flusher, deps, machine } = this.runtime;
-    const { store, port } = deps;
-    if (port.mayWrite && store.durable.appliedIndex < machine.appliedIndex) await flusher.flush();
+    const { flusher, store, storageKeys, machine } = this.replica;
+    if (storageKeys.mayWrite && store.durable.appliedIndex < machine.appliedIndex)
+      await flusher.flush();
     return store.durable.appliedIndex as LogIndex;
   }
 
@@ -66,20 +66,20 @@ export class PeerService implements PeerCalls {
 
   async leave(): Promise<void> {
     // Resolves only when the process ends.
-    void this.runtime.node.shutdown();
+    void this.replica.node.shutdown();
   }
 
   async keys(operation: string, args: readonly unknown[]): Promise<unknown> {
     const name = sharedOperations.find((one) => one === operation);
     if (name === undefined) throw new StrongroomError("PEER_REFUSED", `it asks for ${operation}`);
-    const run = keyOperations(this.runtime)[name] as (...all: unknown[]) => Promise<unknown>;
+    const run = keyOperations(this.replica)[name] as (...all: unknown[]) => Promise<unknown>;
     return run(...args);
   }
 
   async *snapshot(from: LogIndex, held: HeldFiles = new Map()): AsyncGenerator<Buffer> {
-    const { runtime, secret } = this;
-    if (runtime.machine.appliedIndex < from - 1)
-      throw new StrongroomError("PEER_BEHIND", `at entry ${runtime.machine.appliedIndex}`);
-    yield* sendSnapshot(runtime, secret, held);
+    const { replica, secret } = this;
+    if (replica.machine.appliedIndex < from - 1)
+      throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);
+    yield* sendSnapshot(replica, secret, held);
   }
 }

@@ -10,10 +10,10 @@ import { planIncarnation } from "../control/planning.ts";
 import { encodeRegistration } from "../formats/codec/control.ts";
 import type { Registration } from "../formats/codec/registration.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
-const hasNoEpochs = ({ keeper }: GroupRuntime["node"]): boolean =>
+const hasNoEpochs = ({ keeper }: Replica["node"]): boolean =>
   [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
 
 /**
@@ -21,9 +21,9 @@ const hasNoEpochs = ({ keeper }: GroupRuntime["node"]): boolean =>
  * no epochs at all, and may replace a lost one of the same node.
  * @throws WRITER_ROLLED_BACK.
  */
-export function refuseOldCopy({ node, deps }: GroupRuntime, keyId: number): void {
+export function refuseOldCopy({ node, control }: Replica, keyId: number): void {
   const { keeper, identity } = node;
-  const lastSeen = deps.state.writer(keyId, identity.node16)?.lastSeen ?? 0;
+  const lastSeen = control.writer(keyId, identity.node16)?.lastSeen ?? 0;
   const known = keeper.epochOf(keyId);
   if (hasNoEpochs(node) || lastSeen <= known) return;
   throw new StrongroomError("WRITER_ROLLED_BACK", `epoch ${known}, registered: ${lastSeen}`);
@@ -37,7 +37,7 @@ const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_F
 const passingIfNew = [...passing, "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 
 export class StorageRegistration {
-  private readonly runtime: GroupRuntime;
+  private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly peers: PeerNetwork;
   /** Planned, but perhaps not registered yet. An unanswered request is repeated unchanged. */
@@ -48,12 +48,12 @@ export class StorageRegistration {
   private isNew: boolean;
   private reported = "";
 
-  constructor(runtime: GroupRuntime, log: ClusterLog, peers: PeerNetwork) {
-    this.runtime = runtime;
+  constructor(replica: Replica, log: ClusterLog, peers: PeerNetwork) {
+    this.replica = replica;
     this.log = log;
     this.peers = peers;
-    const { keys } = runtime.node.keeper.document;
-    this.isNew = keys.size > 0 && hasNoEpochs(runtime.node);
+    const { keys } = replica.node.keeper.document;
+    this.isNew = keys.size > 0 && hasNoEpochs(replica.node);
   }
 
   private get passing(): typeof passing | typeof passingIfNew {
@@ -62,9 +62,9 @@ export class StorageRegistration {
 
   /** False while this node needs a registration that only the leader can propose. */
   get done(): boolean {
-    const { state, port } = this.runtime.deps;
-    const { needed } = port;
-    return state.keyringIndex > 0 && (needed === 0 || port.isRegistered(needed));
+    const { control, storageKeys } = this.replica;
+    const { needed } = storageKeys;
+    return control.keyringIndex > 0 && (needed === 0 || storageKeys.isRegistered(needed));
   }
 
   /**
@@ -75,19 +75,20 @@ export class StorageRegistration {
    */
   async attempt(again = false): Promise<boolean> {
     if (this.done && !again) return true;
-    const { port, state } = this.runtime.deps;
+    const { storageKeys, control } = this.replica;
     const { leader, self } = this.log;
     // The leader can be an earlier process of this node that the others have not given up yet.
-    if (state.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId) return false;
-    if (port.needed === this.replaced) return false;
-    if (again || this.planned?.dek !== port.needed) this.planned = await this.plan();
+    if (control.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId)
+      return false;
+    if (storageKeys.needed === this.replaced) return false;
+    if (again || this.planned?.dek !== storageKeys.needed) this.planned = await this.plan();
     const { dek, epoch } = this.planned;
     try {
       await this.peers.to(leader).propose(encodeRegistration(this.planned));
     } catch (error) {
       const isOld = isStrongroomError(error, ...this.passing);
       if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...final))) throw error;
-      this.runtime.knowsOldKey = isOld;
+      this.replica.knowsOldKey = isOld;
       if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
       const { retryable, message } = error as StrongroomError;
       if (isOld) this.planned = null;
@@ -95,26 +96,26 @@ export class StorageRegistration {
       return false;
     }
     this.isNew = false;
-    port.registered(dek, epoch);
-    await this.runtime.deps.store.rotate();
+    storageKeys.registered(dek, epoch);
+    await this.replica.store.rotate();
     return true;
   }
 
   private report(problem: string): void {
-    if (problem !== this.reported) this.runtime.node.alarm("registration-waits", problem);
+    if (problem !== this.reported) this.replica.node.alarm("registration-waits", problem);
     this.reported = problem;
   }
 
   private async plan(): Promise<Registration> {
-    const { keeper, random } = this.runtime.node;
-    const { state } = this.runtime.deps;
+    const { keeper, random } = this.replica.node;
+    const { control } = this.replica;
     const { storage } = await keeper.take((document) => {
-      const { storage } = planIncarnation(state, document, random);
+      const { storage } = planIncarnation(control, document, random);
       if (storage === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-      if (!this.isNew) refuseOldCopy(this.runtime, storage.dek);
+      if (!this.isNew) refuseOldCopy(this.replica, storage.dek);
       return { storage, epochs: new Map([[storage.dek, storage.epoch]]) };
     });
-    this.runtime.executor.planned(storage.salt, this.passing);
+    this.replica.executor.planned(storage.salt, this.passing);
     return storage;
   }
 }

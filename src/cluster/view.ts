@@ -6,7 +6,7 @@
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
-import type { ClusterMembership, ClusterParts, GroupSlots } from "../replica/api/peer-api.ts";
+import type { ClusterMembership, ClusterParts, SlotCalls } from "../replica/api/peer-api.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
 import type { Membership } from "./membership.ts";
@@ -93,7 +93,7 @@ export class MemberView implements ClusterMembership {
     await root.forget(nodeId);
   }
 
-  slotsOf(group: number): GroupSlots {
+  slotsOf(group: number): SlotCalls {
     if (this.groups === null) throw new StrongroomError("CLUSTER_NONE", "there is only one group");
     if (this.membership === null) throw new StrongroomError("PEER_BEHIND");
     return this.membership.slotsOf(group);

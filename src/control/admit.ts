@@ -53,31 +53,35 @@ export function classify(state: ControlState, header: EntryTurn, index: number):
     if (key !== undefined && (key.state === "fenced" || key.state === "retired"))
       return "fenced-key";
   }
-  const load = state.sessions.get(header.session);
-  if (load === undefined || !load.open) return "stale-session";
+  const incarnation = state.sessions.get(header.session);
+  if (incarnation === undefined || !incarnation.open) return "stale-session";
   if (keyId === 0) {
     if (state.logSealedAt(index)) return "clear-after-cutover";
   } else {
-    if (load.dek !== keyId) return "wrong-key";
+    if (incarnation.dek !== keyId) return "wrong-key";
     if (!state.logSealedAt(index)) return "sealed-before-cutover";
   }
-  return header.seq === load.lastSeq + 1 ? "apply" : "gap";
+  return header.seq === incarnation.lastSeq + 1 ? "apply" : "gap";
 }
 
 /** Counts an admitted entry. Call it together with the entry's other changes, never before. */
 export function advance(state: ControlState, header: EntryTurn): void {
-  const load = state.sessions.get(header.session);
-  assert(load?.open === true && header.seq === load.lastSeq + 1, "advance without classify");
-  step(state, load, header.seq);
+  const incarnation = state.sessions.get(header.session);
+  assert(
+    incarnation?.open === true && header.seq === incarnation.lastSeq + 1,
+    "advance without classify",
+  );
+  step(state, incarnation, header.seq);
 }
 
 /** Counts a skipped entry if it was the next of its session: other nodes may have applied it. */
 export function advancePassed(state: ControlState, header: EntryTurn): void {
-  const load = state.sessions.get(header.session);
-  if (load?.open === true && header.seq === load.lastSeq + 1) step(state, load, header.seq);
+  const incarnation = state.sessions.get(header.session);
+  if (incarnation?.open === true && header.seq === incarnation.lastSeq + 1)
+    step(state, incarnation, header.seq);
 }
 
-function step(state: ControlState, load: Incarnation, seq: number): void {
-  load.lastSeq = seq;
-  if (!load.dirty) state.touchIncarnation(load);
+function step(state: ControlState, incarnation: Incarnation, seq: number): void {
+  incarnation.lastSeq = seq;
+  if (!incarnation.dirty) state.touchIncarnation(incarnation);
 }

@@ -32,11 +32,11 @@ beforeEach(() => {
 });
 
 describe("bootstrap", () => {
-  test("adds keys and writers, opens a session, and requires a durable sidecar", () => {
+  test("adds keys and writers, opens a session, and requires a durable keyring file", () => {
     const fresh = new Cluster();
     const { outcome, effects } = fresh.bootstrap();
     expect(outcome.kind).toBe("accepted");
-    expect(effects).toMatchObject({ unwrap: [1, 2, 3], sidecar: true, closed: [] });
+    expect(effects).toMatchObject({ unwrap: [1, 2, 3], keyringFile: true, closed: [] });
     expect(effects.opened).toEqual([sessionOf(1)]);
     expect(fresh.state.cluster).toEqual(cluster);
     expect(world.row(1)).toEqual([1, 1]);
@@ -126,7 +126,7 @@ describe("registry", () => {
   test("insert", () => {
     const { outcome, effects } = world.register(2, nodeB, 4, 20);
     expect(outcome.kind).toBe("accepted");
-    expect(effects).toMatchObject({ opened: [sessionOf(20)], closed: [], sidecar: false });
+    expect(effects).toMatchObject({ opened: [sessionOf(20)], closed: [], keyringFile: false });
     expect(world.row(2, nodeB)).toEqual([4, 4]);
   });
   test("a greater epoch advances, first_seen stays, the newer session closes the older", () => {

@@ -132,11 +132,11 @@ function applyUnkeyed(state: ControlState, entry: ControlEntry, draft: Draft): O
 
 /** Counts an authentic entry in its session. Returns an outcome if it is not the next one there. */
 function takeTurn(state: ControlState, header: EntryHeader): Outcome | null {
-  const load = state.sessions.get(header.session);
-  if (load === undefined || !load.open) return noop("stale-session");
-  if (header.seq !== load.lastSeq + 1) return noop("gap");
-  load.lastSeq = header.seq;
-  state.touchIncarnation(load);
+  const incarnation = state.sessions.get(header.session);
+  if (incarnation === undefined || !incarnation.open) return noop("stale-session");
+  if (header.seq !== incarnation.lastSeq + 1) return noop("gap");
+  incarnation.lastSeq = header.seq;
+  state.touchIncarnation(incarnation);
   return null;
 }
 

@@ -174,7 +174,7 @@ function enterBootstrap(
   state.clearIndexKey?.fill(0);
   state.clearIndexKey = null;
   state.touchedMeta = true;
-  draft.sidecar = true;
+  draft.keyringFile = true;
 }
 
 /** Applies 0x05/0a, valid only as entry 1 of an unencrypted log. It also opens a session. */
@@ -201,6 +201,6 @@ export function applyClearIndexKey(
   const proposer = registration.fullNodeId;
   keepEvent(state, { index, stamp, proposer }, describeChange(change, null, []));
   draft.clearIndexKey = { keyId, raw: Buffer.from(raw) };
-  draft.sidecar = true;
+  draft.keyringFile = true;
   return accepted;
 }

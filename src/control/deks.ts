@@ -164,7 +164,7 @@ export function bootstrapDeks(bootstrap: Bootstrap): WrappedDek[] {
   }));
 }
 
-/** The keys that must open, from the keyring or the sidecar: all except retired ones. */
+/** The keys that must open, from the keyring or the keyring file: all except retired ones. */
 export function wrappedKeys(
   keys: ReadonlyMap<
     number,

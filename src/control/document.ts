@@ -1,12 +1,12 @@
 /**
- * The content of the sidecar as values. docs/formats/sidecar.md.
+ * The content of the keyring file as values. docs/formats/keyring-file.md.
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
 import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import type { KeyState } from "./state.ts";
 
-export interface SidecarKey {
+export interface KeyringFileKey {
   readonly purpose: Purpose;
   readonly wraps: readonly Wrap[];
   /**
@@ -19,14 +19,14 @@ export interface SidecarKey {
   readonly state: KeyState;
 }
 
-export interface SidecarDocument {
+export interface KeyringFileDocument {
   readonly nodeId: string;
   readonly cluster: Buffer;
   /** The last entry here that changed the keyring; 0 while the bootstrap is pending. */
   readonly appliedIndex: number;
   readonly storageCutover: number;
   readonly logCutover: number;
-  readonly keys: ReadonlyMap<number, SidecarKey>;
+  readonly keys: ReadonlyMap<number, KeyringFileKey>;
   /** With encryption off: the index key, and the last epoch of this node in the unencrypted log. */
   readonly clear: {
     readonly keyId: KeyId;
@@ -35,20 +35,20 @@ export interface SidecarDocument {
   } | null;
 }
 
-export interface SidecarMac {
+export interface KeyringFileMac {
   readonly keyId: KeyId;
   /** 64 hexadecimal digits. */
   readonly hmac: string;
 }
 
-export interface ReadSidecar {
-  readonly document: SidecarDocument;
+export interface ReadKeyringFile {
+  readonly document: KeyringFileDocument;
   /** Null with encryption off. Not verified yet, because its key must be unwrapped first. */
-  readonly mac: SidecarMac | null;
+  readonly mac: KeyringFileMac | null;
 }
 
 /** True if the database was never unencrypted: its first entry adds the keys, or will do so. */
-export function bornEncrypted(document: SidecarDocument): boolean {
+export function bornEncrypted(document: KeyringFileDocument): boolean {
   const { keys, clear } = document;
   return (
     clear === null &&
@@ -57,7 +57,7 @@ export function bornEncrypted(document: SidecarDocument): boolean {
 }
 
 /** Id of the active key of a purpose, 0 if there is none. */
-export function activeKey(document: SidecarDocument, purpose: Purpose): number {
+export function activeKey(document: KeyringFileDocument, purpose: Purpose): number {
   for (const [id, key] of document.keys)
     if (key.purpose === purpose && key.state === "active") return id;
   return 0;

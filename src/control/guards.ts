@@ -7,7 +7,7 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
-import type { ReadSidecar, SidecarDocument } from "./document.ts";
+import type { KeyringFileDocument, ReadKeyringFile } from "./document.ts";
 
 /**
  * `on`: new data is encrypted, and the start is refused unless all data is encrypted. `migrate`:
@@ -22,46 +22,46 @@ export interface Found {
   readonly foreignNames: readonly string[];
   /** True if any file of log or store exists. */
   readonly dataPresent: boolean;
-  readonly sidecar: ReadSidecar | null;
+  readonly keyringFile: ReadKeyringFile | null;
   readonly encryption: Encryption;
   readonly keks: number;
-  /** From the configuration; null: use the id in the sidecar. */
+  /** From the configuration; null: use the id in the keyring file. */
   readonly nodeId: string | null;
 }
 
 export type StartPlan =
   /** A new directory: create the keys (or, with encryption off, a plaintext index key). */
   | { readonly kind: "first" }
-  /** Unwrap the sidecar's keys, verify its MAC, open the store, and compare both. */
-  | { readonly kind: "open"; readonly sidecar: ReadSidecar }
-  /** The sidecar is missing: rebuild it from the store's control records (`planRebuild`). */
+  /** Unwrap the keyring file's keys, verify its MAC, open the store, and compare both. */
+  | { readonly kind: "open"; readonly keyringFile: ReadKeyringFile }
+  /** The keyring file is missing: rebuild it from the store's control records (`planRebuild`). */
   | { readonly kind: "rebuild" };
 
 /** @throws the reason to refuse the start. */
 export function planStart(found: Found): StartPlan {
   if (!found.locked) throw new StrongroomError("DATA_DIR_IN_USE");
-  const { sidecar } = found;
-  if (sidecar === null) {
+  const { keyringFile } = found;
+  if (keyringFile === null) {
     const foreign = found.foreignNames[0];
     if (foreign !== undefined && !found.dataPresent)
       throw new StrongroomError("DATA_DIR_FOREIGN", `${found.foreignNames.length} unknown files`);
     needKek(found, found.encryption !== "off");
     return { kind: found.dataPresent ? "rebuild" : "first" };
   }
-  const { document } = sidecar;
+  const { document } = keyringFile;
   if (found.nodeId !== null && found.nodeId !== document.nodeId)
     throw new StrongroomError("NODE_ID_CHANGED", `created by node ${document.nodeId}`);
   checkFlag(found.encryption, document);
   needKek(found, document.keys.size > 0);
-  return { kind: "open", sidecar };
+  return { kind: "open", keyringFile };
 }
 
 /**
- * Compares the configuration with the keyring. A first start writes the sidecar before the entry
- * that turns both envelopes on.
+ * Compares the configuration with the keyring. A first start writes the keyring file before the
+ * entry that turns both envelopes on.
  * @throws as `needEncryption`.
  */
-export function checkFlag(encryption: Encryption, document: SidecarDocument): void {
+export function checkFlag(encryption: Encryption, document: KeyringFileDocument): void {
   const pending = document.clear === null && document.appliedIndex === 0;
   if (pending && encryption === "off")
     throw new StrongroomError("ENCRYPTION_OFF_OVER_SEALED", "its first start was not finished");

@@ -1,5 +1,5 @@
 /**
- * Keeps the sidecar on disk. The file is always replaced as a whole (`.tmp`, fsync, rename,
+ * Keeps the keyring file on disk. The file is always replaced as a whole (`.tmp`, fsync, rename,
  * directory fsync), so a crash leaves the old or the new file. Order: an epoch is durable here
  * before the registration that uses it is proposed. A change of the keyring is durable here before
  * a commit of the store includes its entry. So the file is never behind the store; it may be ahead
@@ -10,41 +10,46 @@ import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { isDiskFull } from "../formats/files/batch-file.ts";
-import type { ReadSidecar, SidecarDocument } from "./document.ts";
-import { decodeSidecar, documentOf, encodeSidecar, verifySidecar } from "./keyring-file.ts";
+import type { KeyringFileDocument, ReadKeyringFile } from "./document.ts";
+import {
+  decodeKeyringFile,
+  documentOf,
+  encodeKeyringFile,
+  verifyKeyringFile,
+} from "./keyring-file.ts";
 import { needOlder, sameDocument } from "./keyring-file-compare.ts";
-import { sidecarBytesMax } from "./keyring-file-parse.ts";
+import { keyringFileBytesMax } from "./keyring-file-parse.ts";
 import type { MacSource } from "./macs.ts";
 import type { ControlState } from "./state.ts";
 
-export const sidecarFolder = "encryption";
-const sidecarFile = "encryption/keys.json";
+export const keyringFileFolder = "encryption";
+const keyringFilePath = "encryption/keys.json";
 
 /**
  * Null if there is no file.
  * @throws SIDECAR_UNREADABLE, SIDECAR_TAMPERED, FORMAT_VERSION.
  */
-export function readSidecar(disk: Disk, dataDir: string): ReadSidecar | null {
-  const path = `${dataDir}/${sidecarFile}`;
+export function readKeyringFile(disk: Disk, dataDir: string): ReadKeyringFile | null {
+  const path = `${dataDir}/${keyringFilePath}`;
   const status = disk.status(path);
   if (status === null) return null;
   if (status.kind !== "file") throw new StrongroomError("SIDECAR_UNREADABLE", "not a regular file");
-  if (status.bytes > sidecarBytesMax)
+  if (status.bytes > keyringFileBytesMax)
     throw new StrongroomError("SIDECAR_UNREADABLE", `${status.bytes} bytes`);
-  return decodeSidecar(disk.readFile(path));
+  return decodeKeyringFile(disk.readFile(path));
 }
 
-export class SidecarKeeper {
+export class KeyringFileKeeper {
   private readonly disk: Disk;
   private readonly dataDir: string;
   private readonly macs: MacSource;
-  private kept: SidecarDocument | null;
-  /** Planned epochs under keys that the sidecar does not contain yet. */
+  private kept: KeyringFileDocument | null;
+  /** Planned epochs under keys that the keyring file does not contain yet. */
   private readonly planned = new Map<number, number>();
   private turn: Promise<unknown> = Promise.resolve();
 
   /** @param found - The verified document on disk, null if there is none. */
-  constructor(disk: Disk, dataDir: string, macs: MacSource, found: SidecarDocument | null) {
+  constructor(disk: Disk, dataDir: string, macs: MacSource, found: KeyringFileDocument | null) {
     this.disk = disk;
     this.dataDir = dataDir;
     this.macs = macs;
@@ -52,8 +57,8 @@ export class SidecarKeeper {
   }
 
   /** The document on disk. */
-  get document(): SidecarDocument {
-    assert(this.kept !== null, "no sidecar yet");
+  get document(): KeyringFileDocument {
+    assert(this.kept !== null, "no keyring file yet");
     return this.kept;
   }
 
@@ -68,8 +73,8 @@ export class SidecarKeeper {
   }
 
   /**
-   * Plans epochs under keys that are not in the sidecar yet. The next entry adds the keys and
-   * registers these epochs. The sidecar then gets both together, before the entry counts as
+   * Plans epochs under keys that are not in the keyring file yet. The next entry adds the keys and
+   * registers these epochs. The keyring file then gets both together, before the entry counts as
    * applied.
    */
   plan(epochs: ReadonlyMap<number, number>): void {
@@ -84,18 +89,18 @@ export class SidecarKeeper {
   }
 
   /** Writes a document durably. Its storage DEK must be in the keystore. */
-  write(document: SidecarDocument): Promise<void> {
+  write(document: KeyringFileDocument): Promise<void> {
     return this.inTurn(() => this.put(document));
   }
 
-  private async put(document: SidecarDocument): Promise<void> {
-    const bytes = encodeSidecar(document, this.macs);
-    const folder = `${this.dataDir}/${sidecarFolder}`;
+  private async put(document: KeyringFileDocument): Promise<void> {
+    const bytes = encodeKeyringFile(document, this.macs);
+    const folder = `${this.dataDir}/${keyringFileFolder}`;
     if (this.disk.status(folder) === null) {
       this.disk.makeDirectory(folder);
       this.disk.syncDirectory(this.dataDir);
     }
-    await this.disk.replaceFileAsync(`${this.dataDir}/${sidecarFile}`, bytes);
+    await this.disk.replaceFileAsync(`${this.dataDir}/${keyringFilePath}`, bytes);
     this.kept = document;
   }
 
@@ -103,9 +108,9 @@ export class SidecarKeeper {
    * Reads and verifies the present file; null if it is missing.
    * @throws SIDECAR_UNREADABLE, SIDECAR_TAMPERED, FORMAT_VERSION, CRYPTO_KEY_UNKNOWN.
    */
-  reread(): SidecarDocument | null {
-    const found = readSidecar(this.disk, this.dataDir);
-    return found === null ? null : verifySidecar(found, this.macs);
+  reread(): KeyringFileDocument | null {
+    const found = readKeyringFile(this.disk, this.dataDir);
+    return found === null ? null : verifyKeyringFile(found, this.macs);
   }
 
   /**
@@ -121,7 +126,7 @@ export class SidecarKeeper {
    * @throws the errors of `make`, and SIDECAR_DISK_FULL as `raiseEpochs`.
    */
   take<T extends { readonly epochs: ReadonlyMap<number, number> }>(
-    make: (document: SidecarDocument) => T,
+    make: (document: KeyringFileDocument) => T,
   ): Promise<T> {
     return this.inTurn(async () => {
       const made = make(this.document);

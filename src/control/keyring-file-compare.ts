@@ -1,20 +1,20 @@
 /**
- * Compares a sidecar with a state: same history, an older part of it, or another history.
- * docs/formats/sidecar.md.
+ * Compares a keyring file with a state: same history, an older part of it, or another history.
+ * docs/formats/keyring-file.md.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
-import type { SidecarDocument } from "./document.ts";
-import { documentOf, sidecarText } from "./keyring-file.ts";
+import type { KeyringFileDocument } from "./document.ts";
+import { documentOf, keyringFileText } from "./keyring-file.ts";
 import type { ControlState } from "./state.ts";
 
 /** True if both documents have the same bytes. */
-export function sameDocument(one: SidecarDocument, other: SidecarDocument): boolean {
-  return sidecarText(one, null) === sidecarText(other, null);
+export function sameDocument(one: KeyringFileDocument, other: KeyringFileDocument): boolean {
+  return keyringFileText(one, null) === keyringFileText(other, null);
 }
 
 /** True if the state would write the same document, apart from this node's epochs. */
-export function matchesState(document: SidecarDocument, state: ControlState): boolean {
+export function matchesState(document: KeyringFileDocument, state: ControlState): boolean {
   const epochs = (id: number): number =>
     (id === 0 ? document.clear?.localEpoch : document.keys.get(id)?.localEpoch) ?? 0;
   const raw = document.clear?.raw ?? null;
@@ -29,7 +29,7 @@ export function matchesState(document: SidecarDocument, state: ControlState): bo
  * accepted.
  * @throws SIDECAR_CONFLICT.
  */
-export function needOlder(document: SidecarDocument, state: ControlState): void {
+export function needOlder(document: KeyringFileDocument, state: ControlState): void {
   if (document.appliedIndex === 0) return;
   for (const [id, key] of document.keys)
     if (state.keys.get(id)?.purpose !== key.purpose)

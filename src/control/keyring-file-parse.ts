@@ -1,17 +1,22 @@
 /**
- * Reads the JSON of the sidecar field by field. Anything that the writer would not write is
+ * Reads the JSON of the keyring file field by field. Anything that the writer would not write is
  * SIDECAR_UNREADABLE, such as a number as text, an unknown key name, or a number out of range.
- * docs/formats/sidecar.md.
+ * docs/formats/keyring-file.md.
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import { kekIdBytesMax, wrapBytesMax, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
-import type { ReadSidecar, SidecarDocument, SidecarKey, SidecarMac } from "./document.ts";
+import type {
+  KeyringFileDocument,
+  KeyringFileKey,
+  KeyringFileMac,
+  ReadKeyringFile,
+} from "./document.ts";
 import type { KeyState } from "./state.ts";
 
-export const sidecarBytesMax = 64 * 1024 * 1024;
+export const keyringFileBytesMax = 64 * 1024 * 1024;
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const purposes: readonly string[] = ["storage", "log", "index"];
@@ -46,8 +51,8 @@ const index = (from: Fields, name: string): number =>
   integer(from, name, 0, Number.MAX_SAFE_INTEGER);
 
 /** Returns the document and its MAC, unverified. */
-export function parseSidecar(bytes: Buffer): ReadSidecar {
-  if (bytes.length > sidecarBytesMax) bad(`${bytes.length} bytes`);
+export function parseKeyringFile(bytes: Buffer): ReadKeyringFile {
+  if (bytes.length > keyringFileBytesMax) bad(`${bytes.length} bytes`);
   let json: unknown;
   try {
     json = JSON.parse(utf8.decode(bytes));
@@ -57,7 +62,7 @@ export function parseSidecar(bytes: Buffer): ReadSidecar {
   const root = fields(json, "file");
   if (integer(root, "version", 1, 0xffff) !== 1)
     throw new StrongroomError("FORMAT_VERSION", "encryption/keys.json");
-  const document: SidecarDocument = {
+  const document: KeyringFileDocument = {
     nodeId: text(root, "node_id", /^[\x20-\x7e]{1,255}$/),
     cluster: Buffer.from(text(root, "cluster_id", /^[0-9a-f]{32}$/), "hex"),
     appliedIndex: index(root, "applied_index"),
@@ -69,8 +74,8 @@ export function parseSidecar(bytes: Buffer): ReadSidecar {
   return { document, mac: parseMac(root.mac) };
 }
 
-function parseKeys(from: Fields): Map<number, SidecarKey> {
-  const keys = new Map<number, SidecarKey>();
+function parseKeys(from: Fields): Map<number, KeyringFileKey> {
+  const keys = new Map<number, KeyringFileKey>();
   for (const [name, value] of Object.entries(from)) {
     const id = Number(name);
     if (!/^[1-9][0-9]{0,9}$/.test(name) || id > 0xffff_ffff) bad("id of a key");
@@ -85,7 +90,7 @@ function parseKeys(from: Fields): Map<number, SidecarKey> {
   return keys;
 }
 
-function parseKey(from: Fields): SidecarKey {
+function parseKey(from: Fields): KeyringFileKey {
   const purpose = text(from, "purpose", /^[a-z]{1,16}$/);
   const state = text(from, "state", /^[a-z-]{1,16}$/);
   if (!purposes.includes(purpose)) bad("purpose of a key");
@@ -112,7 +117,7 @@ function parseWrap(value: unknown): Wrap {
   return { kekId, bytes };
 }
 
-function parseClear(value: unknown): SidecarDocument["clear"] {
+function parseClear(value: unknown): KeyringFileDocument["clear"] {
   if (value === null) return null;
   const from = fields(value, "clear_index_key");
   return {
@@ -122,7 +127,7 @@ function parseClear(value: unknown): SidecarDocument["clear"] {
   };
 }
 
-function parseMac(value: unknown): SidecarMac | null {
+function parseMac(value: unknown): KeyringFileMac | null {
   if (value === null) return null;
   const from = fields(value, "mac");
   return {

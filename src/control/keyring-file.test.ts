@@ -1,12 +1,12 @@
-// Goal: the sidecar keeps its format, and no manual edit is accepted. If the sidecar and the store
-// differ, the start repairs what is safe to repair, or is refused with an error code.
+// Goal: the keyring file keeps its format, and no manual edit is accepted. If the keyring file and
+// the store differ, the start repairs what is safe to repair, or is refused with an error code.
 import { beforeEach, describe, expect, test } from "vitest";
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import type { SidecarDocument } from "./document.ts";
-import { readSidecar } from "./keeper.ts";
-import { decodeSidecar, encodeSidecar, verifySidecar } from "./keyring-file.ts";
+import type { KeyringFileDocument } from "./document.ts";
+import { readKeyringFile } from "./keeper.ts";
+import { decodeKeyringFile, encodeKeyringFile, verifyKeyringFile } from "./keyring-file.ts";
 import { explainStoreFailure } from "./reconcile.ts";
 import { macs } from "./testing/cluster.ts";
 import { dataDir } from "./testing/store-image.ts";
@@ -32,7 +32,7 @@ const code = async (act: () => unknown): Promise<string> => {
 const wrap = { kekId: "file:0a", bytes: Buffer.from("abc") };
 const keyOf = (purpose: "storage" | "log" | "index") =>
   ({ purpose, wraps: [wrap], created: 1, localEpoch: 2, state: "active" }) as const;
-const document: SidecarDocument = {
+const document: KeyringFileDocument = {
   nodeId: "node-a",
   cluster: Buffer.alloc(16, 0xc1),
   appliedIndex: 3,
@@ -87,16 +87,16 @@ ${["storage", "log", "index"]
 
 describe("the file", () => {
   test("golden text, and the HMAC under the active storage key covers all of it", () => {
-    const text = encodeSidecar(document, macs).toString();
+    const text = encodeKeyringFile(document, macs).toString();
     const covered = Buffer.from(`strongroom/1/sidecar\0${expected("")}`);
     const mac = macs.hmac(1 as KeyId, "sidecar", covered)?.toString("hex") ?? "";
     expect(text).toBe(expected(mac));
-    expect(verifySidecar(decodeSidecar(Buffer.from(text)), macs)).toEqual(document);
+    expect(verifyKeyringFile(decodeKeyringFile(Buffer.from(text)), macs)).toEqual(document);
   });
 
   test("every flipped bit, every truncation and an extra byte are refused", () => {
-    const whole = encodeSidecar(document, macs);
-    const read = (bytes: Buffer): unknown => verifySidecar(decodeSidecar(bytes), macs);
+    const whole = encodeKeyringFile(document, macs);
+    const read = (bytes: Buffer): unknown => verifyKeyringFile(decodeKeyringFile(bytes), macs);
     const refused = (bytes: Buffer): void => {
       try {
         read(bytes);
@@ -155,14 +155,14 @@ describe("the file", () => {
     ],
   ];
   test.each(edits)("edited by hand, %s: refused", async (_name, edit, wanted) => {
-    const json = JSON.parse(encodeSidecar(document, macs).toString());
+    const json = JSON.parse(encodeKeyringFile(document, macs).toString());
     edit(json);
     const bytes = Buffer.from(`${JSON.stringify(json, null, 2)}\n`);
-    expect(await code(() => verifySidecar(decodeSidecar(bytes), macs))).toBe(wanted);
+    expect(await code(() => verifyKeyringFile(decodeKeyringFile(bytes), macs))).toBe(wanted);
   });
 });
 
-describe("sidecar against store and log", () => {
+describe("keyring file against store and log", () => {
   let disk: MemoryDisk;
   let older: Buffer;
 
@@ -277,7 +277,7 @@ describe("sidecar against store and log", () => {
     expect(disk.readFile(path).toString()).toBe("{");
     disk.unlink(path);
     disk.makeDirectory(path);
-    expect(await code(() => readSidecar(disk, dataDir))).toBe("SIDECAR_UNREADABLE");
+    expect(await code(() => readKeyringFile(disk, dataDir))).toBe("SIDECAR_UNREADABLE");
   });
 
   test("after a failed write the entry is not applied; a restart continues", async () => {

@@ -1,10 +1,10 @@
 /**
- * The sidecar `encryption/keys.json`: the node's durable copy of the keyring, with the epochs that
- * it has used. The node needs it to open its store. People may read the file but not edit it: the
- * text is canonical, and has an HMAC under a key derived from the active storage DEK. Hazard: an
- * attacker who could edit the file could turn encryption off. So a file with keys must have a MAC,
- * and redundant fields (`active`, `storage_envelope_active`) are never read.
- * docs/formats/sidecar.md.
+ * The keyring file `encryption/keys.json`: the node's durable copy of the keyring, with the epochs
+ * that it has used. The node needs it to open its store. People may read the file but not edit it:
+ * the text is canonical, and has an HMAC under a key derived from the active storage DEK. Hazard:
+ * an attacker who could edit the file could turn encryption off. So a file with keys must have a
+ * MAC, and redundant fields (`active`, `storage_envelope_active`) are never read.
+ * docs/formats/keyring-file.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -13,19 +13,19 @@ import { StrongroomError } from "../base/errors.ts";
 import { clusterBytes } from "../formats/codec/control.ts";
 import {
   activeKey,
-  type ReadSidecar,
-  type SidecarDocument,
-  type SidecarKey,
-  type SidecarMac,
+  type KeyringFileDocument,
+  type KeyringFileKey,
+  type KeyringFileMac,
+  type ReadKeyringFile,
 } from "./document.ts";
-import { parseSidecar } from "./keyring-file-parse.ts";
+import { parseKeyringFile } from "./keyring-file-parse.ts";
 import { type MacSource, sameTag } from "./macs.ts";
 import type { ControlState } from "./state.ts";
 
 const domain = Buffer.from("strongroom/1/sidecar\0", "latin1");
 
 /** The canonical text of a document. */
-export function sidecarText(document: SidecarDocument, mac: SidecarMac | null): string {
+export function keyringFileText(document: KeyringFileDocument, mac: KeyringFileMac | null): string {
   const keys: Record<string, unknown> = {};
   for (const [id, key] of [...document.keys].sort(([one], [other]) => one - other))
     keys[id] = {
@@ -63,8 +63,8 @@ export function sidecarText(document: SidecarDocument, mac: SidecarMac | null): 
   return `${JSON.stringify(text, null, 2)}\n`;
 }
 
-function macOf(document: SidecarDocument, keyId: KeyId, macs: MacSource): Buffer | null {
-  const text = Buffer.from(sidecarText(document, { keyId, hmac: "" }), "utf8");
+function macOf(document: KeyringFileDocument, keyId: KeyId, macs: MacSource): Buffer | null {
+  const text = Buffer.from(keyringFileText(document, { keyId, hmac: "" }), "utf8");
   return macs.hmac(keyId, "sidecar", Buffer.concat([domain, text]));
 }
 
@@ -72,27 +72,28 @@ function macOf(document: SidecarDocument, keyId: KeyId, macs: MacSource): Buffer
  * The bytes of the file, with the HMAC of the active storage DEK unless encryption is off.
  * @throws CRYPTO_KEY_UNKNOWN if that DEK is not held.
  */
-export function encodeSidecar(document: SidecarDocument, macs: MacSource): Buffer {
+export function encodeKeyringFile(document: KeyringFileDocument, macs: MacSource): Buffer {
   assert(document.cluster.length === clusterBytes);
   assert(
     (document.clear === null) === document.keys.size > 0,
     "either keys or a plaintext index key",
   );
   const keyId = activeKey(document, "storage") as KeyId;
-  if (document.clear !== null) return Buffer.from(sidecarText(document, null), "utf8");
+  if (document.clear !== null) return Buffer.from(keyringFileText(document, null), "utf8");
   const tag = macOf(document, keyId, macs);
   if (tag === null) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `storage key ${keyId}`);
-  return Buffer.from(sidecarText(document, { keyId, hmac: tag.toString("hex") }), "utf8");
+  return Buffer.from(keyringFileText(document, { keyId, hmac: tag.toString("hex") }), "utf8");
 }
 
 /**
  * Reads the text, and checks everything except the MAC.
- * @throws SIDECAR_UNREADABLE if it is not a sidecar; SIDECAR_TAMPERED if the text is not canonical.
+ * @throws SIDECAR_UNREADABLE if it is not a keyring file; SIDECAR_TAMPERED if the text is not
+ *   canonical.
  */
-export function decodeSidecar(bytes: Buffer): ReadSidecar {
-  const read = parseSidecar(bytes);
+export function decodeKeyringFile(bytes: Buffer): ReadKeyringFile {
+  const read = parseKeyringFile(bytes);
   const { document, mac } = read;
-  if (!Buffer.from(sidecarText(document, mac), "utf8").equals(bytes))
+  if (!Buffer.from(keyringFileText(document, mac), "utf8").equals(bytes))
     throw new StrongroomError("SIDECAR_TAMPERED", "the text is not canonical");
   if ((mac === null) !== (document.clear !== null) || (mac === null) !== (document.keys.size === 0))
     throw new StrongroomError("SIDECAR_TAMPERED", "keys without a MAC");
@@ -102,7 +103,7 @@ export function decodeSidecar(bytes: Buffer): ReadSidecar {
 }
 
 /** @throws SIDECAR_TAMPERED; CRYPTO_KEY_UNKNOWN if its keys have not been unwrapped first. */
-export function verifySidecar(read: ReadSidecar, macs: MacSource): SidecarDocument {
+export function verifyKeyringFile(read: ReadKeyringFile, macs: MacSource): KeyringFileDocument {
   const { document, mac } = read;
   if (mac === null) return document;
   const tag = macOf(document, mac.keyId, macs);
@@ -121,9 +122,9 @@ export function documentOf(
   nodeId: string,
   epochs: (keyId: number) => number,
   clearIndexKey: Buffer | null = null,
-): SidecarDocument | null {
+): KeyringFileDocument | null {
   if (state.keyringIndex === 0 || state.cluster === null) return null;
-  const keys = new Map<number, SidecarKey>();
+  const keys = new Map<number, KeyringFileKey>();
   for (const key of state.keys.values())
     keys.set(key.id, {
       purpose: key.purpose,

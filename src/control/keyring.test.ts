@@ -34,16 +34,16 @@ beforeEach(() => {
 });
 
 describe("rotation", () => {
-  test("add: unwraps the key and writes the sidecar; the key is not used yet", () => {
+  test("add: unwraps the key and writes the keyring file; the key is not used yet", () => {
     const { effects } = world.change(add(4, "storage", 1));
-    expect(effects).toMatchObject({ unwrap: [4], sidecar: true, forget: [] });
+    expect(effects).toMatchObject({ unwrap: [4], keyringFile: true, forget: [] });
     expect(world.state.active("storage")?.id).toBe(1);
     expect(world.state.keys.get(4)?.state).toBe("decrypt-only");
   });
   test("activate: the old key becomes decrypt-only, and the proposer is registered", () => {
     world.change(add(4, "storage", 1));
     const { effects } = world.change(activate(4, "storage", 1));
-    expect(effects.sidecar).toBe(true);
+    expect(effects.keyringFile).toBe(true);
     expect(world.state.active("storage")?.id).toBe(4);
     expect(world.state.keys.get(1)?.state).toBe("decrypt-only");
     expect(world.row(4)).toEqual([1, 1]);
@@ -129,7 +129,7 @@ describe("rewrap, fence, retire", () => {
     wraps: wrapsOf(to),
   });
   test("rewrap compares content: repeated it is a no-op, over other wraps it is refused", () => {
-    expect(world.change(rewrap(1, 1, 7)).effects).toMatchObject({ sidecar: true, unwrap: [] });
+    expect(world.change(rewrap(1, 1, 7)).effects).toMatchObject({ keyringFile: true, unwrap: [] });
     expect(told(world.change(rewrap(1, 1, 7)))).toBe("replayed");
     expect(told(world.change(rewrap(1, 1, 8)))).toBe("refused CONTROL_WRAPS_CHANGED");
     expect(told(world.change(rewrap(1, 7, 8)))).toBe("accepted");
@@ -149,10 +149,12 @@ describe("rewrap, fence, retire", () => {
     expect(classify(world.state, header, world.index + 1)).toBe("fenced-key");
     expect(told(world.change(rewrap(2, 1, 7), 10, 4))).toBe("accepted");
     const retired = world.change({ kind: "retire", keyId: key(2) }, 10, 4);
-    expect(retired.effects).toMatchObject({ forget: [2], sidecar: true });
+    expect(retired.effects).toMatchObject({ forget: [2], keyringFile: true });
     expect(world.row(2)).toBeNull();
     expect(world.state.keys.get(2)).toMatchObject({ state: "retired", wraps: [] });
-    expect([...world.state.loads.values()].some((load) => load.dek === 2)).toBe(false);
+    expect(
+      [...world.state.incarnations.values()].some((incarnation) => incarnation.dek === 2),
+    ).toBe(false);
     for (const kind of ["retire", "fence"] as const)
       expect(told(world.change({ kind, keyId: key(2) }, 10, 4))).toBe("replayed");
     expect(told(world.change(rewrap(2, 7, 8), 10, 4))).toBe("refused CONTROL_KEY_FENCED");
@@ -238,7 +240,7 @@ describe("an unencrypted log", () => {
     const entry = entryOf(controlOpcodes.keyChange, encodeKeyChange(change), at, null);
     const { outcome, effects } = clear.apply(entry);
     expect(outcome.kind).toBe("accepted");
-    expect(effects).toMatchObject({ sidecar: true, clearIndexKey: { keyId: 3, raw } });
+    expect(effects).toMatchObject({ keyringFile: true, clearIndexKey: { keyId: 3, raw } });
     expect(told(clear.apply(entry))).toBe("alarm unauthenticated");
     return clear;
   };

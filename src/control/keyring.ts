@@ -22,7 +22,7 @@ function changed(state: ControlState, key: KeyRow, index: number, draft: Draft):
   state.touchedKeys.add(key.id);
   state.touchedMeta = true;
   state.keyringIndex = index;
-  draft.sidecar = true;
+  draft.keyringFile = true;
   return accepted;
 }
 
@@ -163,7 +163,7 @@ export function applyCutover(
   state.touchedCutovers = true;
   state.touchedMeta = true;
   state.keyringIndex = index;
-  draft.sidecar = true;
+  draft.keyringFile = true;
   return accepted;
 }
 

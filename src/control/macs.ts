@@ -1,6 +1,7 @@
 /**
- * Signs and verifies control entries and the sidecar with HMACs, under keys derived from DEKs. Tags
- * are compared in constant time. A missing key and a wrong tag are different results. RFC 2104.
+ * Signs and verifies control entries and the keyring file with HMACs, under keys derived from DEKs.
+ * Tags are compared in constant time. A missing key and a wrong tag are different results. RFC
+ * 2104.
  * @module
  */
 import { assert } from "../base/assert.ts";

@@ -56,8 +56,8 @@ export interface RefusedRegistration {
 export interface ControlEffects {
   /** These DEKs must be unwrapped and in the keystore before the entry counts as applied. */
   readonly unwrap: readonly KeyId[];
-  /** Then the sidecar must be durable with the state after the entry. */
-  readonly sidecar: boolean;
+  /** Then the keyring file must be durable with the state after the entry. */
+  readonly keyringFile: boolean;
   /** Then these DEKs are zeroed and dropped from the keystore. */
   readonly forget: readonly KeyId[];
   readonly opened: readonly SessionId[];
@@ -67,11 +67,11 @@ export interface ControlEffects {
    */
   readonly closed: readonly SessionId[];
   readonly refusedLoads: readonly RefusedRegistration[];
-  /** The plaintext index key, for keystore and sidecar (encryption off). */
+  /** The plaintext index key, for keystore and keyring file (encryption off). */
   readonly clearIndexKey: { readonly keyId: KeyId; readonly raw: Buffer } | null;
   /**
-   * The envelope that the entry turns on. Before the sidecar records it, the store must accept no
-   * more plaintext segments (storage), or the log must stop reusing its present files (log).
+   * The envelope that the entry turns on. Before the keyring file records it, the store must accept
+   * no more plaintext segments (storage), or the log must stop reusing its present files (log).
    */
   readonly cutover: "storage" | "log" | null;
 }
@@ -84,7 +84,7 @@ export interface ControlResult {
 /** Collects the effects of an entry. */
 export class Draft implements ControlEffects {
   readonly unwrap: KeyId[] = [];
-  sidecar = false;
+  keyringFile = false;
   readonly forget: KeyId[] = [];
   readonly opened: SessionId[] = [];
   readonly closed: SessionId[] = [];

@@ -34,25 +34,25 @@ function bootstrapped(epoch: number) {
 }
 
 describe("incarnation", () => {
-  test("the next epoch is above those of sidecar and registry, and the salt is new", () => {
+  test("the next epoch is above those of keyring file and registry, and the salt is new", () => {
     const { world, document } = bootstrapped(7);
     world.register(2, nodeA, 9, 90);
     const random = testRandom(1);
-    const load = planIncarnation(world.state, document, random);
-    expect([...load.epochs]).toEqual([
+    const incarnation = planIncarnation(world.state, document, random);
+    expect([...incarnation.epochs]).toEqual([
       [2, 10],
       [1, 8],
     ]);
-    expect(load.node).toEqual(identityOf("node-a"));
+    expect(incarnation.node).toEqual(identityOf("node-a"));
     expect(random.drawn.map((bytes) => bytes.length)).toEqual([32, 32]);
-    expect(planIncarnation(world.state, document, random).session).not.toBe(load.session);
-    expect(load.rotateSoon).toEqual([]);
-    expect(nextStep(world.state, load, "on")).toBe("register-log");
+    expect(planIncarnation(world.state, document, random).session).not.toBe(incarnation.session);
+    expect(incarnation.rotateSoon).toEqual([]);
+    expect(nextStep(world.state, incarnation, "on")).toBe("register-log");
   });
   test("near the last epoch it requests a rotation; after the last one it is refused", () => {
     const soon = bootstrapped(epochRotateAt - 1);
-    const load = planIncarnation(soon.world.state, soon.document, testRandom());
-    expect(load.rotateSoon).toEqual(["log", "storage"]);
+    const incarnation = planIncarnation(soon.world.state, soon.document, testRandom());
+    expect(incarnation.rotateSoon).toEqual(["log", "storage"]);
     const last = bootstrapped(epochMax - 1);
     expect(planIncarnation(last.world.state, last.document, testRandom()).log.epoch).toBe(epochMax);
     const none = bootstrapped(epochMax);
@@ -191,7 +191,7 @@ test("a directory with unknown names is refused and not changed", () => {
     locked: true,
     foreignNames: ["photos"],
     dataPresent: false,
-    sidecar: null,
+    keyringFile: null,
     encryption: "on" as const,
     keks: 1,
     nodeId: null,

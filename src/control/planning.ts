@@ -1,7 +1,7 @@
 /**
  * Plans the key entries that a node proposes: the first keys, a new incarnation, a rotation. A plan
  * generates the random values, and says what must be durable first. Hazard: an epoch or salt that
- * is used twice repeats nonces. So each plan takes an epoch above all in the sidecar and the
+ * is used twice repeats nonces. So each plan takes an epoch above all in the keyring file and the
  * registry, and a new random salt. docs/formats/envelope.md.
  * @module
  */
@@ -18,7 +18,7 @@ import {
 } from "../formats/codec/registration.ts";
 import type { Purpose } from "../formats/codec/wraps.ts";
 import { type Kek, newDek, type RawDek, wrapDek } from "./deks.ts";
-import { activeKey, type SidecarDocument, type SidecarKey } from "./document.ts";
+import { activeKey, type KeyringFileDocument, type KeyringFileKey } from "./document.ts";
 import type { ControlState } from "./state.ts";
 
 export const epochMax = 0xffff;
@@ -38,8 +38,8 @@ export function identityOf(id: string): NodeIdentity {
 }
 
 export interface FirstKeys {
-  /** Must be durable as the sidecar before the bootstrap is proposed. */
-  readonly document: SidecarDocument;
+  /** Must be durable as the keyring file before the bootstrap is proposed. */
+  readonly document: KeyringFileDocument;
   /** For the keystore. Zero `raw` afterwards. Missing with encryption off. */
   readonly deks: readonly RawDek[];
 }
@@ -54,7 +54,7 @@ export async function planFirstKeys(with_: {
   readonly nodeId: string;
 }): Promise<FirstKeys> {
   const cluster = with_.random.bytes(16);
-  const keys = new Map<number, SidecarKey>();
+  const keys = new Map<number, KeyringFileKey>();
   const deks: RawDek[] = [];
   try {
     for (const purpose of ["storage", "log", "index"] as const) {
@@ -71,7 +71,7 @@ export async function planFirstKeys(with_: {
 }
 
 /** With encryption off: creates a cluster id and a plaintext index key. */
-export function planClearStart(random: Random, nodeId: string): SidecarDocument {
+export function planClearStart(random: Random, nodeId: string): KeyringFileDocument {
   const clear = {
     keyId: firstKeyIds.index as KeyId,
     raw: random.bytes(32),
@@ -83,16 +83,16 @@ export function planClearStart(random: Random, nodeId: string): SidecarDocument 
 function pendingDocument(
   nodeId: string,
   cluster: Buffer,
-  keys: Map<number, SidecarKey>,
-  clear: SidecarDocument["clear"],
-): SidecarDocument {
+  keys: Map<number, KeyringFileKey>,
+  clear: KeyringFileDocument["clear"],
+): KeyringFileDocument {
   const none = { appliedIndex: 0, storageCutover: 0, logCutover: 0 };
   return { nodeId, cluster, ...none, keys, clear };
 }
 
 export interface IncarnationPlan {
   readonly node: NodeIdentity;
-  /** Must be durable in the sidecar before anything of this plan is proposed. */
+  /** Must be durable in the keyring file before anything of this plan is proposed. */
   readonly epochs: ReadonlyMap<number, number>;
   readonly session: SessionId;
   /** Registration under the log DEK, or under 0 with encryption off. Opens `session`. */
@@ -105,12 +105,12 @@ export interface IncarnationPlan {
 
 /**
  * Plans the next incarnation of this node under the active keys. Before the bootstrap these are the
- * sidecar's.
+ * keyring file's.
  * @throws EPOCH_EXHAUSTED.
  */
 export function planIncarnation(
   state: ControlState,
-  document: SidecarDocument,
+  document: KeyringFileDocument,
   random: Random,
 ): IncarnationPlan {
   const node = identityOf(document.nodeId);
@@ -130,7 +130,7 @@ export function planIncarnation(
 
 function planRegistration(
   state: ControlState,
-  document: SidecarDocument,
+  document: KeyringFileDocument,
   node: NodeIdentity,
   dek: number,
   random: Random,
@@ -212,7 +212,7 @@ export interface ActivationPlan {
 /** Second half of a rotation. `epochs` must be durable before the activation is proposed. */
 export function planActivation(
   state: ControlState,
-  document: SidecarDocument,
+  document: KeyringFileDocument,
   keyId: KeyId,
   random: Random,
 ): ActivationPlan {
@@ -239,14 +239,14 @@ export function planActivation(
  */
 export async function planMigration(
   state: ControlState,
-  document: SidecarDocument,
+  document: KeyringFileDocument,
   keks: readonly Kek[],
   random: Random,
 ): Promise<FirstKeys> {
   const { clear, cluster } = document;
   if (clear === null || state.bootstrapped)
     throw new StrongroomError("CONTROL_ALREADY_BOOTSTRAPPED");
-  const keys = new Map<number, SidecarKey>();
+  const keys = new Map<number, KeyringFileKey>();
   const deks: RawDek[] = [];
   const raw = Buffer.from(clear.raw);
   deks.push({ keyId: clear.keyId, purpose: "index", raw });

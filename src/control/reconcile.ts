@@ -1,31 +1,31 @@
 /**
- * Compares the sidecar with the store at a start. The sidecar is written before a commit of the
- * store includes an entry. So it may be ahead of the store by entries that are still in the log,
- * but it is never behind. If it is behind, it is an old copy, and is rebuilt from the store, whose
- * commits have a MAC. If it is ahead of the whole log, or of another cluster or history, the start
- * is refused. docs/formats/sidecar.md.
+ * Compares the keyring file with the store at a start. The keyring file is written before a commit
+ * of the store includes an entry. So it may be ahead of the store by entries that are still in the
+ * log, but it is never behind. If it is behind, it is an old copy, and is rebuilt from the store,
+ * whose commits have a MAC. If it is ahead of the whole log, or of another cluster or history, the
+ * start is refused. docs/formats/keyring-file.md.
  * @module
  */
 import type { ClusterId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
-import type { SidecarDocument } from "./document.ts";
+import type { KeyringFileDocument } from "./document.ts";
 import { type Encryption, needEncryption } from "./guards.ts";
 import { matchesState, needOlder } from "./keyring-file-compare.ts";
 import type { ControlState } from "./state.ts";
 
 export type Reconciliation =
   | { readonly kind: "consistent" }
-  /** The file is an old copy: write it again from the state (SidecarKeeper.follow). */
+  /** The file is an old copy: write it again from the state (KeyringFileKeeper.follow). */
   | { readonly kind: "rewrite" }
   /** The file is ahead: the replay of the log must reach this index (confirmReplayed). */
   | { readonly kind: "await-log"; readonly index: number };
 
 /**
- * Compares the verified sidecar with the state from the store's records, before any replay.
+ * Compares the verified keyring file with the state from the store's records, before any replay.
  * @throws SIDECAR_FOREIGN, SIDECAR_CONFLICT, ENCRYPTION_ON_OVER_CLEAR, ENCRYPTION_OFF_OVER_SEALED.
  */
 export function reconcile(
-  document: SidecarDocument,
+  document: KeyringFileDocument,
   state: ControlState,
   encryption: Encryption,
 ): Reconciliation {
@@ -46,18 +46,18 @@ export function reconcile(
   return { kind: "rewrite" };
 }
 
-/** Checks the encryption by the store's own records, which no edited sidecar can change. */
+/** Checks the encryption by the store's own records, which no edited keyring file can change. */
 function checkEncryption(state: ControlState, encryption: Encryption): void {
   const clear = state.clearIndexKeyId !== 0;
   if (clear || state.bootstrapped) needEncryption(encryption, clear, state);
 }
 
 /**
- * After the replay: checks that the log has reached the state in the sidecar.
+ * After the replay: checks that the log has reached the state in the keyring file.
  * @throws SIDECAR_NEWER, SIDECAR_CONFLICT, and the errors of `needEncryption`.
  */
 export function confirmReplayed(
-  document: SidecarDocument,
+  document: KeyringFileDocument,
   state: ControlState,
   encryption: Encryption,
 ): void {
@@ -73,8 +73,8 @@ export function confirmReplayed(
 }
 
 /**
- * Decides how to rebuild a missing sidecar. `store`: unwrap the keys in the control records, open
- * the store and verify its MACs, then write the file. `log`: replay from entry 1.
+ * Decides how to rebuild a missing keyring file. `store`: unwrap the keys in the control records,
+ * open the store and verify its MACs, then write the file. `log`: replay from entry 1.
  * @throws SIDECAR_MISSING if neither has the keys; and the errors of `needEncryption`.
  */
 export function planRebuild(
@@ -89,18 +89,21 @@ export function planRebuild(
 }
 
 /**
- * Refuses files of another cluster than the sidecar's.
+ * Refuses files of another cluster than the keyring file's.
  * @throws SIDECAR_FOREIGN.
  */
-export function checkCluster(document: SidecarDocument, ofFiles: ClusterId | Buffer | null): void {
+export function checkCluster(
+  document: KeyringFileDocument,
+  ofFiles: ClusterId | Buffer | null,
+): void {
   if (ofFiles !== null && !document.cluster.equals(ofFiles))
     throw new StrongroomError("SIDECAR_FOREIGN");
 }
 
 /**
- * Explains an error from opening the store with the sidecar's keys. If the store uses a key that
- * the sidecar lacks, the sidecar is an old copy: SIDECAR_OLDER. Other errors are returned
- * unchanged.
+ * Explains an error from opening the store with the keyring file's keys. If the store uses a key
+ * that the keyring file lacks, the keyring file is an old copy: SIDECAR_OLDER. Other errors are
+ * returned unchanged.
  */
 export function explainStoreFailure(error: unknown): unknown {
   if (!isStrongroomError(error, "CRYPTO_KEY_UNKNOWN")) return error;

@@ -16,7 +16,7 @@ import type { ControlState, Incarnation, KeyRow, KeyState, WriterRow } from "./s
 export const controlTables = {
   keyring: 1,
   registry: 2,
-  loads: 3,
+  incarnations: 3,
   cutovers: 4,
   meta: 5,
   history: 6,
@@ -36,7 +36,7 @@ export const keyStates: readonly KeyState[] = ["active", "decrypt-only", "fenced
 export const prefixes = {
   keyring: Buffer.from("!encryption|keys|", "latin1"),
   registry: Buffer.from("!encryption|writers|", "latin1"),
-  loads: Buffer.from("!encryption|loads|", "latin1"),
+  incarnations: Buffer.from("!encryption|loads|", "latin1"),
   cutovers: Buffer.from("!encryption|cutovers", "latin1"),
   meta: Buffer.from("!encryption|meta", "latin1"),
   history: Buffer.from("!encryption|history|", "latin1"),
@@ -58,9 +58,9 @@ function registryKey(place: number): Buffer {
   return new ByteWriter(32).bytes(prefixes.registry).u32(dek).u8(bar).u16(node16).finish();
 }
 
-function loadKey(place: number): Buffer {
+function incarnationKey(place: number): Buffer {
   const { dek, node16 } = placeParts(place);
-  return new ByteWriter(32).bytes(prefixes.loads).u32(dek).u16(node16).finish();
+  return new ByteWriter(32).bytes(prefixes.incarnations).u32(dek).u16(node16).finish();
 }
 
 /**
@@ -85,9 +85,12 @@ function registryValue(row: WriterRow): Buffer {
 }
 
 /** `epoch u16 | salt 32 | last seq u64 | open u8`. */
-function loadValue(load: Incarnation): Buffer {
-  const writer = new ByteWriter(43).u16(load.epoch).bytes(load.salt).safe64(load.lastSeq);
-  return writer.u8(load.open ? 1 : 0).finish();
+function incarnationValue(incarnation: Incarnation): Buffer {
+  const writer = new ByteWriter(43)
+    .u16(incarnation.epoch)
+    .bytes(incarnation.salt)
+    .safe64(incarnation.lastSeq);
+  return writer.u8(incarnation.open ? 1 : 0).finish();
 }
 
 function cutoversValue(state: ControlState): Buffer {
@@ -140,9 +143,13 @@ function registryRecord(state: ControlState, place: number): ControlRow {
   return record(controlTables.registry, registryKey(place), row ? registryValue(row) : null);
 }
 
-function loadRecord(state: ControlState, place: number): ControlRow {
-  const load = state.loads.get(place);
-  return record(controlTables.loads, loadKey(place), load ? loadValue(load) : null);
+function incarnationRecord(state: ControlState, place: number): ControlRow {
+  const incarnation = state.incarnations.get(place);
+  return record(
+    controlTables.incarnations,
+    incarnationKey(place),
+    incarnation ? incarnationValue(incarnation) : null,
+  );
 }
 
 const cutoversRecord = (state: ControlState): ControlRow =>
@@ -158,7 +165,7 @@ export function toRecords(state: ControlState): ControlRow[] {
   return [
     ...ascending(state.keys.keys()).map((id) => keyringRecord(state, id)),
     ...ascending(state.writers.keys()).map((place) => registryRecord(state, place)),
-    ...ascending(state.loads.keys()).map((place) => loadRecord(state, place)),
+    ...ascending(state.incarnations.keys()).map((place) => incarnationRecord(state, place)),
     cutoversRecord(state),
     metaRecord(state),
     ...ascending(state.history.events.keys()).map((index) => historyRecord(state, index)),
@@ -170,14 +177,14 @@ export function toRecords(state: ControlState): ControlRow[] {
  * it together with the freeze of a run, because the rows belong to exactly that applied index.
  */
 export function takeChangedRecords(state: ControlState): ControlRow[] {
-  for (const load of state.dirtyLoads) {
-    load.dirty = false;
-    state.touchedLoads.add(load.dek * 0x1_0000 + load.node16);
+  for (const incarnation of state.dirtyIncarnations) {
+    incarnation.dirty = false;
+    state.touchedIncarnations.add(incarnation.dek * 0x1_0000 + incarnation.node16);
   }
   const changed = [
     ...ascending(state.touchedKeys).map((id) => keyringRecord(state, id)),
     ...ascending(state.touchedWriters).map((place) => registryRecord(state, place)),
-    ...ascending(state.touchedLoads).map((place) => loadRecord(state, place)),
+    ...ascending(state.touchedIncarnations).map((place) => incarnationRecord(state, place)),
     ...(state.touchedCutovers || state.touchedMeta ? [cutoversRecord(state)] : []),
     ...(state.touchedMeta ? [metaRecord(state)] : []),
     ...ascending(state.history.touched).map((index) => historyRecord(state, index)),
@@ -187,11 +194,11 @@ export function takeChangedRecords(state: ControlState): ControlRow[] {
 }
 
 export function clearTouched(state: ControlState): void {
-  for (const load of state.dirtyLoads) load.dirty = false;
-  state.dirtyLoads.length = 0;
+  for (const incarnation of state.dirtyIncarnations) incarnation.dirty = false;
+  state.dirtyIncarnations.length = 0;
   state.touchedKeys.clear();
   state.touchedWriters.clear();
-  state.touchedLoads.clear();
+  state.touchedIncarnations.clear();
   state.touchedCutovers = false;
   state.touchedMeta = false;
   state.history.touched.clear();

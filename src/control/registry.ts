@@ -48,8 +48,8 @@ export function checkRegistration(
     if (epoch < row.lastSeen)
       return refuse("WRITER_ROLLED_BACK", `${named}, registered up to ${row.lastSeen}`);
     if (epoch === row.lastSeen) {
-      const load = state.loads.get(place);
-      return load?.salt.equals(salt) ? replay : refuse("WRITER_CLONED", named);
+      const incarnation = state.incarnations.get(place);
+      return incarnation?.salt.equals(salt) ? replay : refuse("WRITER_CLONED", named);
     }
   }
   const refusal = checkKey(state, dek, key);
@@ -77,8 +77,8 @@ function checkKey(state: ControlState, dek: number, key: KeyRow | null): Verdict
 
 /** The full node id of the node whose session contains the entry; 0n if the session is unknown. */
 export function proposerOf(state: ControlState, header: EntryTurn): FullNodeId {
-  const load = state.sessions.get(header.session);
-  const row = load === undefined ? null : state.writer(load.dek, load.node16);
+  const incarnation = state.sessions.get(header.session);
+  const row = incarnation === undefined ? null : state.writer(incarnation.dek, incarnation.node16);
   return row?.fullNodeId ?? (0n as FullNodeId);
 }
 
@@ -104,14 +104,14 @@ export function enterRegistration(
   state.touchedWriters.add(place);
   const session = sessionIdOf(salt, state.deps.sha256);
   const opens = opensSession(dek, purpose);
-  const older = state.loads.get(place);
+  const older = state.incarnations.get(place);
   if (opens) {
     const before = state.current.get(fullNodeId);
     if (before !== undefined) closeSession(state, before, fullNodeId, changes);
     if (older !== undefined) state.sessions.delete(older.session);
   }
   const kept = Buffer.from(salt);
-  const load: Incarnation = {
+  const incarnation: Incarnation = {
     dek,
     node16,
     epoch,
@@ -121,31 +121,31 @@ export function enterRegistration(
     open: opens,
     dirty: false,
   };
-  state.loads.set(place, load);
-  state.touchIncarnation(load);
+  state.incarnations.set(place, incarnation);
+  state.touchIncarnation(incarnation);
   if (!opens) return;
-  state.sessions.set(session, load);
-  state.current.set(fullNodeId, load);
+  state.sessions.set(session, incarnation);
+  state.current.set(fullNodeId, incarnation);
   changes.opened.push(session);
 }
 
 function closeSession(
   state: ControlState,
-  load: Incarnation,
+  incarnation: Incarnation,
   fullNodeId: bigint,
   changes: SessionChanges,
 ): void {
-  assert(load.open);
-  load.open = false;
-  state.touchIncarnation(load);
+  assert(incarnation.open);
+  incarnation.open = false;
+  state.touchIncarnation(incarnation);
   state.current.delete(fullNodeId);
-  changes.closed.push(load.session);
+  changes.closed.push(incarnation.session);
 }
 
 /** Closes every open session under a DEK, when the DEK is fenced. */
 export function closeSessionsOf(state: ControlState, dek: number, changes: SessionChanges): void {
-  for (const [fullNodeId, load] of [...state.current])
-    if (load.dek === dek) closeSession(state, load, fullNodeId, changes);
+  for (const [fullNodeId, incarnation] of [...state.current])
+    if (incarnation.dek === dek) closeSession(state, incarnation, fullNodeId, changes);
 }
 
 /** Deletes the rows and sessions of a DEK, when the DEK is retired. */
@@ -156,10 +156,10 @@ export function dropSlices(state: ControlState, dek: number, changes: SessionCha
     state.writers.delete(place);
     state.touchedWriters.add(place);
   }
-  for (const [place, load] of state.loads) {
-    if (load.dek !== dek) continue;
-    state.loads.delete(place);
-    state.sessions.delete(load.session);
-    state.touchedLoads.add(place);
+  for (const [place, incarnation] of state.incarnations) {
+    if (incarnation.dek !== dek) continue;
+    state.incarnations.delete(place);
+    state.sessions.delete(incarnation.session);
+    state.touchedIncarnations.add(place);
   }
 }

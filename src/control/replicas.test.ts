@@ -173,11 +173,11 @@ function checkInvariants(state: ControlState): void {
     expect(
       [...state.keys.values()].filter((k) => k.purpose === purpose && k.state === "active").length,
     ).toBe(1);
-  for (const [full, load] of state.current) {
-    expect(load.open).toBe(true);
-    expect(state.sessions.get(load.session)).toBe(load);
-    expect(state.writer(load.dek, load.node16)?.fullNodeId).toBe(full);
-    expect(["fenced", "retired"]).not.toContain(state.keys.get(load.dek)?.state);
+  for (const [full, incarnation] of state.current) {
+    expect(incarnation.open).toBe(true);
+    expect(state.sessions.get(incarnation.session)).toBe(incarnation);
+    expect(state.writer(incarnation.dek, incarnation.node16)?.fullNodeId).toBe(full);
+    expect(["fenced", "retired"]).not.toContain(state.keys.get(incarnation.dek)?.state);
   }
   for (const row of state.writers.values()) {
     expect(row.lastSeen).toBeGreaterThanOrEqual(row.firstSeen);
@@ -231,9 +231,9 @@ test("two replicas stay equal, one of them restarting from its records after eve
           if (never) expect(stateBytes(one)).toEqual(before);
           expect(stateBytes(two)).toEqual(stateBytes(one));
           checkInvariants(one);
-          for (const load of one.loads.values()) {
-            const name = `${load.dek}/${load.node16}/${load.epoch}`;
-            const salt = load.salt.toString("hex");
+          for (const incarnation of one.incarnations.values()) {
+            const name = `${incarnation.dek}/${incarnation.node16}/${incarnation.epoch}`;
+            const salt = incarnation.salt.toString("hex");
             expect(salts.get(name) ?? salt).toBe(salt);
             salts.set(name, salt);
           }

@@ -40,7 +40,7 @@ function need(condition: boolean, text: string): asserts condition {
 /**
  * Restores the state.
  * @param records - The rows of this folder's tables, in any order, each key once.
- * @param cluster - The cluster in the sidecar; null without a sidecar.
+ * @param cluster - The cluster in the keyring file; null without a keyring file.
  * @throws CONTROL_RECORDS_DAMAGED unless every row is complete and all are consistent;
  *   SIDECAR_FOREIGN.
  */
@@ -56,7 +56,7 @@ export function fromRecords(
   for (const record of records) {
     if (record.deleted) continue;
     try {
-      if (record.table === controlTables.loads) later.push(record);
+      if (record.table === controlTables.incarnations) later.push(record);
       else if (record.table === controlTables.history) events.push(readEvent(record));
       else readRecord(state, record);
     } catch (error) {
@@ -186,7 +186,7 @@ function readMeta(state: ControlState, record: ControlRow): void {
 }
 
 function readLoad(state: ControlState, record: ControlRow): void {
-  const name = afterPrefix(record.key, prefixes.loads);
+  const name = afterPrefix(record.key, prefixes.incarnations);
   const dek = name.u32();
   const node16 = name.u16() as NodeId16;
   name.finish();
@@ -200,11 +200,20 @@ function readLoad(state: ControlState, record: ControlRow): void {
   const place = placeOf(dek, node16);
   const row = state.writers.get(place);
   need(row !== undefined && row.lastSeen === epoch, "an incarnation without a registry row");
-  need(!state.loads.has(place), "an incarnation twice");
+  need(!state.incarnations.has(place), "an incarnation twice");
   const session = sessionIdOf(salt, state.deps.sha256);
   const open = openByte === 1;
-  const load: Incarnation = { dek, node16, epoch, salt, session, lastSeq, open, dirty: false };
-  state.loads.set(place, load);
+  const incarnation: Incarnation = {
+    dek,
+    node16,
+    epoch,
+    salt,
+    session,
+    lastSeq,
+    open,
+    dirty: false,
+  };
+  state.incarnations.set(place, incarnation);
   const purpose = state.keys.get(dek)?.purpose ?? null;
   need(dek === 0 || purpose !== null, "an incarnation under an unknown key");
   if (!opensSession(dek, purpose)) {
@@ -212,10 +221,10 @@ function readLoad(state: ControlState, record: ControlRow): void {
     return;
   }
   need(!state.sessions.has(session), "two incarnations with one session");
-  state.sessions.set(session, load);
+  state.sessions.set(session, incarnation);
   if (!open) return;
   need(!state.current.has(row.fullNodeId), "two open sessions of a node");
-  state.current.set(row.fullNodeId, load);
+  state.current.set(row.fullNodeId, incarnation);
 }
 
 function readEvent(record: ControlRow): ControlEvent {
@@ -253,7 +262,7 @@ function readHistory(state: ControlState, events: ControlEvent[]): void {
 
 function checkWhole(state: ControlState): void {
   need(state.keyringIndex > 0, "keyring index 0");
-  need(state.writers.size === state.loads.size, "a writer row without its incarnation");
+  need(state.writers.size === state.incarnations.size, "a writer row without its incarnation");
   const count = (purpose: Purpose): number =>
     [...state.keys.values()].filter((key) => key.purpose === purpose && key.state === "active")
       .length;
@@ -267,8 +276,8 @@ function checkWhole(state: ControlState): void {
   );
   const cutover = state.storageCutover + state.logCutover;
   need(state.bootstrapped || cutover === 0, "an envelope on without a bootstrap");
-  for (const load of state.current.values()) {
-    const key: KeyId | undefined = state.keys.get(load.dek)?.id;
+  for (const incarnation of state.current.values()) {
+    const key: KeyId | undefined = state.keys.get(incarnation.dek)?.id;
     const fenced = key !== undefined && state.keys.get(key)?.state === "fenced";
     need(!fenced, "an open session under a fenced key");
   }

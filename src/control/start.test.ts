@@ -102,7 +102,7 @@ test("a restart increases the epoch and keeps first_seen", async () => {
   const log = first.state.active("log")!.id;
   first.stop();
   const second = await TestNode.start(setup(disk));
-  const row = second.state.writer(log, second.load.node.node16)!;
+  const row = second.state.writer(log, second.incarnation.node.node16)!;
   expect([row.firstSeen, row.lastSeen]).toEqual([1, 2]);
   expect(second.keeper.epochOf(log)).toBe(2);
   expect(second.session).not.toBe(first.session);
@@ -131,7 +131,7 @@ test("an old copy of the whole directory starts, with new salts", async () => {
   node.stop();
   const here = await TestNode.start(setup(disk));
   const there = await TestNode.start(setup(copy));
-  expect(there.load.log.epoch).toBe(here.load.log.epoch);
+  expect(there.incarnation.log.epoch).toBe(here.incarnation.log.epoch);
   expect(there.session).not.toBe(here.session);
 });
 

@@ -17,7 +17,7 @@ import {
 } from "../formats/codec/control.ts";
 import { encodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
 import { noStamp, type Stamp } from "../formats/codec/stamp.ts";
-import { activeKey, type SidecarDocument } from "./document.ts";
+import { activeKey, type KeyringFileDocument } from "./document.ts";
 import type { Encryption } from "./guards.ts";
 import { type MacSource, signControl } from "./macs.ts";
 import type { IncarnationPlan } from "./planning.ts";
@@ -43,14 +43,14 @@ export interface Proposal {
 /** True if the registry has exactly this incarnation: node, epoch and salt. */
 function isRegistered(
   state: ControlState,
-  load: IncarnationPlan,
+  incarnation: IncarnationPlan,
   which: "log" | "storage",
 ): boolean {
-  const registration = load[which];
+  const registration = incarnation[which];
   if (registration === null) return true;
-  const place = placeOf(registration.dek, load.node.node16);
+  const place = placeOf(registration.dek, incarnation.node.node16);
   const row = state.writers.get(place);
-  const kept = state.loads.get(place);
+  const kept = state.incarnations.get(place);
   return (
     row?.fullNodeId === registration.fullNodeId &&
     kept?.epoch === registration.epoch &&
@@ -61,21 +61,21 @@ function isRegistered(
 /** Returns the next step of a start; "serve" if nothing is left to propose. */
 export function nextStep(
   state: ControlState,
-  load: IncarnationPlan,
+  incarnation: IncarnationPlan,
   encryption: Encryption,
 ): StartStep {
   if (!state.bootstrapped && state.clearIndexKeyId === 0)
     return encryption === "off" ? "clear-index-key" : "bootstrap";
-  if (!isRegistered(state, load, "log")) return "register-log";
-  if (!isRegistered(state, load, "storage")) return "register-storage";
+  if (!isRegistered(state, incarnation, "log")) return "register-log";
+  if (!isRegistered(state, incarnation, "storage")) return "register-storage";
   return "serve";
 }
 
 /** Makes the proposal for a step. */
 export function proposalOf(
   step: Exclude<StartStep, "serve">,
-  document: SidecarDocument,
-  load: IncarnationPlan,
+  document: KeyringFileDocument,
+  incarnation: IncarnationPlan,
   stamp: Stamp = noStamp,
 ): Proposal {
   switch (step) {
@@ -83,16 +83,16 @@ export function proposalOf(
       const { clear, cluster } = document;
       assert(clear !== null);
       const { keyId, raw } = clear;
-      const registration = load.log;
+      const registration = incarnation.log;
       const change = { kind: step, cluster, keyId, raw, registration } as const;
       return proposeChange(change, stamp, true);
     }
     case "bootstrap":
-      return proposeBootstrap(document, load, true, stamp);
+      return proposeBootstrap(document, incarnation, true, stamp);
     case "register-log":
-      return proposeRegistration(load, "log", stamp);
+      return proposeRegistration(incarnation, "log", stamp);
     case "register-storage":
-      return proposeRegistration(load, "storage", stamp);
+      return proposeRegistration(incarnation, "storage", stamp);
   }
 }
 
@@ -105,11 +105,11 @@ export function proposeChange(change: KeyChange, stamp: Stamp = noStamp, opens =
  * it belongs to the current one.
  */
 export function proposeRegistration(
-  load: IncarnationPlan,
+  incarnation: IncarnationPlan,
   which: "log" | "storage",
   stamp: Stamp = noStamp,
 ): Proposal {
-  const registration = load[which];
+  const registration = incarnation[which];
   assert(registration !== null);
   const body = encodeRegistration(registration, stamp);
   return { opcode: controlOpcodes.registration, body, opens: which === "log" };
@@ -121,8 +121,8 @@ export function proposeRegistration(
  *   before.
  */
 export function proposeBootstrap(
-  document: SidecarDocument,
-  load: IncarnationPlan,
+  document: KeyringFileDocument,
+  incarnation: IncarnationPlan,
   sealed: boolean,
   stamp: Stamp = noStamp,
 ): Proposal {
@@ -130,14 +130,14 @@ export function proposeBootstrap(
     const keyId = activeKey(document, purpose) as KeyId;
     return { keyId, wraps: document.keys.get(keyId)?.wraps ?? [] };
   };
-  assert(load.storage !== null);
+  assert(incarnation.storage !== null);
   const bootstrap = {
     cluster: document.cluster,
     storage: key("storage"),
     log: key("log"),
     index: key("index"),
     sealed,
-    registrations: [load.log, load.storage],
+    registrations: [incarnation.log, incarnation.storage],
   };
   const body = encodeBootstrap(bootstrap, stamp);
   return { opcode: controlOpcodes.bootstrap, body, opens: true, signer: bootstrap.log.keyId };

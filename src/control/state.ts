@@ -70,7 +70,7 @@ export interface ControlDeps {
   readonly featureLevelMax?: number;
 }
 
-/** The key of a row in `writers` and `loads`, unique for (dek, node16). */
+/** The key of a row in `writers` and `incarnations`, unique for (dek, node16). */
 export function placeOf(dek: number, node16: number): number {
   return dek * 0x1_0000 + node16;
 }
@@ -87,7 +87,7 @@ export class ControlState {
   logDigest: Uint8Array = noLogDigest;
   readonly keys = new Map<number, KeyRow>();
   readonly writers = new Map<number, WriterRow>();
-  readonly loads = new Map<number, Incarnation>();
+  readonly incarnations = new Map<number, Incarnation>();
   /** Sessions by id: the incarnations under log DEKs, and under 0 while the log is unencrypted. */
   readonly sessions = new Map<bigint, Incarnation>();
   /** The open session of each node, by full node id. */
@@ -98,7 +98,7 @@ export class ControlState {
   /** Index and SHA-256 of the bootstrap; 0 and empty before it. */
   bootstrapIndex = 0;
   bootstrapDigest: Buffer = Buffer.alloc(0);
-  /** Index of the last entry that changed data of the sidecar. */
+  /** Index of the last entry that changed data of the keyring file. */
   keyringIndex = 0;
   featureLevel = 1;
   /** With encryption off: id of the index key (0 otherwise), and its bytes if known. */
@@ -109,8 +109,8 @@ export class ControlState {
 
   readonly touchedKeys = new Set<number>();
   readonly touchedWriters = new Set<number>();
-  readonly touchedLoads = new Set<number>();
-  readonly dirtyLoads: Incarnation[] = [];
+  readonly touchedIncarnations = new Set<number>();
+  readonly dirtyIncarnations: Incarnation[] = [];
   touchedCutovers = false;
   touchedMeta = false;
 
@@ -153,9 +153,9 @@ export class ControlState {
     return this.writers.get(placeOf(dek, node16)) ?? null;
   }
 
-  touchIncarnation(load: Incarnation): void {
-    if (load.dirty) return;
-    load.dirty = true;
-    this.dirtyLoads.push(load);
+  touchIncarnation(incarnation: Incarnation): void {
+    if (incarnation.dirty) return;
+    incarnation.dirty = true;
+    this.dirtyIncarnations.push(incarnation);
   }
 }

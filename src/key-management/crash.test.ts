@@ -188,7 +188,7 @@ test("keys: an interrupted policy rotation is completed although its key was fen
 test("keys: a DEK that no entry added does not stay in memory", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);
-  const { executor } = (node.node as unknown as { keyring: { executor: ControlExecutor } }).keyring;
+  const { executor } = (node.node as unknown as { replica: { executor: ControlExecutor } }).replica;
   const prepare = vi.spyOn(executor, "prepare");
   disk.fail("write", "EIO", 1, (path) => path.includes("/log/"));
   const rotated = node.node.keys.rotate(fresh(), "storage", 0);

@@ -10,7 +10,7 @@ import type { KeyRow } from "../control/state.ts";
 import type { KekHealth } from "../crypto/kek/health.ts";
 import { isLocal } from "../crypto/kek/kek-set.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 
 /** Interval between checks of key files. */
 const localMs = 10_000;
@@ -27,16 +27,16 @@ const isWrappedBy = (row: KeyRow, id: string): boolean =>
  * @throws only errors that are bugs, never a StrongroomError.
  */
 export async function whyNotOpen(
-  { deps: { state }, node: { keystore } }: GroupRuntime,
+  { control, node: { keystore } }: Replica,
   { id, purpose, wraps }: KeyRow,
   kek: KekProvider,
 ): Promise<StrongroomError | null> {
   const wrap = wraps.find(({ kekId }) => kekId === kek.id);
-  if (wrap === undefined || state.cluster === null)
+  if (wrap === undefined || control.cluster === null)
     return new StrongroomError("KEK_WRONG", `${kek.id} does not wrap key ${id}`);
   try {
     kek.confirm?.();
-    const raw = await kek.unwrap(wrap.bytes, wrapBinding(state.cluster, purpose, id));
+    const raw = await kek.unwrap(wrap.bytes, wrapBinding(control.cluster, purpose, id));
     const same = keystore.matches(id, raw);
     raw.fill(0);
     return same ? null : new StrongroomError("KEY_WRAP_DAMAGED", `key ${id}, kek ${kek.id}`);
@@ -48,15 +48,15 @@ export async function whyNotOpen(
 
 /** Checks that each KEK can wrap, and that it opens every key that it wraps. */
 export function probeKeks(
-  runtime: GroupRuntime,
+  replica: Replica,
   which?: (kek: KekProvider) => boolean,
 ): Promise<KekHealth[]> {
-  const { kekSet, clock, random } = runtime.node;
-  const { state } = runtime.deps;
+  const { kekSet, clock, random } = replica.node;
+  const { control } = replica;
   const examine = async (kek: KekProvider): Promise<StrongroomError | null> => {
-    for (const row of [...state.keys.values()].filter(isUsable)) {
+    for (const row of [...control.keys.values()].filter(isUsable)) {
       if (!isWrappedBy(row, kek.id)) continue;
-      const error = await whyNotOpen(runtime, row, kek);
+      const error = await whyNotOpen(replica, row, kek);
       if (error !== null) return error;
     }
     return null;
@@ -90,14 +90,14 @@ export function tellMismatch(
  * @throws KEK_NOT_CONFIGURED if keys are wrapped and the configuration names no KEK;
  *   KEK_SPEC_INVALID, KEK_PERMISSIONS. Nothing has then changed.
  */
-export function configureKeks(runtime: GroupRuntime, specs: readonly string[]): Promise<void> {
-  return runtime.node.keyTurns.run(async () => {
-    const { kekSet, alarm } = runtime.node;
-    const { state } = runtime.deps;
-    if (specs.length === 0 && state.bootstrapped) throw new StrongroomError("KEK_NOT_CONFIGURED");
+export function configureKeks(replica: Replica, specs: readonly string[]): Promise<void> {
+  return replica.node.keyTurns.run(async () => {
+    const { kekSet, alarm } = replica.node;
+    const { control } = replica;
+    if (specs.length === 0 && control.bootstrapped) throw new StrongroomError("KEK_NOT_CONFIGURED");
     await kekSet.configure(specs);
     for (const { error } of kekSet.broken) alarm("kek-broken", error.message);
-    tellMismatch(state.keys.values(), kekSet.keks, alarm);
+    tellMismatch(control.keys.values(), kekSet.keks, alarm);
   });
 }
 
@@ -110,21 +110,21 @@ function failing(found: readonly KekHealth[]): string[] {
 
 /** Checks the KEKs periodically, and raises an alarm when a KEK starts to fail. */
 export class KekWatch {
-  private readonly runtime: GroupRuntime;
+  private readonly replica: Replica;
   private lookAt = 0;
   private roundAt = 0;
   private busy = false;
   /** Failures that were reported and still last. The start has reported the first ones. */
   private reported: ReadonlySet<string>;
 
-  constructor(runtime: GroupRuntime) {
-    this.runtime = runtime;
-    this.reported = new Set(failing(runtime.node.kekSet.known()));
+  constructor(replica: Replica) {
+    this.replica = replica;
+    this.reported = new Set(failing(replica.node.kekSet.known()));
   }
 
   /** Called often; checks only when the interval has passed. */
   tick(): void {
-    const now = this.runtime.node.clock.monotonicMs();
+    const now = this.replica.node.clock.monotonicMs();
     if (this.busy || now < this.lookAt) return;
     this.lookAt = now + localMs;
     const round = now >= this.roundAt;
@@ -142,9 +142,9 @@ export class KekWatch {
   }
 
   private async look(round: boolean): Promise<void> {
-    const { kekSet, alarm } = this.runtime.node;
-    if (kekSet.broken.length > 0) await this.runtime.node.keyTurns.run(() => kekSet.retry());
-    const found = failing(await probeKeks(this.runtime, (kek) => round || isLocal(kek)));
+    const { kekSet, alarm } = this.replica.node;
+    if (kekSet.broken.length > 0) await this.replica.node.keyTurns.run(() => kekSet.retry());
+    const found = failing(await probeKeks(this.replica, (kek) => round || isLocal(kek)));
     for (const line of found) if (!this.reported.has(line)) alarm("kek-unhealthy", line);
     this.reported = new Set(found);
   }

@@ -215,8 +215,8 @@ test("keys: an unused key is retired, and then no file holds its wrap", async ()
   const { keys } = node.node;
   await fill(node);
   const wraps = new Map<number, Buffer>();
-  const sidecar = JSON.parse(disk.readFile("/data/encryption/keys.json").toString());
-  for (const [id, key] of Object.entries<{ wraps: { data: string }[] }>(sidecar.keys))
+  const keyringFile = JSON.parse(disk.readFile("/data/encryption/keys.json").toString());
+  for (const [id, key] of Object.entries<{ wraps: { data: string }[] }>(keyringFile.keys))
     wraps.set(Number(id), Buffer.from(key.wraps[0]?.data ?? "", "base64"));
   const wrap = (id: number): Buffer => wraps.get(id) as Buffer;
   expect(holders(disk, wrap(1)).length).toBeGreaterThan(0);

@@ -4,9 +4,9 @@
  * rotates keys as configured.
  * @module
  */
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { KekWatch, tellMismatch } from "./kek-watch.ts";
-import { KeyOperation } from "./operation.ts";
+import { KeyRequests } from "./operation.ts";
 import { parsePolicy, RotationClock } from "./policy.ts";
 import { purgeRemovedWraps } from "./removed-wraps.ts";
 import { purgeRetiredKeys } from "./retirement.ts";
@@ -17,21 +17,21 @@ import { Rotation } from "./rotation.ts";
  * @returns a function to be called a few times per second while the node serves.
  * @throws KEY_POLICY_INVALID.
  */
-export function startKeyMaintenance(runtime: GroupRuntime): () => void {
-  const { options, alarm, kekSet } = runtime.node;
-  const { state } = runtime.deps;
+export function startKeyMaintenance(replica: Replica): () => void {
+  const { options, alarm, kekSet } = replica.node;
+  const { control } = replica;
   const policy = parsePolicy(options.rotateAfter ?? []);
-  tellMismatch(state.keys.values(), kekSet.keks, alarm);
-  const work = new KeyOperation(runtime);
-  const rotation = new Rotation(work);
-  const rotations = new RotationClock(work, rotation, policy);
-  const watch = new KekWatch(runtime);
-  if (runtime.applier.haltedBy === null) {
-    runtime.rewrites.resume();
-    void purge(runtime);
+  tellMismatch(control.keys.values(), kekSet.keks, alarm);
+  const requests = new KeyRequests(replica);
+  const rotation = new Rotation(requests);
+  const rotations = new RotationClock(requests, rotation, policy);
+  const watch = new KekWatch(replica);
+  if (replica.applier.haltedBy === null) {
+    replica.rewrites.resume();
+    void purge(replica);
     if (options.rotateOnStartup === true) rotations.rotateAtStart();
   }
-  const later = purgeAsFollower(runtime);
+  const later = purgeAsFollower(replica);
   return () => {
     rotations.tick();
     watch.tick();
@@ -40,13 +40,13 @@ export function startKeyMaintenance(runtime: GroupRuntime): () => void {
 }
 
 /** Completes interrupted purges, and those of key changes that another node has made. */
-async function purge(runtime: GroupRuntime): Promise<void> {
+async function purge(replica: Replica): Promise<void> {
   try {
-    await purgeRetiredKeys(runtime);
-    await purgeRemovedWraps(runtime);
+    await purgeRetiredKeys(replica);
+    await purgeRemovedWraps(replica);
   } catch (error) {
     // If a stop interrupts the purge, the next start repeats it.
-    if (runtime.state !== "stopping") runtime.node.alarm("clearing", (error as Error).message);
+    if (replica.phase !== "stopping") replica.node.alarm("clearing", (error as Error).message);
   }
 }
 
@@ -54,15 +54,15 @@ async function purge(runtime: GroupRuntime): Promise<void> {
  * The leader purges its own files as a part of the key operation.
  * @returns a function that looks for changes of the keyring while another node leads.
  */
-function purgeAsFollower(runtime: GroupRuntime): () => void {
-  const { state } = runtime.deps;
-  let seen = state.keyringIndex;
+function purgeAsFollower(replica: Replica): () => void {
+  const { control } = replica;
+  let seen = control.keyringIndex;
   let busy = false;
   return () => {
-    if (busy || state.keyringIndex === seen || runtime.following === null) return;
-    seen = state.keyringIndex;
+    if (busy || control.keyringIndex === seen || replica.following === null) return;
+    seen = control.keyringIndex;
     busy = true;
-    void purge(runtime).finally(() => {
+    void purge(replica).finally(() => {
       busy = false;
     });
   };

@@ -8,7 +8,7 @@ import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Proof } from "../replica/api/key-api.ts";
 import type { PeerCalls } from "../replica/api/peer-api.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
 
 const attemptsMax = 50;
@@ -19,16 +19,16 @@ interface Problem {
   readonly text: string;
 }
 
-function others({ deps: { cluster } }: GroupRuntime): Member[] {
+function others({ cluster }: Replica): Member[] {
   return cluster === null ? [] : liveOthers(cluster);
 }
 
 /** The first other node for which `problem` returns a text; null if there is none. */
 async function firstProblem(
-  runtime: GroupRuntime,
+  replica: Replica,
   problem: (member: PeerCalls) => Promise<string | null>,
 ): Promise<Problem | null> {
-  const { cluster } = runtime.node;
+  const { cluster } = replica.node;
   const ask = async (member: Member): Promise<Problem | null> => {
     const { nodeId } = member;
     try {
@@ -38,7 +38,7 @@ async function firstProblem(
       return { nodeId, text: (error as Error).message };
     }
   };
-  const found = await Promise.all(others(runtime).map(ask));
+  const found = await Promise.all(others(replica).map(ask));
   return found.find((one) => one !== null) ?? null;
 }
 
@@ -47,15 +47,15 @@ async function firstProblem(
  * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE with the
  *   node that does not hold it after a few seconds.
  */
-export async function needHeld(runtime: GroupRuntime, keyId: KeyId): Promise<void> {
-  const { keystore, scheduler } = runtime.node;
+export async function needHeld(replica: Replica, keyId: KeyId): Promise<void> {
+  const { keystore, scheduler } = replica.node;
   if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
   const lacks = async (member: PeerCalls): Promise<string | null> => {
     const { cluster } = await member.status();
     return cluster?.heldKeys.includes(keyId) === true ? null : `it lacks key ${keyId}`;
   };
   for (let attempt = 1; ; attempt++) {
-    const problem = await firstProblem(runtime, lacks);
+    const problem = await firstProblem(replica, lacks);
     if (problem === null) return;
     if (attempt === attemptsMax) throw incapable(problem);
     await scheduler.delay(pauseMs);
@@ -67,10 +67,10 @@ function incapable({ nodeId, text }: Problem): StrongroomError {
 }
 
 /** @throws CONTROL_MEMBER_INCAPABLE if another live node cannot encrypt. */
-export async function needCapableMembers(runtime: GroupRuntime): Promise<void> {
+export async function needCapableMembers(replica: Replica): Promise<void> {
   const incapacity = async (member: PeerCalls): Promise<string | null> =>
     (await member.status()).cluster?.incapable ?? null;
-  const problem = await firstProblem(runtime, incapacity);
+  const problem = await firstProblem(replica, incapacity);
   if (problem !== null) throw incapable(problem);
 }
 
@@ -79,23 +79,20 @@ export async function needCapableMembers(runtime: GroupRuntime): Promise<void> {
  * @param kekIds - The KEKs that wrap a key after the change.
  * @throws CONTROL_MEMBER_INCAPABLE.
  */
-export async function needKekAtMembers(
-  runtime: GroupRuntime,
-  kekIds: readonly string[],
-): Promise<void> {
+export async function needKekAtMembers(replica: Replica, kekIds: readonly string[]): Promise<void> {
   const lacks = async (member: PeerCalls): Promise<string | null> => {
     const opened = (await member.status()).cluster?.kekIds ?? [];
     const none = `it has none of the KEKs ${kekIds.join(", ")} in its configuration`;
     return kekIds.some((id) => opened.includes(id)) ? null : none;
   };
-  const problem = await firstProblem(runtime, lacks);
+  const problem = await firstProblem(replica, lacks);
   if (problem !== null) throw incapable(problem);
 }
 
 /** @throws KEY_NODE_DOWN if a node of the cluster does not run. */
-async function needAllRunning(runtime: GroupRuntime): Promise<void> {
-  const { identity, cluster } = runtime.node;
-  const alive = new Set([identity.id, ...others(runtime).map(({ nodeId }) => nodeId)]);
+async function needAllRunning(replica: Replica): Promise<void> {
+  const { identity, cluster } = replica.node;
+  const alive = new Set([identity.id, ...others(replica).map(({ nodeId }) => nodeId)]);
   for (const { nodeId, clientAddress } of (await cluster?.root.nodes()) ?? [])
     if (!alive.has(nodeId))
       throw new StrongroomError("KEY_NODE_DOWN", `node ${nodeId}, last at ${clientAddress}`);
@@ -106,17 +103,17 @@ async function needAllRunning(runtime: GroupRuntime): Promise<void> {
  * cannot give one, and its disk may still have such data.
  * @throws KEY_IN_USE, KEY_NODE_DOWN.
  */
-export async function needUnusedByMembers(runtime: GroupRuntime, keyId: number): Promise<void> {
-  const { cluster, scheduler } = runtime.node;
+export async function needUnusedByMembers(replica: Replica, keyId: number): Promise<void> {
+  const { cluster, scheduler } = replica.node;
   if (cluster === null) return;
   const left = async (member: PeerCalls): Promise<string | null> => {
     const { clean, counted } = (await member.keys("proof", [keyId])) as Proof;
     const found = counted.find(({ count }) => count > 0);
     return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
-  await needAllRunning(runtime);
+  await needAllRunning(replica);
   for (let attempt = 1; ; attempt++) {
-    const problem = await firstProblem(runtime, left);
+    const problem = await firstProblem(replica, left);
     if (problem === null) return;
     const { nodeId, text } = problem;
     if (attempt === attemptsMax)
@@ -132,12 +129,12 @@ export async function needUnusedByMembers(runtime: GroupRuntime, keyId: number):
  *   count.
  * @throws KEY_NODE_DOWN, PEER_UNREACHABLE.
  */
-export async function appliedByMembers(runtime: GroupRuntime, all: boolean): Promise<number[]> {
-  const { cluster } = runtime.node;
+export async function appliedByMembers(replica: Replica, all: boolean): Promise<number[]> {
+  const { cluster } = replica.node;
   if (cluster === null) return [];
-  if (all) await needAllRunning(runtime);
+  if (all) await needAllRunning(replica);
   return Promise.all(
-    others(runtime).map(async (member) => {
+    others(replica).map(async (member) => {
       const status = cluster.peers.to(member).status();
       return (await (all ? status : status.catch(() => null)))?.appliedIndex ?? 0;
     }),
@@ -145,7 +142,7 @@ export async function appliedByMembers(runtime: GroupRuntime, all: boolean): Pro
 }
 
 /** Makes everything applied durable in the stores of all live nodes. */
-export async function flushMembers(runtime: GroupRuntime): Promise<void> {
-  const { peers } = runtime.node.cluster ?? {};
-  await Promise.all(others(runtime).map((member) => peers?.to(member).durable()));
+export async function flushMembers(replica: Replica): Promise<void> {
+  const { peers } = replica.node.cluster ?? {};
+  await Promise.all(others(replica).map((member) => peers?.to(member).durable()));
 }

@@ -23,8 +23,8 @@ function readable(disk: MemoryDisk, indexKey: Buffer): string[] {
 }
 
 function clearIndexKey(disk: MemoryDisk): Buffer {
-  const sidecar = JSON.parse(String(disk.contents().get("/data/encryption/keys.json")));
-  return Buffer.from(sidecar.clear_index_key.key, "hex");
+  const keyringFile = JSON.parse(String(disk.contents().get("/data/encryption/keys.json")));
+  return Buffer.from(keyringFile.clear_index_key.key, "hex");
 }
 
 /** Test counters. Each equals the last acknowledged INCR, or one more after a crash. */
@@ -160,7 +160,7 @@ test("migration: until it is complete only --encryption migrate serves", async (
   await node.node.close();
 });
 
-test("migration: a sidecar lost between the steps is rebuilt, and the steps continue", async () => {
+test("migration: a keyring file lost between the steps is rebuilt, and they go on", async () => {
   for (const steps of [1, 2]) {
     let disk = new MemoryDisk();
     const counters = new Counters();

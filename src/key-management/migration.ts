@@ -2,7 +2,7 @@
  * Encrypts an unencrypted database while clients write. The steps are: create the first keys
  * (bootstrap), seal the store, and, once no plaintext segment is left, seal the log. Each step is
  * one log entry, can be repeated, and continues after a crash. Hazard: plaintext must not remain in
- * a forgotten file, such as a free log file, a half-written sidecar, or a segment that the
+ * a forgotten file, such as a free log file, a half-written keyring file, or a segment that the
  * compactor finished late. docs/operations/plaintext-to-sealed.md.
  * @module
  */
@@ -13,22 +13,22 @@ import { planIncarnation, planMigration } from "../control/planning.ts";
 import { proposeBootstrap, proposeChange, proposeRegistration } from "../control/start.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { incapacityOf } from "../replica/status.ts";
 import { needCapableMembers } from "./members.ts";
 
-function stampFor(runtime: GroupRuntime, request: RequestId): Stamp {
-  return { request: Buffer.from(request, "hex"), timeMs: runtime.node.clock.nowMs() };
+function stampFor(replica: Replica, request: RequestId): Stamp {
+  return { request: Buffer.from(request, "hex"), timeMs: replica.node.clock.nowMs() };
 }
 
 /** @throws CONTROL_MEMBER_INCAPABLE with the first missing condition and the member. */
-async function needCapable(runtime: GroupRuntime): Promise<void> {
-  const missing = incapacityOf(runtime);
+async function needCapable(replica: Replica): Promise<void> {
+  const missing = incapacityOf(replica);
   if (missing !== null) {
-    const { nodeId } = runtime.node.keeper.document;
+    const { nodeId } = replica.node.keeper.document;
     throw new StrongroomError("CONTROL_MEMBER_INCAPABLE", `${nodeId}: ${missing}`);
   }
-  await needCapableMembers(runtime);
+  await needCapableMembers(replica);
 }
 
 /**
@@ -36,42 +36,42 @@ async function needCapable(runtime: GroupRuntime): Promise<void> {
  * the existing index key. After this step only old log files contain the index key in plaintext.
  * @throws KEK_* of the providers; CONTROL_MEMBER_INCAPABLE.
  */
-export function bootstrap(runtime: GroupRuntime, request: RequestId): Promise<Applied> {
-  return runtime.node.keyTurns.run(async () => {
-    const { keeper, kekSet, random, keystore } = runtime.node;
+export function bootstrap(replica: Replica, request: RequestId): Promise<Applied> {
+  return replica.node.keyTurns.run(async () => {
+    const { keeper, kekSet, random, keystore } = replica.node;
     const { keks } = kekSet;
-    const { state, session, port, store } = runtime.deps;
-    if (state.bootstrapped) return { appliedIndex: state.bootstrapIndex, changed: false };
+    const { control, session, storageKeys, store } = replica;
+    if (control.bootstrapped) return { appliedIndex: control.bootstrapIndex, changed: false };
     if (keks.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
     // As at a first start, every configured KEK must wrap the first keys.
     await kekSet.retry();
     const [broken] = kekSet.broken;
     if (broken !== undefined) throw broken.error;
-    await needCapable(runtime);
-    const { document, deks } = await planMigration(state, keeper.document, keks, random);
+    await needCapable(replica);
+    const { document, deks } = await planMigration(control, keeper.document, keks, random);
     // The new log key signs the entry. The keystore already holds the index key.
     const fresh = deks.filter(({ purpose }) => purpose !== "index");
     for (const { purpose, raw } of deks) if (purpose === "index") raw.fill(0);
     moveToKeystore(fresh, keystore);
     try {
-      const load = planIncarnation(state, document, random);
-      const { log, storage } = load;
+      const incarnation = planIncarnation(control, document, random);
+      const { log, storage } = incarnation;
       assert(storage !== null);
-      keeper.plan(load.epochs);
-      runtime.executor.planned(log.salt);
-      runtime.executor.planned(storage.salt);
-      port.registered(storage.dek, storage.epoch);
-      const proposal = proposeBootstrap(document, load, false, stampFor(runtime, request));
-      const appliedIndex = await runtime.propose(proposal, load.session, () => {
-        session.enter(load.session);
-        runtime.proposer.restart();
+      keeper.plan(incarnation.epochs);
+      replica.executor.planned(log.salt);
+      replica.executor.planned(storage.salt);
+      storageKeys.registered(storage.dek, storage.epoch);
+      const proposal = proposeBootstrap(document, incarnation, false, stampFor(replica, request));
+      const appliedIndex = await replica.propose(proposal, incarnation.session, () => {
+        session.enter(incarnation.session);
+        replica.proposer.restart();
       });
       // The store now has a MAC key. Rotate, so that its manifest authenticates the plaintext
       // segments.
       await store.rotate();
       return { appliedIndex, changed: true };
     } catch (error) {
-      if (!state.bootstrapped) for (const { keyId } of fresh) keystore.drop(keyId);
+      if (!control.bootstrapped) for (const { keyId } of fresh) keystore.drop(keyId);
       throw error;
     }
   });
@@ -83,16 +83,16 @@ export function bootstrap(runtime: GroupRuntime, request: RequestId): Promise<Ap
  * envelope.
  * @throws CONTROL_NOT_BOOTSTRAPPED, CONTROL_MEMBER_INCAPABLE.
  */
-export function enableStorage(runtime: GroupRuntime, request: RequestId): Promise<Applied> {
-  return runtime.node.keyTurns.run(async () => {
-    const { state } = runtime.deps;
-    if (!state.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-    if (state.storageCutover > 0) return { appliedIndex: state.storageCutover, changed: false };
-    await needCapable(runtime);
+export function enableStorage(replica: Replica, request: RequestId): Promise<Applied> {
+  return replica.node.keyTurns.run(async () => {
+    const { control } = replica;
+    if (!control.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
+    if (control.storageCutover > 0) return { appliedIndex: control.storageCutover, changed: false };
+    await needCapable(replica);
     // The cutover waits for the current flush. Flush now, so that this wait is short.
-    await runtime.flusher.flush();
-    const proposal = proposeChange({ kind: "enable-storage" }, stampFor(runtime, request));
-    const appliedIndex = await runtime.propose(proposal, null);
+    await replica.flusher.flush();
+    const proposal = proposeChange({ kind: "enable-storage" }, stampFor(replica, request));
+    const appliedIndex = await replica.propose(proposal, null);
     return { appliedIndex, changed: true };
   });
 }
@@ -103,27 +103,27 @@ export function enableStorage(runtime: GroupRuntime, request: RequestId): Promis
  * @throws CONTROL_CUTOVER_ORDER while plaintext segments are left; CONTROL_NOT_BOOTSTRAPPED;
  *   CONTROL_MEMBER_INCAPABLE.
  */
-export function enableLog(runtime: GroupRuntime, request: RequestId): Promise<Applied> {
-  return runtime.node.keyTurns.run(async () => {
-    const { state, log } = runtime.deps;
-    if (!state.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-    const changed = state.logCutover === 0;
+export function enableLog(replica: Replica, request: RequestId): Promise<Applied> {
+  return replica.node.keyTurns.run(async () => {
+    const { control, log } = replica;
+    if (!control.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
+    const changed = control.logCutover === 0;
     if (changed) {
-      needNothingClear(runtime);
-      await needCapable(runtime);
+      needNothingClear(replica);
+      await needCapable(replica);
       // Delete free files first, so that clients do not wait for it during the cutover.
       await log.retireFiles();
-      const proposal = proposeChange({ kind: "enable-log" }, stampFor(runtime, request));
-      await runtime.propose(proposal, null);
-      await beginSession(runtime);
+      const proposal = proposeChange({ kind: "enable-log" }, stampFor(replica, request));
+      await replica.propose(proposal, null);
+      await beginSession(replica);
     }
-    await dropClearEntries(runtime);
-    return { appliedIndex: state.logCutover, changed };
+    await dropClearEntries(replica);
+    return { appliedIndex: control.logCutover, changed };
   });
 }
 
-function needNothingClear({ deps: { state, store } }: GroupRuntime): void {
-  if (state.storageCutover === 0)
+function needNothingClear({ control, store }: Replica): void {
+  if (control.storageCutover === 0)
     throw new StrongroomError("CONTROL_CUTOVER_ORDER", "run enable-storage first");
   const { keys, damage } = store.stats();
   const clear = keys.find(({ keyId }) => keyId === 0);
@@ -134,26 +134,26 @@ function needNothingClear({ deps: { state, store } }: GroupRuntime): void {
 }
 
 /** Starts a session in which every entry is sealed. Its first entry moves the log to a new file. */
-async function beginSession(runtime: GroupRuntime): Promise<void> {
-  const { keeper, random } = runtime.node;
-  const { state, session } = runtime.deps;
-  const load = planIncarnation(state, keeper.document, random);
-  const { dek, epoch, salt } = load.log;
+async function beginSession(replica: Replica): Promise<void> {
+  const { keeper, random } = replica.node;
+  const { control, session } = replica;
+  const incarnation = planIncarnation(control, keeper.document, random);
+  const { dek, epoch, salt } = incarnation.log;
   await keeper.raiseEpochs(new Map([[dek, epoch]]));
-  runtime.executor.planned(salt);
-  await runtime.propose(proposeRegistration(load, "log"), load.session, () => {
-    session.enter(load.session);
-    runtime.proposer.restart();
+  replica.executor.planned(salt);
+  await replica.propose(proposeRegistration(incarnation, "log"), incarnation.session, () => {
+    session.enter(incarnation.session);
+    replica.proposer.restart();
   });
 }
 
 /** After a failure the next flush or the next start deletes the files. */
-async function dropClearEntries(runtime: GroupRuntime): Promise<void> {
-  const { alarm } = runtime.node;
-  const { log, store } = runtime.deps;
+async function dropClearEntries(replica: Replica): Promise<void> {
+  const { alarm } = replica.node;
+  const { log, store } = replica;
   if (!log.holdsRetiredFiles) return;
   try {
-    await runtime.flusher.flush();
+    await replica.flusher.flush();
     await log.truncate((store.durable.appliedIndex + 1) as never);
   } catch (error) {
     alarm("log-truncate", (error as Error).message);

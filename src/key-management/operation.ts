@@ -12,7 +12,7 @@ import { noStamp, requestBytes, type Stamp } from "../formats/codec/stamp.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import type { RequestKind } from "../replica/keystate/local-records.ts";
 import type { PendingRequest } from "../replica/keystate/request-log.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 
 /** Longest time that a caller waits. The work continues, or the next start completes it. */
 export const operationMsMax = 30_000;
@@ -42,11 +42,11 @@ export interface AwaitedSkip {
   readonly appliedIndex: number;
 }
 
-export class KeyOperation {
-  readonly runtime: GroupRuntime;
+export class KeyRequests {
+  readonly replica: Replica;
   awaited: AwaitedSkip | null = null;
-  constructor(runtime: GroupRuntime) {
-    this.runtime = runtime;
+  constructor(replica: Replica) {
+    this.replica = replica;
   }
 
   /**
@@ -54,11 +54,11 @@ export class KeyOperation {
    * @throws KEY_OPERATION_TIMEOUT while the work continues.
    */
   exclusive<T>(work: () => Promise<T>, msMax = operationMsMax): Promise<T> {
-    return this.bounded(this.runtime.node.keyTurns.run(work), msMax);
+    return this.bounded(this.replica.node.keyTurns.run(work), msMax);
   }
 
   private bounded<T>(work: Promise<T>, msMax: number): Promise<T> {
-    const late = this.runtime.node.scheduler.delay(msMax).then((): never => {
+    const late = this.replica.node.scheduler.delay(msMax).then((): never => {
       throw new StrongroomError("KEY_OPERATION_TIMEOUT", `after ${msMax} ms`);
     });
     late.catch(() => {});
@@ -78,7 +78,7 @@ export class KeyOperation {
     msMax = operationMsMax,
   ): Promise<T> {
     const id = requestBytesOf(request);
-    return this.exclusive(() => this.judged(id, known, work), msMax);
+    return this.exclusive(() => this.runOnce(id, known, work), msMax);
   }
 
   /** Like `mutate`, for work that queues itself behind earlier operations. */
@@ -88,23 +88,23 @@ export class KeyOperation {
     work: () => Promise<T>,
     msMax = operationMsMax,
   ): Promise<T> {
-    return this.bounded(this.judged(requestBytesOf(request), known, work), msMax);
+    return this.bounded(this.runOnce(requestBytesOf(request), known, work), msMax);
   }
 
-  private async judged<T extends Applied>(
+  private async runOnce<T extends Applied>(
     id: Buffer,
     known: (event: ControlEvent) => T,
     work: (id: Buffer) => Promise<T>,
   ): Promise<T> {
-    const { runtime } = this;
-    const { state } = runtime.deps;
-    const { executor } = runtime;
-    if (runtime.requests.has(id)) throw reused(id);
-    const event = state.history.find(id);
+    const { replica } = this;
+    const { control } = replica;
+    const { executor } = replica;
+    if (replica.requests.has(id)) throw reused(id);
+    const event = control.history.find(id);
     // An entry counts as applied only once its effects are durable.
     if (event !== null && !executor.effectsPending) return known(event);
     this.gate();
-    if (runtime.following !== null) throw runtime.following;
+    if (replica.following !== null) throw replica.following;
     return work(id);
   }
 
@@ -120,9 +120,9 @@ export class KeyOperation {
     known: () => T,
     work: (note: PendingRequest) => Promise<T>,
   ): Promise<Applied & T> {
-    const { requests, machine, deps } = this.runtime;
+    const { requests, machine, control } = this.replica;
     const asked = { ...ask, request: requestBytesOf(ask.request) };
-    if (deps.state.history.find(asked.request) !== null) throw reused(asked.request);
+    if (control.history.find(asked.request) !== null) throw reused(asked.request);
     const before = requests.find(asked);
     if (before !== null) return { ...known(), ...before };
     const { appliedIndex } = machine;
@@ -132,32 +132,32 @@ export class KeyOperation {
 
   /** @throws NODE_HALTED, NODE_STOPPING if the node does not serve. */
   gate(): void {
-    const { state, applier } = this.runtime;
+    const { phase, applier } = this.replica;
     const { haltedBy } = applier;
     if (haltedBy !== null)
       throw new StrongroomError("NODE_HALTED", haltedBy.message, { cause: haltedBy });
-    if (state !== "serving") throw new StrongroomError("NODE_STOPPING");
+    if (phase !== "serving") throw new StrongroomError("NODE_STOPPING");
   }
 
   /** The request id (null: a request of the node itself, never repeated) and the present time. */
   stamp(request: Buffer | null): Stamp {
-    const timeMs = this.runtime.node.clock.nowMs();
+    const timeMs = this.replica.node.clock.nowMs();
     return { request: request ?? noStamp.request, timeMs };
   }
 
   /** The id of an earlier step of a request, derived from the request id and the step. */
   stepOf(request: Buffer, step: string): Buffer {
-    const { sha256 } = this.runtime.deps.state.deps;
+    const { sha256 } = this.replica.control.deps;
     const text = Buffer.from(`strongroom/1/step\0${step}\0`, "utf8");
     return sha256(Buffer.concat([text, request])).subarray(0, requestBytes);
   }
 
   /** The id of a request that the cluster makes by itself. Every node derives the same id. */
   derived(...parts: readonly (string | number)[]): Buffer {
-    const { keeper } = this.runtime.node;
-    const { state } = this.runtime.deps;
+    const { keeper } = this.replica.node;
+    const { control } = this.replica;
     const text = Buffer.from(`strongroom/1/request\0${parts.join("\0")}`, "utf8");
-    return state.deps
+    return control.deps
       .sha256(Buffer.concat([text, keeper.document.cluster]))
       .subarray(0, requestBytes);
   }
@@ -169,15 +169,15 @@ export class KeyOperation {
    *   result.
    */
   async entry(plan: EntryPlan): Promise<Applied> {
-    const { runtime } = this;
-    const { executor } = runtime;
+    const { replica } = this;
+    const { executor } = replica;
     for (let attempt = 1; ; attempt++) {
       let before = 0;
       let changed = false;
-      if (runtime.following !== null) throw runtime.following;
+      if (replica.following !== null) throw replica.following;
       try {
         const proposal = plan.make(plan.stamp);
-        const index = await runtime.propose(proposal, plan.opens ?? null, () => {
+        const index = await replica.propose(proposal, plan.opens ?? null, () => {
           before = executor.before;
           changed = executor.accepted;
           if (changed) plan.accepted?.();

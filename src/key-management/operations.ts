@@ -15,10 +15,10 @@ import type {
 import type { RequestKind } from "../replica/keystate/local-records.ts";
 import type { PendingRequest } from "../replica/keystate/request-log.ts";
 import { nothingLeft } from "../replica/keystate/rewrites.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { configureKeks, probeKeks } from "./kek-watch.ts";
 import { bootstrap, enableLog, enableStorage } from "./migration.ts";
-import { doneBefore, KeyOperation } from "./operation.ts";
+import { doneBefore, KeyRequests } from "./operation.ts";
 import { proofOf } from "./proof.ts";
 import { registerWriter } from "./registration.ts";
 import { resync } from "./resync.ts";
@@ -28,35 +28,37 @@ import { Rotation } from "./rotation.ts";
 import { skip } from "./skip.ts";
 import { capabilityOf, historyOf, keyringOf } from "./views.ts";
 
-export function keyOperations(runtime: GroupRuntime): KeyOperations {
-  const work = new KeyOperation(runtime);
-  const rotation = new Rotation(work);
-  const rewrapping = new Rewrapping(work);
+export function keyOperations(replica: Replica): KeyOperations {
+  const requests = new KeyRequests(replica);
+  const rotation = new Rotation(requests);
+  const rewrapping = new Rewrapping(requests);
   return {
-    capability: () => capabilityOf(runtime),
-    keyring: () => keyringOf(runtime),
-    history: () => historyOf(runtime),
-    probeKeks: () => probeKeks(runtime),
-    configureKeks: (specs) => configureKeks(runtime, specs),
+    capability: () => capabilityOf(replica),
+    keyring: () => keyringOf(replica),
+    history: () => historyOf(replica),
+    probeKeks: () => probeKeks(replica),
+    configureKeks: (specs) => configureKeks(replica, specs),
     bootstrap: (request) =>
-      work.guarded(request, doneBefore("bootstrap"), () => bootstrap(runtime, request)),
+      requests.guarded(request, doneBefore("bootstrap"), () => bootstrap(replica, request)),
     enableStorage: (request) =>
-      work.guarded(request, doneBefore("enable-storage"), () => enableStorage(runtime, request)),
+      requests.guarded(request, doneBefore("enable-storage"), () =>
+        enableStorage(replica, request),
+      ),
     enableLog: (request) =>
-      work.guarded(request, doneBefore("enable-log"), () => enableLog(runtime, request)),
+      requests.guarded(request, doneBefore("enable-log"), () => enableLog(replica, request)),
     rotate: (request, purpose, ifActive, without = []) =>
       rotation.rotate(request, purpose, ifActive, without),
-    registerWriter: (request) => registerWriter(work, request),
+    registerWriter: (request) => registerWriter(requests, request),
     addKek: (request, spec) => rewrapping.add(request, spec),
     removeKek: (request, kekId) => rewrapping.remove(request, kekId),
     replaceKek: (request, kekId, spec) => rewrapping.replace(request, kekId, spec),
-    fence: (request, keyId) => fence(work, request, keyId),
-    retire: (request, keyId) => retire(work, request, keyId),
-    proof: (keyId) => proofOf(runtime, keyId),
-    skip: (request, index, reason) => skip(work, request, index, reason),
-    ...rewriting(work),
-    rewrite: (keyId) => runtime.rewrites.info(keyId),
-    resync: (request, apply) => resyncAsked(work, request, apply),
+    fence: (request, keyId) => fence(requests, request, keyId),
+    retire: (request, keyId) => retire(requests, request, keyId),
+    proof: (keyId) => proofOf(replica, keyId),
+    skip: (request, index, reason) => skip(requests, request, index, reason),
+    ...rewriting(requests),
+    rewrite: (keyId) => replica.rewrites.info(keyId),
+    resync: (request, apply) => resyncAsked(requests, request, apply),
   };
 }
 
@@ -65,17 +67,17 @@ type Rewriting = Pick<
   "startRewrite" | "pauseRewrite" | "resumeRewrite" | "throttleRewrite" | "cancelRewrite"
 >;
 
-function rewriting(work: KeyOperation): Rewriting {
-  const { rewrites } = work.runtime;
+function rewriting(requests: KeyRequests): Rewriting {
+  const { rewrites } = requests.replica;
   const run = (
     ask: { readonly request: RequestId; readonly kind: RequestKind; readonly keyId: number },
     change: (note: PendingRequest) => Promise<RewriteInfo>,
   ): Promise<RewriteChanged> =>
-    work.local(
+    requests.local(
       ask,
       () => rewrites.info(ask.keyId) ?? nothingLeft(ask.keyId),
       (note) => {
-        work.gate();
+        requests.gate();
         return change(note);
       },
     );
@@ -96,17 +98,17 @@ function rewriting(work: KeyOperation): Rewriting {
 }
 
 async function resyncAsked(
-  work: KeyOperation,
+  requests: KeyRequests,
   request: RequestId,
   apply: boolean,
 ): Promise<Applied & ResyncReport> {
-  const { runtime } = work;
-  const { appliedIndex } = runtime.machine;
-  if (!apply) return { ...(await resync(runtime, null)), appliedIndex, changed: false };
+  const { replica } = requests;
+  const { appliedIndex } = replica.machine;
+  if (!apply) return { ...(await resync(replica, null)), appliedIndex, changed: false };
   const ask = { request, kind: "resync", keyId: 0 } as const;
-  return work.local(
+  return requests.local(
     ask,
     () => ({ steps: [], done: true }),
-    (note) => resync(runtime, note),
+    (note) => resync(replica, note),
   );
 }

@@ -1,10 +1,10 @@
-// Goal: clients read and write as usual while a rotation writes its sidecar. The store and other
-// key operations wait until the sidecar is durable.
+// Goal: clients read and write as usual while a rotation writes its keyring file. The store and
+// other key operations wait until the keyring file is durable.
 import { expect, test } from "vitest";
 import { fresh, openTestNode, until } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 
-/** Holds back writes of the sidecar while `slow` is set, until `letGo` is called. */
+/** Holds back writes of the keyring file while `slow` is set, until `letGo` is called. */
 class SlowDisk extends MemoryDisk {
   slow = false;
   readonly held: (() => void)[] = [];
@@ -21,7 +21,7 @@ class SlowDisk extends MemoryDisk {
 }
 
 for (const purpose of ["storage", "log"] as const)
-  test(`keys: clients do not wait for the sidecar of a ${purpose} rotation`, async () => {
+  test(`keys: clients do not wait for the keyring file of a ${purpose} rotation`, async () => {
     const disk = new SlowDisk();
     const node = await openTestNode(disk);
     await node.run("set", "a", "0");
@@ -47,7 +47,7 @@ for (const purpose of ["storage", "log"] as const)
     await again.node.close();
   });
 
-test("keys: a stop while the sidecar is being written loses no acknowledged write", async () => {
+test("keys: a stop while the keyring file is written loses no acknowledged write", async () => {
   const disk = new SlowDisk();
   const node = await openTestNode(disk);
   disk.slow = true;
@@ -56,7 +56,7 @@ test("keys: a stop while the sidecar is being written loses no acknowledged writ
     await until(() => disk.held.length > 0);
     disk.letGo();
   }
-  // The new key is active, but the sidecar does not name it yet.
+  // The new key is active, but the keyring file does not name it yet.
   await until(() => disk.held.length > 0);
   expect(node.node.keys.keyring().active.log).toBe(4);
   expect(await node.run("set", "a", "1")).toBe("+OK\r\n");

@@ -10,8 +10,8 @@ import { epochRotateAt } from "../control/planning.ts";
 import type { KeyRow } from "../control/state.ts";
 import { envelopesMax } from "../crypto/envelope.ts";
 import { usageOf } from "../replica/keystate/key-usage.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
-import type { KeyOperation } from "./operation.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { KeyRequests } from "./operation.ts";
 import { renewIncarnation } from "./registration.ts";
 import type { RotatedPurpose, Rotation } from "./rotation.ts";
 
@@ -78,7 +78,7 @@ interface Due {
 }
 
 export class RotationClock {
-  private readonly work: KeyOperation;
+  private readonly requests: KeyRequests;
   private readonly rotation: Rotation;
   private readonly policy: RotationPolicy;
   private readonly renewAt: number;
@@ -88,8 +88,8 @@ export class RotationClock {
   private readonly atStart = new Map<RotatedPurpose, number>();
   private busy = false;
 
-  constructor(work: KeyOperation, rotation: Rotation, policy: RotationPolicy, renew = renewAt) {
-    this.work = work;
+  constructor(requests: KeyRequests, rotation: Rotation, policy: RotationPolicy, renew = renewAt) {
+    this.requests = requests;
     this.rotation = rotation;
     this.policy = policy;
     this.renewAt = renew;
@@ -97,10 +97,10 @@ export class RotationClock {
 
   /** Marks the active keys for rotation, unless they became active recently. */
   rotateAtStart(): void {
-    const { clock } = this.work.runtime.node;
-    const { state } = this.work.runtime.deps;
+    const { clock } = this.requests.replica.node;
+    const { control } = this.requests.replica;
     for (const purpose of ["storage", "log"] as const) {
-      const key = state.active(purpose);
+      const key = control.active(purpose);
       if (key !== null && clock.nowMs() - key.activatedMs >= startupRotationMsMin)
         this.atStart.set(purpose, key.id);
     }
@@ -108,21 +108,21 @@ export class RotationClock {
 
   /** Called often; checks only when the interval has passed. */
   tick(): void {
-    const { runtime } = this.work;
-    const now = runtime.node.clock.monotonicMs();
+    const { replica } = this.requests;
+    const now = replica.node.clock.monotonicMs();
     if (this.busy || now < this.nextMs) return;
     this.nextMs = now + checkMs;
-    const { state } = runtime.deps;
-    if (runtime.applier.haltedBy !== null || runtime.proposer.refusing !== null) return;
-    if (runtime.following !== null) return;
-    const due = this.due(runtime, now);
-    if (due === null || !state.bootstrapped) return;
+    const { control } = replica;
+    if (replica.applier.haltedBy !== null || replica.proposer.refusing !== null) return;
+    if (replica.following !== null) return;
+    const due = this.due(replica, now);
+    if (due === null || !control.bootstrapped) return;
     this.busy = true;
     due
       .run()
       .catch((error: Error) => {
-        runtime.node.alarm("rotation-failed", `${due.name}: ${error.message}`);
-        this.retryAt[due.name] = runtime.node.clock.monotonicMs() + retryMs;
+        replica.node.alarm("rotation-failed", `${due.name}: ${error.message}`);
+        this.retryAt[due.name] = replica.node.clock.monotonicMs() + retryMs;
       })
       .finally(() => {
         this.busy = false;
@@ -130,37 +130,37 @@ export class RotationClock {
   }
 
   /** Returns one task, the most urgent first. */
-  private due(runtime: GroupRuntime, now: number): Due | null {
-    if (runtime.deps.session.sealed >= this.renewAt && now >= this.retryAt.load)
-      return { name: "load", run: () => renewIncarnation(this.work) };
+  private due(replica: Replica, now: number): Due | null {
+    if (replica.session.sealed >= this.renewAt && now >= this.retryAt.load)
+      return { name: "load", run: () => renewIncarnation(this.requests) };
     for (const name of ["storage", "log"] as const) {
-      const key = runtime.deps.state.active(name);
+      const key = replica.control.active(name);
       if (key === null || now < this.retryAt[name]) continue;
-      const reason = this.reason(runtime, key, this.policy[name]);
+      const reason = this.reason(replica, key, this.policy[name]);
       if (reason !== null) return { name, run: () => this.rotation.because(reason, name) };
     }
     return null;
   }
 
-  private reason(runtime: GroupRuntime, key: KeyRow, limits: Limits): string | null {
-    const { clock, keeper } = runtime.node;
+  private reason(replica: Replica, key: KeyRow, limits: Limits): string | null {
+    const { clock, keeper } = replica.node;
     if (this.atStart.get(key.purpose as RotatedPurpose) === key.id) return "startup";
     if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
     if (key.activatedMs > 0 && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";
-    const { bytes, writes } = sealedUnder(runtime, key);
+    const { bytes, writes } = sealedUnder(replica, key);
     if (bytes >= limits.bytes) return "bytes";
     return writes >= limits.writes ? "writes" : null;
   }
 }
 
 /** Data on disk under an active key, or written under it since the start. */
-function sealedUnder(runtime: GroupRuntime, key: KeyRow): { bytes: number; writes: number } {
-  const { session, state } = runtime.deps;
-  const usage = usageOf(runtime.deps, key.id);
+function sealedUnder(replica: Replica, key: KeyRow): { bytes: number; writes: number } {
+  const { session, control } = replica;
+  const usage = usageOf(replica, key.id);
   if (key.purpose === "storage") return { bytes: usage.storeBytes, writes: usage.storeRecords };
-  const sealedFrom = Math.max(key.activated, state.logCutover);
+  const sealedFrom = Math.max(key.activated, control.logCutover);
   return {
     bytes: Math.max(usage.logBytes, session.keyId === key.id ? session.sealedBytes : 0),
-    writes: state.logCutover === 0 ? 0 : runtime.machine.appliedIndex - sealedFrom,
+    writes: control.logCutover === 0 ? 0 : replica.machine.appliedIndex - sealedFrom,
   };
 }

@@ -6,8 +6,8 @@
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import { readSidecar } from "../control/keeper.ts";
-import { verifySidecar } from "../control/keyring-file.ts";
+import { readKeyringFile } from "../control/keeper.ts";
+import { verifyKeyringFile } from "../control/keyring-file.ts";
 import { macSource } from "../control/macs.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
@@ -44,7 +44,7 @@ export async function checkProof(
   text: string,
 ): Promise<Proof> {
   const proof = parse(text);
-  const read = readSidecar(deps.disk, dataDir);
+  const read = readKeyringFile(deps.disk, dataDir);
   if (read === null) throw new StrongroomError("SIDECAR_MISSING");
   const { keys, cluster } = read.document;
   if (proof.clusterId !== cluster.toString("hex"))
@@ -53,7 +53,7 @@ export async function checkProof(
   try {
     moveToKeystore(await unwrapAll(wrappedKeys(keys), cluster, deps.keks), keystore);
     const macs = macSource(keystore, deps.primitives);
-    verifySidecar(read, macs);
+    verifyKeyringFile(read, macs);
     verifyProof(proof, macs);
     return proof;
   } finally {

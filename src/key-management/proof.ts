@@ -1,9 +1,9 @@
 /**
  * Creates a proof that no data on this node is sealed under a key. It counts in the files
- * themselves: store, hints, manifest, log, sidecar, control records. A key derived from the active
- * log DEK signs the proof, so that it can be checked later without the node. The proof does not
- * cover earlier copies of the directory or disk blocks that the file system has not overwritten.
- * docs/operations.
+ * themselves: store, hints, manifest, log, keyring file, control records. A key derived from the
+ * active log DEK signs the proof, so that it can be checked later without the node. The proof does
+ * not cover earlier copies of the directory or disk blocks that the file system has not
+ * overwritten. docs/operations.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -16,7 +16,7 @@ import { decodeKeyChange } from "../formats/codec/key-change.ts";
 import { entryHeaderBytes, entryHeaderIn } from "../formats/codec/log-entry.ts";
 import type { Proof, ProofCount } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 
 const domain = "strongroom/1/proof\0";
 /** Kind of the MAC key. */
@@ -26,16 +26,16 @@ const macKind = "proof";
  * Counts the data that is left under a key, and signs the counts.
  * @throws CONTROL_KEY_UNKNOWN, CONTROL_NOT_BOOTSTRAPPED.
  */
-export async function proofOf(runtime: GroupRuntime, keyId: number): Promise<Proof> {
-  const { macs, keeper, clock } = runtime.node;
-  const { state } = runtime.deps;
-  if (!state.keys.has(keyId) && keyId !== 0)
+export async function proofOf(replica: Replica, keyId: number): Promise<Proof> {
+  const { macs, keeper, clock } = replica.node;
+  const { control } = replica;
+  if (!control.keys.has(keyId) && keyId !== 0)
     throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${keyId}`);
-  const { surfaces, filesExamined } = await evidenceOf(runtime.deps, keyId);
-  const row = state.keys.get(keyId);
-  const signer = state.active("log");
+  const { surfaces, filesExamined } = await evidenceOf(replica, keyId);
+  const row = control.keys.get(keyId);
+  const signer = control.active("log");
   if (signer === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-  const wraps = await wrapSurfaces(runtime, keyId);
+  const wraps = await wrapSurfaces(replica, keyId);
   const retired = row?.state === "retired";
   const counted = [...surfaces, ...wraps];
   const body = {
@@ -45,7 +45,7 @@ export async function proofOf(runtime: GroupRuntime, keyId: number): Promise<Pro
     clean: (retired ? counted : surfaces).every(({ count }) => count === 0) && !isActive(row),
     clusterId: keeper.document.cluster.toString("hex"),
     nodeId: keeper.document.nodeId,
-    appliedIndex: runtime.machine.appliedIndex,
+    appliedIndex: replica.machine.appliedIndex,
     timeMs: clock.nowMs(),
     counted,
     filesExamined: filesExamined + 1,
@@ -83,11 +83,11 @@ export function verifyProof(proof: Proof, macs: MacSource): void {
 }
 
 /** Counts the wraps of the key in every place that may hold one. */
-async function wrapSurfaces(runtime: GroupRuntime, keyId: number): Promise<ProofCount[]> {
-  const { keeper, keystore } = runtime.node;
-  const { store } = runtime.deps;
+async function wrapSurfaces(replica: Replica, keyId: number): Promise<ProofCount[]> {
+  const { keeper, keystore } = replica.node;
+  const { store } = replica;
   const name = keyringKey(keyId);
-  const inSidecar = keeper.reread()?.keys.get(keyId)?.wraps ?? [];
+  const inKeyringFile = keeper.reread()?.keys.get(keyId)?.wraps ?? [];
   const rows = [...store.controls()].filter(
     ({ table, key }) => table === controlTables.keyring && key.equals(name),
   );
@@ -95,10 +95,10 @@ async function wrapSurfaces(runtime: GroupRuntime, keyId: number): Promise<Proof
   const older = store.compactor.olderControls([{ table: controlTables.keyring, key: name }]);
   const held = keystore.has(keyId) ? 1 : 0;
   return [
-    count("wrap in sidecar", inSidecar),
+    count("wrap in sidecar", inKeyringFile),
     count("wrap in control records", inRows),
     { surface: "segment with older control records", count: older.length, bytes: 0, files: [] },
-    count("wrap in log entries", await wrapsInLog(runtime, keyId)),
+    count("wrap in log entries", await wrapsInLog(replica, keyId)),
     { surface: "key in memory", count: held, bytes: 0, files: [] },
   ];
 }
@@ -108,10 +108,7 @@ function count(surface: string, wraps: readonly { readonly bytes: Uint8Array }[]
   return { surface, count: wraps.length, bytes, files: [] };
 }
 
-async function wrapsInLog(
-  { deps: { log } }: GroupRuntime,
-  keyId: number,
-): Promise<{ bytes: Uint8Array }[]> {
+async function wrapsInLog({ log }: Replica, keyId: number): Promise<{ bytes: Uint8Array }[]> {
   const found: { bytes: Uint8Array }[] = [];
   for await (const { entry } of log.follow(log.first, log.last)) {
     if (entryHeaderIn(entry)?.keyId !== 0) continue;

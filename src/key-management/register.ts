@@ -1,7 +1,7 @@
 /**
  * Writes the entries that the log needs before the node serves. Each start registers its
- * incarnation, under new epochs that are durable in the sidecar first. The very first start also
- * creates the keys and turns the envelopes on. A key with few epochs left is rotated.
+ * incarnation, under new epochs that are durable in the keyring file first. The very first start
+ * also creates the keys and turns the envelopes on. A key with few epochs left is rotated.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
@@ -11,15 +11,15 @@ import { nextStep, proposalOf } from "../control/start.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
 import type { Purpose } from "../formats/codec/wraps.ts";
 import { endOldWaits } from "../replica/old-waits.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
-import { KeyOperation } from "./operation.ts";
+import type { Replica } from "../replica/replica.ts";
+import { KeyRequests } from "./operation.ts";
 import { Rotation } from "./rotation.ts";
 
 /** @throws the reason if the registration is refused. This node must not write then. */
-export async function register(runtime: GroupRuntime, encryption: Encryption): Promise<void> {
-  const purposes = await registerWriter(runtime, encryption, () => true);
-  await endOldWaits(runtime);
-  await rotateSoon(runtime, purposes);
+export async function register(replica: Replica, encryption: Encryption): Promise<void> {
+  const purposes = await registerWriter(replica, encryption, () => true);
+  await endOldWaits(replica);
+  await rotateSoon(replica, purposes);
 }
 
 /**
@@ -29,29 +29,30 @@ export async function register(runtime: GroupRuntime, encryption: Encryption): P
  * @throws the reason if the registration is refused; NODE_NOT_LEADER.
  */
 export async function registerWriter(
-  runtime: GroupRuntime,
+  replica: Replica,
   encryption: Encryption,
   leads: () => boolean,
 ): Promise<readonly Purpose[]> {
-  const { keeper, random, clock } = runtime.node;
-  const { state, session, port } = runtime.deps;
-  const load = await keeper.take((document) => planIncarnation(state, document, random));
-  runtime.executor.planned(load.log.salt);
-  if (load.storage !== null) runtime.executor.planned(load.storage.salt);
+  const { keeper, random, clock } = replica.node;
+  const { control, session, storageKeys } = replica;
+  const incarnation = await keeper.take((document) => planIncarnation(control, document, random));
+  replica.executor.planned(incarnation.log.salt);
+  if (incarnation.storage !== null) replica.executor.planned(incarnation.storage.salt);
   for (;;) {
-    const step = nextStep(state, load, encryption);
+    const step = nextStep(control, incarnation, encryption);
     if (step === "serve") break;
     if (!leads()) throw new StrongroomError("NODE_NOT_LEADER");
     const stamp = { ...noStamp, timeMs: clock.nowMs() };
-    const proposal = proposalOf(step, keeper.document, load, stamp);
-    await runtime.propose(proposal, proposal.opens ? load.session : null);
+    const proposal = proposalOf(step, keeper.document, incarnation, stamp);
+    await replica.propose(proposal, proposal.opens ? incarnation.session : null);
     if (proposal.opens && leads()) {
-      session.enter(load.session);
-      runtime.proposer.restart();
+      session.enter(incarnation.session);
+      replica.proposer.restart();
     }
   }
-  if (load.storage !== null) port.registered(load.storage.dek, load.storage.epoch);
-  return load.rotateSoon;
+  if (incarnation.storage !== null)
+    storageKeys.registered(incarnation.storage.dek, incarnation.storage.epoch);
+  return incarnation.rotateSoon;
 }
 
 /**
@@ -60,12 +61,9 @@ export async function registerWriter(
  * `RotationClock` tries again.
  * @throws the reason of a halt, or NODE_STOPPING.
  */
-export async function rotateSoon(
-  runtime: GroupRuntime,
-  purposes: readonly Purpose[],
-): Promise<void> {
-  const { applier, node } = runtime;
-  const rotation = new Rotation(new KeyOperation(runtime));
+export async function rotateSoon(replica: Replica, purposes: readonly Purpose[]): Promise<void> {
+  const { applier, node } = replica;
+  const rotation = new Rotation(new KeyRequests(replica));
   for (const purpose of purposes) {
     if (purpose === "index") continue;
     try {

@@ -2,7 +2,7 @@
  * Starts a new incarnation of a serving node: new epochs and salts under the active keys, and a new
  * session, without a restart. An operator requests it if an image of the machine may have been
  * started twice. The node does it by itself before a subkey reaches its limit of envelopes. Hazard:
- * nothing may be sealed under an epoch or salt that is not durable. So the sidecar records the
+ * nothing may be sealed under an epoch or salt that is not durable. So the keyring file records the
  * epochs first, and a subkey is used only after its registration was applied.
  * docs/formats/envelope.md.
  * @module
@@ -10,47 +10,47 @@
 import { planIncarnation } from "../control/planning.ts";
 import { proposeRegistration } from "../control/start.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import { doneBefore, type KeyOperation } from "./operation.ts";
+import { doneBefore, type KeyRequests } from "./operation.ts";
 
 /** KeyOperations.registerWriter. If the registration is refused, only this node stops. */
-export function registerWriter(work: KeyOperation, request: RequestId): Promise<Applied> {
-  if (work.runtime.following !== null) return renewIncarnation(work);
-  return work.mutate(request, doneBefore("register"), (id) => newLoad(work, id));
+export function registerWriter(requests: KeyRequests, request: RequestId): Promise<Applied> {
+  if (requests.replica.following !== null) return renewIncarnation(requests);
+  return requests.mutate(request, doneBefore("register"), (id) => newIncarnation(requests, id));
 }
 
 /** Starts a new incarnation without an operator's request. */
-export function renewIncarnation(work: KeyOperation): Promise<Applied> {
-  return work.exclusive(() => newLoad(work, null));
+export function renewIncarnation(requests: KeyRequests): Promise<Applied> {
+  return requests.exclusive(() => newIncarnation(requests, null));
 }
 
-async function newLoad(work: KeyOperation, request: Buffer | null): Promise<Applied> {
-  const { runtime } = work;
-  if (runtime.following !== null) {
+async function newIncarnation(requests: KeyRequests, request: Buffer | null): Promise<Applied> {
+  const { replica } = requests;
+  if (replica.following !== null) {
     // A node that does not lead writes only its store. The leader proposes the entry.
-    await runtime.registerStore();
-    return { appliedIndex: runtime.machine.appliedIndex, changed: true };
+    await replica.registerStore();
+    return { appliedIndex: replica.machine.appliedIndex, changed: true };
   }
-  const { keeper, random } = runtime.node;
-  const { state, session, port, store } = runtime.deps;
-  const load = await keeper.take((document) => planIncarnation(state, document, random));
-  runtime.executor.planned(load.log.salt);
-  const { storage } = load;
+  const { keeper, random } = replica.node;
+  const { control, session, storageKeys, store } = replica;
+  const incarnation = await keeper.take((document) => planIncarnation(control, document, random));
+  replica.executor.planned(incarnation.log.salt);
+  const { storage } = incarnation;
   if (storage !== null) {
-    runtime.executor.planned(storage.salt);
-    await work.entry({
-      stamp: work.stamp(request && work.stepOf(request, "storage")),
-      make: (stamp) => proposeRegistration(load, "storage", stamp),
-      accepted: () => port.registered(storage.dek, storage.epoch),
+    replica.executor.planned(storage.salt);
+    await requests.entry({
+      stamp: requests.stamp(request && requests.stepOf(request, "storage")),
+      make: (stamp) => proposeRegistration(incarnation, "storage", stamp),
+      accepted: () => storageKeys.registered(storage.dek, storage.epoch),
     });
     await store.rotate();
   }
-  return work.entry({
-    stamp: work.stamp(request),
-    make: (stamp) => proposeRegistration(load, "log", stamp),
-    opens: load.session,
+  return requests.entry({
+    stamp: requests.stamp(request),
+    make: (stamp) => proposeRegistration(incarnation, "log", stamp),
+    opens: incarnation.session,
     accepted: () => {
-      session.enter(load.session);
-      runtime.proposer.restart();
+      session.enter(incarnation.session);
+      replica.proposer.restart();
     },
   });
 }

@@ -8,7 +8,7 @@ import { removedWrap } from "../control/events.ts";
 import type { ControlEvent } from "../control/history.ts";
 import { controlTables, keyringKey } from "../control/records.ts";
 import { purgeWraps } from "../replica/keystate/purge.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { clearing } from "./retirement.ts";
 
 /**
@@ -16,28 +16,26 @@ import { clearing } from "./retirement.ts";
  * completes the work.
  * @throws as `purgeWraps`.
  */
-export async function purgeRemovedWraps(runtime: GroupRuntime): Promise<void> {
-  const taken = keysWithRemovedWraps(runtime);
+export async function purgeRemovedWraps(replica: Replica): Promise<void> {
+  const taken = keysWithRemovedWraps(replica);
   if (taken.size === 0) return;
-  await runtime.flusher.flush();
-  const { store, log } = runtime.deps;
+  await replica.flusher.flush();
+  const { store, log } = replica;
   const holding = [...taken].filter(([id, event]) => {
     const name = { table: controlTables.keyring, key: keyringKey(id) };
     return event.index >= log.first || store.compactor.olderControls([name]).length > 0;
   });
   if (holding.length > 0)
     await purgeWraps(
-      clearing(runtime),
+      clearing(replica),
       holding.map(([id]) => id),
     );
 }
 
 /** Keys whose latest events are rewraps, at least one of which removed a wrap. */
-function keysWithRemovedWraps({
-  deps: { state },
-}: GroupRuntime): ReadonlyMap<number, ControlEvent> {
+function keysWithRemovedWraps({ control }: Replica): ReadonlyMap<number, ControlEvent> {
   const taken = new Map<number, ControlEvent>();
-  for (const event of state.history.events.values()) {
+  for (const event of control.history.events.values()) {
     if (event.kind !== "rewrap") taken.delete(event.keyId);
     else if (removedWrap(event.detail)) taken.set(event.keyId, event);
   }

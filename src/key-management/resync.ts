@@ -1,17 +1,17 @@
 /**
- * Compares the sidecar on disk with the keyring of the serving node, lists the differences, and
- * repairs them on request. The keyring in memory wins, because each of its entries was
- * authenticated. A sidecar that is newer than the log is kept, and the repair is refused.
- * docs/formats/sidecar.md.
+ * Compares the keyring file on disk with the keyring of the serving node, lists the differences,
+ * and repairs them on request. The keyring in memory wins, because each of its entries was
+ * authenticated. A keyring file that is newer than the log is kept, and the repair is refused.
+ * docs/formats/keyring-file.md.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
-import type { SidecarDocument } from "../control/document.ts";
+import type { KeyringFileDocument } from "../control/document.ts";
 import { documentOf } from "../control/keyring-file.ts";
 import { sameDocument } from "../control/keyring-file-compare.ts";
 import type { ResyncReport } from "../replica/api/key-api.ts";
 import type { PendingRequest } from "../replica/keystate/request-log.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 
 interface Step {
   readonly text: string;
@@ -25,30 +25,30 @@ const file = "encryption/keys.json";
  * @throws SIDECAR_NEWER: nothing was changed; KEK_* for a key that does not open;
  *   KEY_OPERATION_UNAVAILABLE while an entry's effects are being made durable.
  */
-export function resync(runtime: GroupRuntime, note: PendingRequest | null): Promise<ResyncReport> {
-  return runtime.node.keyTurns.run(async () => {
-    if (runtime.executor.effectsPending)
+export function resync(replica: Replica, note: PendingRequest | null): Promise<ResyncReport> {
+  return replica.node.keyTurns.run(async () => {
+    if (replica.executor.effectsPending)
       throw new StrongroomError("KEY_OPERATION_UNAVAILABLE", "another key change is running");
-    const steps = stepsOf(runtime);
+    const steps = stepsOf(replica);
     if (note !== null) for (const { mend } of steps) await mend();
-    if (note !== null && steps.length > 0) await remember(runtime, note);
+    if (note !== null && steps.length > 0) await remember(replica, note);
     return { steps: steps.map(({ text }) => text), done: note !== null };
   });
 }
 
 /** Stores the request. After a failure the repeated request finds nothing to repair. */
-async function remember({ flusher, applier }: GroupRuntime, note: PendingRequest): Promise<void> {
+async function remember({ flusher, applier }: Replica, note: PendingRequest): Promise<void> {
   if (applier.haltedBy !== null) return;
   note.add();
   await flusher.flush().catch(() => note.drop());
 }
 
-function stepsOf(runtime: GroupRuntime): Step[] {
-  const { keystore, keeper } = runtime.node;
-  const { state } = runtime.deps;
-  const { executor } = runtime;
+function stepsOf(replica: Replica): Step[] {
+  const { keystore, keeper } = replica.node;
+  const { control } = replica;
+  const { executor } = replica;
   const steps: Step[] = [];
-  for (const { id, state: of } of state.keys.values()) {
+  for (const { id, state: of } of control.keys.values()) {
     if (of !== "retired" && !keystore.has(id))
       steps.push({ text: `open key ${id} with a KEK`, mend: () => executor.unwrapMissing() });
     if (of === "retired" && keystore.has(id))
@@ -57,18 +57,18 @@ function stepsOf(runtime: GroupRuntime): Step[] {
         mend: () => void keystore.drop(id),
       });
   }
-  const wanted = wantedDocument(runtime);
-  const why = whyReplace(runtime, wanted);
+  const wanted = wantedDocument(replica);
+  const why = whyReplace(replica, wanted);
   if (why !== null)
     steps.push({ text: `rebuild ${file}: ${why}`, mend: () => keeper.write(wanted) });
   return steps;
 }
 
 /** The correct content of the file: the applied keyring with this node's epochs. */
-function wantedDocument({ deps: { state }, node }: GroupRuntime): SidecarDocument {
+function wantedDocument({ control, node }: Replica): KeyringFileDocument {
   const { keeper, identity } = node;
   const raw = keeper.document.clear?.raw ?? null;
-  const document = documentOf(state, identity.id, (id) => keeper.epochOf(id), raw);
+  const document = documentOf(control, identity.id, (id) => keeper.epochOf(id), raw);
   return document ?? keeper.document;
 }
 
@@ -76,8 +76,8 @@ function wantedDocument({ deps: { state }, node }: GroupRuntime): SidecarDocumen
  * @returns the reason to write the file again; null if it is correct.
  * @throws SIDECAR_NEWER.
  */
-function whyReplace({ node: { keeper } }: GroupRuntime, wanted: SidecarDocument): string | null {
-  let found: SidecarDocument | null;
+function whyReplace({ node: { keeper } }: Replica, wanted: KeyringFileDocument): string | null {
+  let found: KeyringFileDocument | null;
   try {
     found = keeper.reread();
   } catch (error) {

@@ -1,8 +1,8 @@
 /**
  * Retires a key: fence it, prove that it is unused, destroy it. After the retire entry every wrap
- * of the key is removed from sidecar, control records and log, its rows leave the registry, and the
- * key is zeroed in memory. The entry cannot be undone, so all remaining data is counted before it.
- * If the node stops before old files are purged, the next start completes the purge.
+ * of the key is removed from keyring file, control records and log, its rows leave the registry,
+ * and the key is zeroed in memory. The entry cannot be undone, so all remaining data is counted
+ * before it. If the node stops before old files are purged, the next start completes the purge.
  * docs/operations.
  * @module
  */
@@ -13,24 +13,24 @@ import type { KeyRow } from "../control/state.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
 import { type ClearingDeps, purgeLog, purgeWraps } from "../replica/keystate/purge.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { flushMembers, needUnusedByMembers } from "./members.ts";
-import { doneBefore, type KeyOperation } from "./operation.ts";
+import { doneBefore, type KeyRequests } from "./operation.ts";
 
 /** Long, because the operation copies old segments and empties the log. */
 const retireMsMax = 600_000;
 
 /** KeyOperations.fence. No later entry and no new incarnation may use the key. */
-export function fence(work: KeyOperation, request: RequestId, keyId: number): Promise<Applied> {
-  return work.mutate(request, doneBefore("fence", keyId), (id) => {
-    checkRetirable(work.runtime, keyId);
-    return fenceNow(work, id, keyId);
+export function fence(requests: KeyRequests, request: RequestId, keyId: number): Promise<Applied> {
+  return requests.mutate(request, doneBefore("fence", keyId), (id) => {
+    checkRetirable(requests.replica, keyId);
+    return fenceNow(requests, id, keyId);
   });
 }
 
-function fenceNow(work: KeyOperation, request: Buffer, keyId: number): Promise<Applied> {
-  return work.entry({
-    stamp: work.stamp(request),
+function fenceNow(requests: KeyRequests, request: Buffer, keyId: number): Promise<Applied> {
+  return requests.entry({
+    stamp: requests.stamp(request),
     make: (stamp) => proposeChange({ kind: "fence", keyId: keyId as KeyRow["id"] }, stamp),
   });
 }
@@ -41,57 +41,56 @@ function fenceNow(work: KeyOperation, request: Buffer, keyId: number): Promise<A
  *   key; CLEARING_INCOMPLETE: the key is retired, and the repeated request purges the rest.
  */
 export async function retire(
-  work: KeyOperation,
+  requests: KeyRequests,
   request: RequestId,
   keyId: number,
 ): Promise<Applied> {
-  const { runtime } = work;
-  const applied = await work.mutate(
+  const { replica } = requests;
+  const applied = await requests.mutate(
     request,
     doneBefore("retire", keyId),
     async (id) => {
-      const row = checkRetirable(runtime, keyId);
-      if (row.state !== "retired") await prepare(work, id, row);
-      const retired = await work.entry({
-        stamp: work.stamp(id),
+      const row = checkRetirable(replica, keyId);
+      if (row.state !== "retired") await prepare(requests, id, row);
+      const retired = await requests.entry({
+        stamp: requests.stamp(id),
         make: (stamp) => proposeChange({ kind: "retire", keyId: row.id }, stamp),
-        accepted: () => runtime.deps.session.dropOpeners(),
+        accepted: () => replica.session.dropOpeners(),
       });
-      await purgeWraps(clearing(runtime), [keyId]);
+      await purgeWraps(clearing(replica), [keyId]);
       return retired;
     },
     retireMsMax,
   );
-  if (!applied.changed) await work.exclusive(() => purgeRetiredKeys(runtime), retireMsMax);
+  if (!applied.changed) await requests.exclusive(() => purgeRetiredKeys(replica), retireMsMax);
   return applied;
 }
 
-function checkRetirable({ deps: { state } }: GroupRuntime, keyId: number): KeyRow {
-  const row = state.keys.get(keyId);
+function checkRetirable({ control }: Replica, keyId: number): KeyRow {
+  const row = control.keys.get(keyId);
   if (row === undefined) throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${keyId}`);
   if (row.state === "active") throw new StrongroomError("CONTROL_KEY_ACTIVE", `key ${keyId}`);
   return row;
 }
 
 /** Flushes and purges the log, checks that nothing is left under the key, and fences it. */
-async function prepare(work: KeyOperation, request: Buffer, row: KeyRow): Promise<void> {
-  const { runtime } = work;
+async function prepare(requests: KeyRequests, request: Buffer, row: KeyRow): Promise<void> {
+  const { replica } = requests;
   if (row.activated === 0 && row.state === "decrypt-only")
     throw new StrongroomError("KEY_IN_USE", `key ${row.id} belongs to a running rotation`);
-  await runtime.flusher.flush();
-  if (row.purpose === "log") await purgeLog(clearing(runtime));
-  await needNothingLeft(runtime, row.id);
+  await replica.flusher.flush();
+  if (row.purpose === "log") await purgeLog(clearing(replica));
+  await needNothingLeft(replica, row.id);
   if (row.state === "fenced") return;
-  await fenceNow(work, work.stepOf(request, "fence"), row.id);
-  await needNothingLeft(runtime, row.id);
+  await fenceNow(requests, requests.stepOf(request, "fence"), row.id);
+  await needNothingLeft(replica, row.id);
 }
 
 /** @throws KEY_IN_USE. */
-async function needNothingLeft(runtime: GroupRuntime, keyId: number): Promise<void> {
-  const { deps } = runtime;
-  const left = (await evidenceOf(deps, keyId)).surfaces.filter(({ count }) => count > 0);
+async function needNothingLeft(replica: Replica, keyId: number): Promise<void> {
+  const left = (await evidenceOf(replica, keyId)).surfaces.filter(({ count }) => count > 0);
   if (left.length === 0) {
-    await needUnusedByMembers(runtime, keyId);
+    await needUnusedByMembers(replica, keyId);
     return;
   }
   const told = left.map(({ surface, count, bytes, files }) => {
@@ -102,29 +101,29 @@ async function needNothingLeft(runtime: GroupRuntime, keyId: number): Promise<vo
 }
 
 /** Completes an interrupted purge: removes wraps of retired keys from older files. */
-export async function purgeRetiredKeys(runtime: GroupRuntime): Promise<void> {
-  const { state, store } = runtime.deps;
-  const retired = [...state.keys.values()].filter((row) => row.state === "retired");
+export async function purgeRetiredKeys(replica: Replica): Promise<void> {
+  const { control, store } = replica;
+  const retired = [...control.keys.values()].filter((row) => row.state === "retired");
   if (retired.length === 0) return;
-  await runtime.flusher.flush();
+  await replica.flusher.flush();
   const holding = retired.filter((row) => {
     const name = { table: controlTables.keyring, key: keyringKey(row.id) };
     return store.compactor.olderControls([name]).length > 0;
   });
   if (holding.length > 0)
     await purgeWraps(
-      clearing(runtime),
+      clearing(replica),
       holding.map((row) => row.id),
     );
 }
 
-export function clearing(runtime: GroupRuntime): ClearingDeps {
-  const { scheduler } = runtime.node;
-  const { store, log } = runtime.deps;
+export function clearing(replica: Replica): ClearingDeps {
+  const { scheduler } = replica.node;
+  const { store, log } = replica;
   const flush = async (): Promise<void> => {
-    await runtime.flusher.flush();
+    await replica.flusher.flush();
     // A shared log keeps the entries that another node does not have in its store.
-    await flushMembers(runtime);
+    await flushMembers(replica);
   };
-  return { store, log, scheduler, flush, ...runtime.logClearing };
+  return { store, log, scheduler, flush, ...replica.logClearing };
 }

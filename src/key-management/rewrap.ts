@@ -17,7 +17,7 @@ import { type Wrap, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { whyNotOpen } from "./kek-watch.ts";
 import { needKekAtMembers } from "./members.ts";
-import { doneBefore, type KeyOperation } from "./operation.ts";
+import { doneBefore, type KeyRequests } from "./operation.ts";
 import { purgeRemovedWraps } from "./removed-wraps.ts";
 
 /** Long, because rewrapping calls KEK services for every key, and the purge copies old segments. */
@@ -29,10 +29,10 @@ type WithKek = Applied & { readonly kekId: string };
 type Rewrap = (row: KeyRow) => Promise<readonly Wrap[] | null>;
 
 export class Rewrapping {
-  private readonly work: KeyOperation;
+  private readonly requests: KeyRequests;
 
-  constructor(work: KeyOperation) {
-    this.work = work;
+  constructor(requests: KeyRequests) {
+    this.requests = requests;
   }
 
   /** KeyOperations.addKek. */
@@ -68,8 +68,8 @@ export class Rewrapping {
    * @throws KEY_LAST_WRAP, KEK_NOT_IN_USE.
    */
   async remove(request: RequestId, kekId: string): Promise<Applied> {
-    const { work } = this;
-    const applied = await work.mutate(
+    const { requests } = this;
+    const applied = await requests.mutate(
       request,
       doneBefore("rewrap"),
       async (id) => {
@@ -78,8 +78,8 @@ export class Rewrapping {
         const rewrapped = await this.rewrap(id, async (row) =>
           names(row, kekId) ? without(row, kekId) : null,
         );
-        work.runtime.node.kekSet.remove(kekId);
-        await purgeRemovedWraps(work.runtime);
+        requests.replica.node.kekSet.remove(kekId);
+        await purgeRemovedWraps(requests.replica);
         return rewrapped;
       },
       rewrapMsMax,
@@ -89,8 +89,9 @@ export class Rewrapping {
 
   /** A repeated request completes an interrupted purge. */
   private async cleared<T extends Applied>(applied: T): Promise<T> {
-    const { work } = this;
-    if (!applied.changed) await work.exclusive(() => purgeRemovedWraps(work.runtime), rewrapMsMax);
+    const { requests } = this;
+    if (!applied.changed)
+      await requests.exclusive(() => purgeRemovedWraps(requests.replica), rewrapMsMax);
     return applied;
   }
 
@@ -101,8 +102,8 @@ export class Rewrapping {
     wanted: (kek: KekProvider) => Rewrap,
     goes: string | null = null,
   ): Promise<WithKek> {
-    const { kekSet } = this.work.runtime.node;
-    const applied = await this.work.mutate(
+    const { kekSet } = this.requests.replica.node;
+    const applied = await this.requests.mutate(
       request,
       (event) => ({ ...doneBefore("rewrap")(event), kekId: newestKek(event.detail) }),
       async (id) => {
@@ -114,7 +115,7 @@ export class Rewrapping {
           const done = await this.rewrap(id, wanted(kek));
           if (goes !== null && goes !== kek.id) kekSet.remove(goes);
           kekSet.put(kek);
-          await purgeRemovedWraps(this.work.runtime);
+          await purgeRemovedWraps(this.requests.replica);
           return { ...done, kekId: kek.id };
         } catch (error) {
           if (kekSet.of(kek.id) !== kek) kek.close();
@@ -127,20 +128,20 @@ export class Rewrapping {
   }
 
   private rows(): KeyRow[] {
-    const { keys } = this.work.runtime.deps.state;
+    const { keys } = this.requests.replica.control;
     return [...keys.values()].filter((row) => row.state !== "retired");
   }
 
   private needKnown(kekId: string): void {
-    const { kekSet } = this.work.runtime.node;
+    const { kekSet } = this.requests.replica.node;
     if (kekSet.of(kekId) === null && !this.rows().some((row) => names(row, kekId)))
       throw new StrongroomError("KEK_NOT_IN_USE", kekId);
   }
 
   /** Makes all new wraps before the first entry, so that a failing KEK changes nothing. */
   private async rewrap(request: Buffer, wanted: Rewrap): Promise<Applied> {
-    const { work } = this;
-    const { state } = work.runtime.deps;
+    const { requests } = this;
+    const { control } = requests.replica;
     const changes: { row: KeyRow; wraps: readonly Wrap[]; replaces: Buffer }[] = [];
     for (const row of this.rows()) {
       const wraps = await wanted(row);
@@ -151,14 +152,14 @@ export class Rewrapping {
           `at most ${wrapsPerKeyMax} KEKs are possible`,
         );
       const kekIds = wraps.map(({ kekId }) => kekId);
-      await needKekAtMembers(work.runtime, kekIds);
-      changes.push({ row, wraps, replaces: wrapsDigest(row.wraps, state.deps.sha256) });
+      await needKekAtMembers(requests.replica, kekIds);
+      changes.push({ row, wraps, replaces: wrapsDigest(row.wraps, control.deps.sha256) });
     }
-    let applied: Applied = { appliedIndex: state.keyringIndex, changed: false };
+    let applied: Applied = { appliedIndex: control.keyringIndex, changed: false };
     for (const [at, { row, wraps, replaces }] of changes.entries()) {
       const last = at === changes.length - 1;
-      applied = await work.entry({
-        stamp: work.stamp(last ? request : work.stepOf(request, `rewrap ${row.id}`)),
+      applied = await requests.entry({
+        stamp: requests.stamp(last ? request : requests.stepOf(request, `rewrap ${row.id}`)),
         make: (stamp) => proposeChange({ kind: "rewrap", keyId: row.id, replaces, wraps }, stamp),
       });
     }
@@ -167,15 +168,16 @@ export class Rewrapping {
 
   /** A verified wrap of the key by this KEK; null if the key already has one that opens. */
   private async wrapBy(row: KeyRow, kek: KekProvider): Promise<Wrap | null> {
-    if (names(row, kek.id) && (await whyNotOpen(this.work.runtime, row, kek)) === null) return null;
+    if (names(row, kek.id) && (await whyNotOpen(this.requests.replica, row, kek)) === null)
+      return null;
     return this.freshWrap(row, kek);
   }
 
   /** @returns a verified wrap. */
   private async freshWrap(row: KeyRow, kek: KekProvider): Promise<Wrap> {
-    const { keystore } = this.work.runtime.node;
-    const { state } = this.work.runtime.deps;
-    const { cluster } = state;
+    const { keystore } = this.requests.replica.node;
+    const { control } = this.requests.replica;
+    const { cluster } = control;
     if (cluster === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
     const wraps = await keystore.lend(row.id, (raw) =>
       wrapDek({ keyId: row.id, purpose: row.purpose, raw }, cluster, [kek]),
@@ -185,9 +187,9 @@ export class Rewrapping {
 
   /** @throws KEY_LAST_WRAP unless another KEK has just opened the key. */
   private async needAnother(row: KeyRow, kekId: string): Promise<void> {
-    const { runtime } = this.work;
-    for (const kek of runtime.node.kekSet.keks)
-      if (kek.id !== kekId && (await whyNotOpen(runtime, row, kek)) === null) return;
+    const { replica } = this.requests;
+    for (const kek of replica.node.kekSet.keks)
+      if (kek.id !== kekId && (await whyNotOpen(replica, row, kek)) === null) return;
     throw new StrongroomError("KEY_LAST_WRAP", `key ${row.id}, kek ${kekId}`);
   }
 }

@@ -17,16 +17,16 @@ import type { KeyRow } from "../control/state.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { needHeld } from "./members.ts";
-import { doneBefore, type KeyOperation, reused } from "./operation.ts";
+import { doneBefore, type KeyRequests, reused } from "./operation.ts";
 
 export type RotatedPurpose = "storage" | "log";
 export type Rotated = Applied & { readonly keyId: number };
 
 export class Rotation {
-  private readonly work: KeyOperation;
+  private readonly requests: KeyRequests;
 
-  constructor(work: KeyOperation) {
-    this.work = work;
+  constructor(requests: KeyRequests) {
+    this.requests = requests;
   }
 
   /** KeyOperations.rotate. */
@@ -36,7 +36,7 @@ export class Rotation {
     ifActive: number,
     without: readonly string[],
   ): Promise<Rotated> {
-    return this.work.mutate(
+    return this.requests.mutate(
       request,
       (event) => this.known(event, purpose),
       (id) => this.once(id, purpose, ifActive, without),
@@ -48,20 +48,20 @@ export class Rotation {
    * the same request id from the same reason and key, so that the rotation is done once.
    */
   because(reason: string, purpose: RotatedPurpose): Promise<Rotated> {
-    return this.work.exclusive(async () => {
+    return this.requests.exclusive(async () => {
       const active = this.activeId(purpose);
-      const request = this.work.derived("rotate", reason, purpose, active);
-      const event = this.work.runtime.deps.state.history.find(request);
+      const request = this.requests.derived("rotate", reason, purpose, active);
+      const event = this.requests.replica.control.history.find(request);
       if (event !== null) return this.known(event, purpose);
       const rotated = await this.once(request, purpose, active);
       const detail = { keyId: rotated.keyId, purpose, reason };
-      this.work.runtime.node.audit.note({ event: "keys", what: "rotate", detail });
+      this.requests.replica.node.audit.note({ event: "keys", what: "rotate", detail });
       return rotated;
     });
   }
 
   private activeId(purpose: RotatedPurpose): number {
-    const active = this.work.runtime.deps.state.active(purpose);
+    const active = this.requests.replica.control.active(purpose);
     if (active === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
     return active.id;
   }
@@ -77,15 +77,15 @@ export class Rotation {
     ifActive: number,
     without: readonly string[] = [],
   ): Promise<Rotated> {
-    const { state } = this.work.runtime.deps;
-    const active = state.keys.get(this.activeId(purpose));
+    const { control } = this.requests.replica;
+    const active = control.keys.get(this.activeId(purpose));
     assert(active !== undefined);
     if (ifActive !== 0 && active.id !== ifActive)
       return { keyId: active.id, appliedIndex: active.activated, changed: false };
     const kekIds = successorKeks(active, without);
     const keyId =
-      pendingRotation(state, purpose, kekIds) ?? (await this.add(request, purpose, kekIds));
-    await needHeld(this.work.runtime, keyId);
+      pendingRotation(control, purpose, kekIds) ?? (await this.add(request, purpose, kekIds));
+    await needHeld(this.requests.replica, keyId);
     return { keyId, ...(await this.activate(request, keyId)) };
   }
 
@@ -94,20 +94,20 @@ export class Rotation {
     purpose: RotatedPurpose,
     kekIds: readonly string[],
   ): Promise<KeyId> {
-    const { work } = this;
-    const { kekSet, random } = work.runtime.node;
-    const { state } = work.runtime.deps;
-    const { executor } = work.runtime;
+    const { requests } = this;
+    const { kekSet, random } = requests.replica.node;
+    const { control } = requests.replica;
+    const { executor } = requests.replica;
     // A missing key file may have come back since the start.
     if (kekIds.some((id) => kekSet.of(id) === null)) await kekSet.retry();
     const keks = kekIds.map((id) => kekSet.of(id) ?? refuseMissing(id, kekSet));
-    const plan = await planRotation(state, purpose, keks, random).catch(tellNeeded);
+    const plan = await planRotation(control, purpose, keks, random).catch(tellNeeded);
     executor.prepare(plan.keyId, plan.add.wraps, plan.dek.raw);
     try {
       // The step's id includes the key id. An earlier attempt of this request may have added a key
       // that was since fenced or activated by another rotation.
-      await work.entry({
-        stamp: work.stamp(work.stepOf(request, `add ${plan.keyId}`)),
+      await requests.entry({
+        stamp: requests.stamp(requests.stepOf(request, `add ${plan.keyId}`)),
         make: (stamp) => proposeChange(plan.add, stamp),
       });
     } finally {
@@ -117,22 +117,22 @@ export class Rotation {
   }
 
   private async activate(request: Buffer, keyId: KeyId): Promise<Applied> {
-    const { work } = this;
-    const { runtime } = work;
-    const { keeper, random } = runtime.node;
-    const { state, session, port, store } = runtime.deps;
-    const plan = planActivation(state, keeper.document, keyId, random);
+    const { requests } = this;
+    const { replica } = requests;
+    const { keeper, random } = replica.node;
+    const { control, session, storageKeys, store } = replica;
+    const plan = planActivation(control, keeper.document, keyId, random);
     await keeper.raiseEpochs(plan.epochs);
-    runtime.executor.planned(plan.registration.salt);
+    replica.executor.planned(plan.registration.salt);
     // Register before the entry: once it is applied, the store uses this key.
-    if (plan.session === null) port.registered(keyId, plan.registration.epoch);
-    const applied = await work.entry({
-      stamp: work.stamp(request),
+    if (plan.session === null) storageKeys.registered(keyId, plan.registration.epoch);
+    const applied = await requests.entry({
+      stamp: requests.stamp(request),
       make: (stamp) => proposeChange(plan.activate, stamp),
       accepted: () => {
         if (plan.session === null) return;
         session.enter(plan.session);
-        runtime.proposer.restart();
+        replica.proposer.restart();
       },
     });
     if (plan.session === null) await store.rotate();

@@ -11,7 +11,7 @@ import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { markIncoming } from "../replica/api/data-directory.ts";
 import type { Applied } from "../replica/api/key-api.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { appliedByMembers } from "./members.ts";
 
 /**
@@ -20,25 +20,25 @@ import { appliedByMembers } from "./members.ts";
  * @throws KEY_SKIP_REFUSED, KEY_NODE_DOWN, PEER_UNREACHABLE, LOG_UNREACHABLE.
  */
 export async function skipInCluster(
-  runtime: GroupRuntime,
+  replica: Replica,
   index: number,
   reason: string,
 ): Promise<Applied> {
-  const { disk, options, alarm } = runtime.node;
-  const { cluster } = runtime.deps;
+  const { disk, options, alarm } = replica.node;
+  const { cluster } = replica;
   assert(cluster !== null);
   const isAhead = (applied: readonly number[]): boolean => applied.some((at) => at >= index);
-  if (isAhead(await appliedByMembers(runtime, false))) {
+  if (isAhead(await appliedByMembers(replica, false))) {
     markIncoming(disk, options.dataDir);
     alarm("entry-skipped", `entry ${index}, by copying another node: ${reason}`);
   } else {
     if (
-      isAhead(await appliedByMembers(runtime, true)) ||
+      isAhead(await appliedByMembers(replica, true)) ||
       !(await cluster.discard(index as LogIndex))
     )
       throw new StrongroomError("KEY_SKIP_REFUSED", "the log has changed: repeat the command");
     alarm("entry-skipped", `entry ${index} and all later ones: ${reason}`);
   }
-  await runtime.reopen();
+  await replica.reopen();
   return { appliedIndex: index, changed: true };
 }

@@ -21,8 +21,8 @@ import {
 import type { Stamp } from "../formats/codec/stamp.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { endOldWaits } from "../replica/old-waits.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
-import { doneBefore, type KeyOperation, requestBytesOf } from "./operation.ts";
+import type { Replica } from "../replica/replica.ts";
+import { doneBefore, type KeyRequests, requestBytesOf } from "./operation.ts";
 import { skipInCluster } from "./skip-in-cluster.ts";
 
 /**
@@ -31,34 +31,34 @@ import { skipInCluster } from "./skip-in-cluster.ts";
  *   halts the node again.
  */
 export async function skip(
-  work: KeyOperation,
+  requests: KeyRequests,
   request: RequestId,
   index: number,
   reason: string,
 ): Promise<Applied> {
   const id = requestBytesOf(request);
-  const { runtime } = work;
-  if (runtime.deps.cluster !== null) {
-    needHaltedAt(runtime, index);
-    return skipInCluster(runtime, index, reason);
+  const { replica } = requests;
+  if (replica.cluster !== null) {
+    needHaltedAt(replica, index);
+    return skipInCluster(replica, index, reason);
   }
-  return work.exclusive(async () => {
-    const event = runtime.deps.state.history.find(id);
+  return requests.exclusive(async () => {
+    const event = replica.control.history.find(id);
     if (event !== null) return doneBefore("skip")(event);
-    const { awaited } = work;
+    const { awaited } = requests;
     if (awaited?.request.equals(id) === true && awaited.index === index)
       return { appliedIndex: awaited.appliedIndex, changed: false };
-    const load = checkSkip(runtime, index, reason);
+    const incarnation = checkSkip(replica, index, reason);
     if (awaited?.index === index)
       throw new StrongroomError(
         "KEY_SKIP_REFUSED",
         "this entry is already skipped: restart the node",
       );
-    const at = await append(runtime, load, index, reason, work.stamp(id));
-    if (!canGoOn(runtime)) {
-      work.awaited = { request: id, index, appliedIndex: at };
-      runtime.node.alarm("restart-needed", "the next start skips the entry");
-    } else await goOn(runtime);
+    const at = await append(replica, incarnation, index, reason, requests.stamp(id));
+    if (!canGoOn(replica)) {
+      requests.awaited = { request: id, index, appliedIndex: at };
+      replica.node.alarm("restart-needed", "the next start skips the entry");
+    } else await goOn(replica);
     return { appliedIndex: at, changed: true };
   });
 }
@@ -67,20 +67,20 @@ function refuse(why: string): never {
   throw new StrongroomError("KEY_SKIP_REFUSED", why);
 }
 
-function needHaltedAt({ applier }: GroupRuntime, index: number): void {
+function needHaltedAt({ applier }: Replica, index: number): void {
   if (applier.haltedBy === null) refuse("the node has not halted");
   if (applier.haltedAt === 0) refuse("the node did not halt at a log entry");
   if (index !== applier.haltedAt) refuse(`the node halted at entry ${applier.haltedAt}`);
 }
 
-function checkSkip(runtime: GroupRuntime, index: number, reason: string): Incarnation {
-  const { node, deps } = runtime;
+function checkSkip(replica: Replica, index: number, reason: string): Incarnation {
+  const { node, control } = replica;
   const bytes = Buffer.byteLength(reason, "utf8");
   if (bytes === 0 || bytes > reasonBytesMax)
     refuse(`the reason must have 1 to ${reasonBytesMax} bytes`);
-  needHaltedAt(runtime, index);
-  const load = deps.state.current.get(node.identity.fullNodeId);
-  return load ?? refuse("the node is not registered as a writer");
+  needHaltedAt(replica, index);
+  const incarnation = control.current.get(node.identity.fullNodeId);
+  return incarnation ?? refuse("the node is not registered as a writer");
 }
 
 /**
@@ -88,33 +88,33 @@ function checkSkip(runtime: GroupRuntime, index: number, reason: string): Incarn
  * @returns its index.
  */
 async function append(
-  runtime: GroupRuntime,
-  load: Incarnation,
+  replica: Replica,
+  incarnation: Incarnation,
   index: number,
   reason: string,
   stamp: Stamp,
 ): Promise<number> {
-  const { macs, keeper } = runtime.node;
-  const { state, place, log } = runtime.deps;
-  const { sha256 } = state.deps;
+  const { macs, keeper } = replica.node;
+  const { control, place, log } = replica;
+  const { sha256 } = control.deps;
   let digest: Buffer = Buffer.alloc(0);
   let next: Uint8Array = noLogDigest;
   let previous: Uint8Array = noLogDigest;
-  let seq = load.lastSeq;
+  let seq = incarnation.lastSeq;
   for await (const { index: at, entry } of log.follow(index as LogIndex, log.last)) {
     const header = entryHeaderIn(entry);
     if (at === index + 1 && header !== null) next = Buffer.from(header.previous);
     previous = logDigestOf(entry, sha256);
     // If no entry follows the skipped one, the skip entry is the next entry.
     if (at === index) [digest, next] = [sha256(entry), previous];
-    if (header?.session === load.session && header.seq === seq + 1) seq++;
+    if (header?.session === incarnation.session && header.seq === seq + 1) seq++;
   }
-  const header = { keyId: 0, session: load.session, seq: seq + 1, previous };
+  const header = { keyId: 0, session: incarnation.session, seq: seq + 1, previous };
   const proposal = proposeChange({ kind: "skip", index, digest, next, reason }, stamp);
   const { cluster } = keeper.document;
-  const { session } = load;
+  const { session } = incarnation;
   const at = { cluster, group: place.group, session, seq: seq + 1, previous };
-  const payload = payloadOf(proposal, at, state, macs);
+  const payload = payloadOf(proposal, at, control, macs);
   const entry = Buffer.alloc(entryHeaderBytes + payload.length);
   writeEntryHeader(entry, 0, header);
   payload.copy(entry, entryHeaderBytes);
@@ -124,17 +124,17 @@ async function append(
 }
 
 /** False if the entry was applied partly, or if this start has no session of its own yet. */
-function canGoOn({ machine, executor, deps }: GroupRuntime): boolean {
-  return !machine.midEntry && deps.session.session !== 0n && !executor.effectsPending;
+function canGoOn({ machine, executor, session }: Replica): boolean {
+  return !machine.midEntry && session.session !== 0n && !executor.effectsPending;
 }
 
-async function goOn(runtime: GroupRuntime): Promise<void> {
-  const { applier, proposer, engine } = runtime;
+async function goOn(replica: Replica): Promise<void> {
+  const { applier, proposer, engine } = replica;
   await proposer.drained();
   await applier.resume();
   proposer.restart();
   proposer.refuse(null);
-  const ended = endOldWaits(runtime);
+  const ended = endOldWaits(replica);
   engine.progressed();
   await ended;
 }

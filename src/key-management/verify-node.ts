@@ -18,7 +18,7 @@ import {
   noLogDigest,
   readEntryHeader,
 } from "../formats/codec/log-entry.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 
 export interface VerifyFinding {
   /** A code of the error table. */
@@ -50,12 +50,15 @@ const findingsMax = 100;
 const reportMs = 250;
 const sliceBytes = 256 * 1024;
 
-type VerifyRuntime = Pick<GroupRuntime, "node" | "deps" | "machine">;
+type VerifiedReplica = Pick<
+  Replica,
+  "node" | "store" | "log" | "control" | "session" | "place" | "machine"
+>;
 
 type Steps = Generator<number> | AsyncGenerator<number>;
 
 class Verification {
-  private readonly runtime: VerifyRuntime;
+  private readonly replica: VerifiedReplica;
   private readonly bytesPerSecond: number;
   private readonly startedMs: number;
   private reportedMs: number;
@@ -71,15 +74,15 @@ class Verification {
   /** Digest of the log up to an entry that this node has applied: nobody can exchange the log. */
   private applied = { index: 0, digest: noLogDigest };
 
-  constructor(runtime: VerifyRuntime, bytesPerSecond: number) {
-    this.runtime = runtime;
+  constructor(replica: VerifiedReplica, bytesPerSecond: number) {
+    this.replica = replica;
     this.bytesPerSecond = bytesPerSecond === 0 ? bytesPerSecondDefault : bytesPerSecond;
-    this.startedMs = runtime.node.clock.monotonicMs();
+    this.startedMs = replica.node.clock.monotonicMs();
     this.reportedMs = this.startedMs;
   }
 
   async *run(): AsyncGenerator<VerifyProgress> {
-    const { store, log } = this.runtime.deps;
+    const { store, log } = this.replica;
     await store.rotate();
     this.bytesTotal = store.stats().bytes + log.bytes;
     yield this.progress();
@@ -100,7 +103,7 @@ class Verification {
 
   /** Runs `steps` at the permitted speed. Each step yields the number of bytes that it read. */
   private async *paced(steps: Steps): AsyncGenerator<VerifyProgress> {
-    const { clock, scheduler } = this.runtime.node;
+    const { clock, scheduler } = this.replica.node;
     try {
       for await (const bytes of steps) {
         this.bytes += bytes;
@@ -126,7 +129,7 @@ class Verification {
   }
 
   private *store(): Generator<number> {
-    const { store } = this.runtime.deps;
+    const { store } = this.replica;
     const seen = new Set<number>();
     // The second round covers segments that the compactor wrote during the first one.
     for (let round = 0; round < 2; round++)
@@ -149,8 +152,8 @@ class Verification {
   }
 
   private async *log(): AsyncGenerator<number> {
-    const { log, state } = this.runtime.deps;
-    this.applied = { index: this.runtime.machine.appliedIndex, digest: state.logDigest };
+    const { log, control } = this.replica;
+    this.applied = { index: this.replica.machine.appliedIndex, digest: control.logDigest };
     let [read, next] = [0, log.first as number];
     try {
       for await (const { index, entry } of log.follow(log.first, log.last)) {
@@ -174,7 +177,7 @@ class Verification {
   private entry(index: number, entry: Buffer): void {
     const header = readEntryHeader(entry);
     const broken = this.logDigest !== null && !equalBytes(this.logDigest, header.previous);
-    this.logDigest = logDigestOf(entry, this.runtime.deps.state.deps.sha256);
+    this.logDigest = logDigestOf(entry, this.replica.control.deps.sha256);
     const { applied } = this;
     const exchanged = index === applied.index && !equalBytes(this.logDigest, applied.digest);
     if (broken || exchanged) throw new StrongroomError("LOG_HISTORY_BROKEN", `log entry ${index}`);
@@ -184,10 +187,10 @@ class Verification {
       this.entries++;
       return;
     }
-    const { session, state } = this.runtime.deps;
+    const { session, control } = this.replica;
     // The entry was applied, and its session with its salt was removed. It can no longer be opened,
     // and no start needs it.
-    if (!state.sessions.has(header.session)) return;
+    if (!control.sessions.has(header.session)) return;
     const copy = Buffer.from(entry);
     try {
       session.open(header, copy);
@@ -198,9 +201,9 @@ class Verification {
   }
 
   private checkMac(index: number, code: ControlOpcode, header: EntryHeader, entry: Buffer): void {
-    const { macs } = this.runtime.node;
-    const { state, place } = this.runtime.deps;
-    if (!state.bootstrapped || index < state.bootstrapIndex) return;
+    const { macs } = this.replica.node;
+    const { control, place } = this.replica;
+    if (!control.bootstrapped || index < control.bootstrapIndex) return;
     const trailer = splitTrailer(entry.subarray(entryHeaderBytes + 1));
     if (trailer === null) throw new StrongroomError("FORMAT_TRUNCATED", `log entry ${index}`);
     if (verdictOn(place, { header, opcode: code }, trailer, verifierOf(macs)) === "invalid")
@@ -213,8 +216,8 @@ class Verification {
  * @throws STORE_* if the node can no longer write.
  */
 export function verifyNode(
-  runtime: VerifyRuntime,
+  replica: VerifiedReplica,
   bytesPerSecond: number,
 ): AsyncIterable<VerifyProgress> {
-  return new Verification(runtime, bytesPerSecond).run();
+  return new Verification(replica, bytesPerSecond).run();
 }

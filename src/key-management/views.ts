@@ -14,12 +14,12 @@ import type {
   WriterInfo,
 } from "../replica/api/key-api.ts";
 import { type KeyUsageOf, usageOfAll } from "../replica/keystate/key-usage.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 
 const hex16 = (value: bigint): string => value.toString(16).padStart(16, "0");
 
-export function capabilityOf(runtime: GroupRuntime): Capability {
-  const { executor, node, deps } = runtime;
+export function capabilityOf(replica: Replica): Capability {
+  const { executor, node, control } = replica;
   const { keeper, kekSet, primitives, identity } = node;
   const { document } = keeper;
   const localEpochs: Record<string, number> = {};
@@ -27,7 +27,7 @@ export function capabilityOf(runtime: GroupRuntime): Capability {
     if (localEpoch > 0) localEpochs[String(id)] = localEpoch;
   return {
     encryptionCapable: true,
-    encryption: deps.state.logCutover > 0 ? "on" : "off",
+    encryption: control.logCutover > 0 ? "on" : "off",
     kekConfigured: kekSet.keks.length > 0,
     sidecarPresent: keeper.exists,
     sidecarUsable: !executor.waiting,
@@ -38,46 +38,45 @@ export function capabilityOf(runtime: GroupRuntime): Capability {
   };
 }
 
-export function keyringOf(runtime: GroupRuntime): KeyringInfo {
-  const { deps, machine, applier, node } = runtime;
-  const { state, store } = deps;
+export function keyringOf(replica: Replica): KeyringInfo {
+  const { control, store, machine, applier, node } = replica;
   const { document } = node.keeper;
-  const active = (purpose: KeyPurpose): number => state.active(purpose)?.id ?? 0;
+  const active = (purpose: KeyPurpose): number => control.active(purpose)?.id ?? 0;
   const { haltedBy } = applier;
   return {
     clusterId: document.cluster.toString("hex"),
     nodeId: document.nodeId,
-    bootstrapped: state.bootstrapped,
+    bootstrapped: control.bootstrapped,
     active: { storage: active("storage"), log: active("log"), index: active("index") },
-    storageCutover: state.storageCutover,
-    logCutover: state.logCutover,
+    storageCutover: control.storageCutover,
+    logCutover: control.logCutover,
     appliedIndex: machine.appliedIndex,
     durableIndex: store.durable.appliedIndex,
-    keys: keysOf(runtime),
-    keks: runtime.node.kekSet.known(),
-    writers: [...state.writers.values()].map((row) => writerOf(runtime, row)),
-    rewrites: runtime.rewrites.all(),
-    state: haltedBy !== null ? "halted" : runtime.state === "stopping" ? "stopping" : "serving",
+    keys: keysOf(replica),
+    keks: replica.node.kekSet.known(),
+    writers: [...control.writers.values()].map((row) => writerOf(replica, row)),
+    rewrites: replica.rewrites.all(),
+    state: haltedBy !== null ? "halted" : replica.phase === "stopping" ? "stopping" : "serving",
     haltReason: applier.haltReason,
   };
 }
 
-function writerOf({ deps: { state } }: GroupRuntime, row: WriterRow): WriterInfo {
-  const load = state.loads.get(placeOf(row.dek, row.node16));
+function writerOf({ control }: Replica, row: WriterRow): WriterInfo {
+  const incarnation = control.incarnations.get(placeOf(row.dek, row.node16));
   return {
     keyId: row.dek,
     node16: row.node16,
     fullNodeId: hex16(row.fullNodeId),
     firstSeen: row.firstSeen,
     lastSeen: row.lastSeen,
-    session: load === undefined ? "" : hex16(load.session),
-    open: load?.open ?? false,
+    session: incarnation === undefined ? "" : hex16(incarnation.session),
+    open: incarnation?.open ?? false,
   };
 }
 
-function keysOf({ deps }: GroupRuntime): KeyInfo[] {
-  const usage = usageOfAll(deps);
-  const sealed = [...deps.state.keys.values()].map((key) => ({
+function keysOf(replica: Replica): KeyInfo[] {
+  const usage = usageOfAll(replica);
+  const sealed = [...replica.control.keys.values()].map((key) => ({
     id: key.id,
     purpose: key.purpose,
     state: key.state,
@@ -86,7 +85,7 @@ function keysOf({ deps }: GroupRuntime): KeyInfo[] {
     createdMs: key.createdMs,
     createdIndex: key.created,
     activatedIndex: key.activated,
-    writesLeft: writesLeft(deps, key),
+    writesLeft: writesLeft(replica, key),
   }));
   const clear = usage.get(0);
   const never = { createdMs: 0, createdIndex: 0, activatedIndex: 0, writesLeft: 0 };
@@ -97,7 +96,7 @@ function keysOf({ deps }: GroupRuntime): KeyInfo[] {
 }
 
 /** Writes left under the current subkey. Each session and each segment has its own subkey. */
-function writesLeft({ session }: GroupRuntime["deps"], key: KeyRow): number {
+function writesLeft({ session }: Replica, key: KeyRow): number {
   if (key.state !== "active" || key.purpose === "index") return 0;
   if (key.purpose === "storage") return envelopesMax;
   return session.keyId === key.id ? envelopesMax - session.sealed : envelopesMax;
@@ -111,8 +110,8 @@ function amountOf(usage: KeyUsageOf | undefined): { bytes: number; records: numb
 }
 
 /** Newest last. The proposer is a node name where that is known, otherwise the full node id. */
-export function historyOf({ node: { identity }, deps }: GroupRuntime): readonly KeyEvent[] {
-  return [...deps.state.history.events.values()].map((event) => ({
+export function historyOf({ node: { identity }, control }: Replica): readonly KeyEvent[] {
+  return [...control.history.events.values()].map((event) => ({
     index: event.index,
     timeMs: event.timeMs,
     proposer: event.proposer === identity.fullNodeId ? identity.id : hex16(event.proposer),

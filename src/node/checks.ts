@@ -1,6 +1,7 @@
 /**
- * Steps of a start that depend only on their arguments: when a sidecar may be rebuilt, whether log
- * and store belong together, restoring the store's rows, replaying the log, and closing everything.
+ * Steps of a start that depend only on their arguments: when a keyring file may be rebuilt, whether
+ * log and store belong together, restoring the store's rows, replaying the log, and closing
+ * everything.
  * @module
  */
 import type { LogIndex } from "../base/brand.ts";
@@ -10,7 +11,7 @@ import { controlTables } from "../control/records.ts";
 import { logDigestOf } from "../formats/codec/log-entry.ts";
 import { isDefect } from "../replica/apply/defect.ts";
 import { type LocalRow, readLocalRows } from "../replica/keystate/local-records.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { restoreRecord } from "../state/machine/records.ts";
 import type { LogEntry, ReplicatedLog } from "../storage/log/log.ts";
 
@@ -31,7 +32,7 @@ export async function closeAll(closers: Close[]): Promise<void> {
   if (failures.length > 0) throw failures[0];
 }
 
-/** Sidecar errors after which an operator may request a rebuild. */
+/** Keyring file errors after which an operator may request a rebuild. */
 const givenUp: readonly ErrorCode[] = [
   "SIDECAR_UNREADABLE",
   "SIDECAR_TAMPERED",
@@ -40,28 +41,24 @@ const givenUp: readonly ErrorCode[] = [
   "KEY_WRAP_DAMAGED",
 ];
 
-/** @returns the reason to rebuild the sidecar; null if the error refuses the start. */
-export function sidecarRebuildReason(error: unknown, asked: boolean): "older" | "asked" | null {
+/** @returns the reason to rebuild the keyring file; null if the error refuses the start. */
+export function keyringFileRebuildReason(error: unknown, asked: boolean): "older" | "asked" | null {
   if (isStrongroomError(error, "SIDECAR_OLDER")) return "older";
   return asked && isStrongroomError(error, ...givenUp) ? "asked" : null;
 }
 
 /** Restores the rows of state machine and node. The control state has its own already. */
-export function restoreRows(
-  runtime: GroupRuntime,
-  records: readonly LocalRow[],
-  nodeId: string,
-): void {
+export function restoreRows(replica: Replica, records: readonly LocalRow[], nodeId: string): void {
   const local = readLocalRows(records);
   // A snapshot contains the id of the node that sent it.
-  if (local.nodeId !== null && local.nodeId !== nodeId && runtime.deps.cluster === null)
+  if (local.nodeId !== null && local.nodeId !== nodeId && replica.cluster === null)
     throw new StrongroomError("SIDECAR_OTHER_NODE", `the store belongs to node ${local.nodeId}`);
-  runtime.nodeKnown = local.nodeId === nodeId;
-  runtime.rewrites.restore(local.rewrites);
-  runtime.requests.restore(local.requests);
+  replica.nodeKnown = local.nodeId === nodeId;
+  replica.rewrites.restore(local.rewrites);
+  replica.requests.restore(local.requests);
   const control = new Set<number>(Object.values(controlTables));
   for (const { table, value } of records)
-    if (!control.has(table)) restoreRecord(runtime.machine, table, value);
+    if (!control.has(table)) restoreRecord(replica.machine, table, value);
 }
 
 /** The entries of a log, as `ReplicatedLog` gives them, or read from its files. */
@@ -114,7 +111,7 @@ const ofEntries = [
 ] as const;
 
 /** Replays the log. False if an entry cannot be applied; the group is then halted at this entry. */
-export async function replayLog({ applier }: GroupRuntime): Promise<boolean> {
+export async function replayLog({ applier }: Replica): Promise<boolean> {
   try {
     await applier.follow();
     return true;

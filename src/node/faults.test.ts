@@ -232,15 +232,15 @@ test("faults: SCAN finds every key while a flush finishes and entries are reused
   await node.node.close();
 });
 
-test("faults: a rotation waits for disk space for the sidecar, a stop does not", async () => {
+test("faults: a rotation waits for disk space for the keyring file, a stop does not", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);
-  const sidecar = (path: string): boolean => path.includes("/encryption/");
-  disk.fail("create", "ENOSPC", 2, sidecar);
+  const keyringFile = (path: string): boolean => path.includes("/encryption/");
+  disk.fail("create", "ENOSPC", 2, keyringFile);
   await node.node.rotate("storage");
   expect(node.alarms.filter((alarm) => alarm.startsWith("disk-full")).length).toBe(2);
   expect(await node.run("set", "a", "1")).toBe("+OK\r\n");
-  disk.fail("create", "ENOSPC", 1000, sidecar);
+  disk.fail("create", "ENOSPC", 1000, keyringFile);
   const stuck = node.node.rotate("storage");
   const refused = expect(stuck).rejects.toMatchObject({ code: "NODE_STOPPING" });
   await until(() => node.alarms.filter((alarm) => alarm.startsWith("disk-full")).length > 2);
@@ -256,7 +256,7 @@ test("faults: a start that waits for disk space says so and can be stopped", asy
   const disk = new MemoryDisk();
   let stopping = false;
   let created = 0;
-  // The start first writes the sidecar, then writes it again with higher epochs.
+  // The start first writes the keyring file, then writes it again with higher epochs.
   disk.fail("create", "ENOSPC", 1000, (path) => path.endsWith("keys.json.tmp") && ++created > 2);
   const alarms: string[] = [];
   const alarm = (event: string, detail: string): void => {
@@ -276,13 +276,13 @@ test("faults: a start that waits for disk space says so and can be stopped", asy
 test("faults: a replay that waits for a KEK can be stopped", async () => {
   const disk = new MemoryDisk();
   const first = await openTestNode(disk, { flushIntervalMs: 3_600_000 });
-  const sidecar = disk.readFile("/data/encryption/keys.json");
+  const keyringFile = disk.readFile("/data/encryption/keys.json");
   await first.node.rotate("log");
   const crashed = disk.fork({ kind: "kept" });
   await first.node.close();
-  rewriteFile(crashed, "/data/encryption/keys.json", sidecar);
+  rewriteFile(crashed, "/data/encryption/keys.json", keyringFile);
   let unwrapped = 0;
-  // This KEK opens the three keys of the sidecar, then fails for the fourth key, in the log.
+  // This KEK opens the three keys of the keyring file, then fails for the fourth key, in the log.
   const openKek = async (spec: string): Promise<KekProvider> => {
     const kek = await openProvider(spec);
     const unwrap = (wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer> => {

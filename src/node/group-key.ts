@@ -4,15 +4,15 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
-import { activeKey, type SidecarDocument } from "../control/document.ts";
-import { decodeSidecar, verifySidecar } from "../control/keyring-file.ts";
+import { activeKey, type KeyringFileDocument } from "../control/document.ts";
+import { decodeKeyringFile, verifyKeyringFile } from "../control/keyring-file.ts";
 import { macSource } from "../control/macs.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import { unwrapInto } from "./key-material.ts";
 
 /** The index key never changes, not even when a database becomes encrypted. */
-function peerKey(keystore: Keystore, document: SidecarDocument): Buffer {
+function peerKey(keystore: Keystore, document: KeyringFileDocument): Buffer {
   return keystore.macKey(document.clear?.keyId ?? activeKey(document, "index"), "peers");
 }
 
@@ -28,9 +28,9 @@ export async function openGroupKey(node: NodeContext, group: number): Promise<Bu
   if (shared === null) throw new StrongroomError("PEER_UNREACHABLE", `group ${group} has no keys`);
   const keystore = new Keystore(primitives);
   try {
-    const read = decodeSidecar(shared);
+    const read = decodeKeyringFile(shared);
     await unwrapInto(keystore, read.document, kekSet);
-    return peerKey(keystore, verifySidecar(read, macSource(keystore, primitives)));
+    return peerKey(keystore, verifyKeyringFile(read, macSource(keystore, primitives)));
   } finally {
     keystore.close();
   }

@@ -4,7 +4,7 @@
 // entries to a new log, as the scripts in test/attacks do.
 import { expect, test } from "vitest";
 import type { GroupId } from "../base/brand.ts";
-import { readSidecar } from "../control/keeper.ts";
+import { readKeyringFile } from "../control/keeper.ts";
 import { bootstrapIn, controlOpcodes, encodeBootstrap, stampOf } from "../formats/codec/control.ts";
 import { entryHeaderBytes, logDigestOf } from "../formats/codec/log-entry.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
@@ -15,14 +15,16 @@ import { appendOne } from "../storage/log/suite.ts";
 import { entriesOf } from "../storage/log/testing/segments.ts";
 import { openTestNode } from "./testing/harness.ts";
 
-/** Keeps all entries in the log. The node has a name, so that it starts without its sidecar. */
+/**
+ * Keeps all entries in the log. The node has a name, so that it starts without its keyring file.
+ */
 const late = { flushIntervalMs: 1e9, flushBytes: 1 << 20, nodeId: "node-a" };
 
 function logOf(disk: MemoryDisk): SegmentLog {
   return openSegmentLog({
     disk,
     directory: "/data/log",
-    cluster: readSidecar(disk, "/data")?.document.cluster as never,
+    cluster: readKeyringFile(disk, "/data")?.document.cluster as never,
     group: 0 as GroupId,
     scheduler: systemScheduler,
   });
@@ -114,10 +116,10 @@ test("integrity: a log that begins with copied wraps is refused", async () => {
   const head = first.subarray(0, entryHeaderBytes);
   const tag = first.subarray(-36);
   const forged = Buffer.concat([head, Buffer.from([controlOpcodes.bootstrap]), body, tag]);
-  for (const keepsSidecar of [true, false]) {
+  for (const keepsKeyringFile of [true, false]) {
     const changed = await withLog(disk, [forged]);
     for (const name of changed.list("/data/store")) changed.unlink(`/data/store/${name}`);
-    if (!keepsSidecar) changed.unlink("/data/encryption/keys.json");
+    if (!keepsKeyringFile) changed.unlink("/data/encryption/keys.json");
     expect(await valueIn(changed)).toMatch(/^(LOG_ENTRY_FORGED|STORE_\w+)$/);
   }
 });

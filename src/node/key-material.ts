@@ -1,7 +1,7 @@
 /**
- * The first half of a start: lock, sidecar, KEKs, keys. It changes no data, and creates only the
- * lock and the sidecar of a new directory. Each refusal has its own error code. `verify` uses it,
- * too.
+ * The first half of a start: lock, keyring file, KEKs, keys. It changes no data, and creates only
+ * the lock and the keyring file of a new directory. Each refusal has its own error code. `verify`
+ * uses it, too.
  * @module
  */
 import { dirname, resolve } from "node:path";
@@ -10,10 +10,10 @@ import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock, Random } from "../base/ports.ts";
 import { keyringBytes, withEpochs, withoutEpochs } from "../cluster/keyring.ts";
 import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import type { SidecarDocument } from "../control/document.ts";
+import type { KeyringFileDocument } from "../control/document.ts";
 import { checkFlag, planStart, probeDirectorySync } from "../control/guards.ts";
-import { readSidecar, SidecarKeeper, sidecarFolder } from "../control/keeper.ts";
-import { decodeSidecar, verifySidecar } from "../control/keyring-file.ts";
+import { KeyringFileKeeper, keyringFileFolder, readKeyringFile } from "../control/keeper.ts";
+import { decodeKeyringFile, verifyKeyringFile } from "../control/keyring-file.ts";
 import { type MacSource, macSource } from "../control/macs.ts";
 import { type FirstKeys, planClearStart, planFirstKeys } from "../control/planning.ts";
 import { checkCluster } from "../control/reconcile.ts";
@@ -52,19 +52,19 @@ export interface KeyMaterialDeps {
 }
 
 export interface KeyMaterial {
-  readonly document: SidecarDocument;
-  readonly keeper: SidecarKeeper;
+  readonly document: KeyringFileDocument;
+  readonly keeper: KeyringFileKeeper;
   readonly keystore: Keystore;
   readonly macs: MacSource;
   /** True if this is the first start on the directory. */
   readonly first: boolean;
-  /** True if the sidecar was rebuilt. It is written after the check against store and log. */
+  /** True if the keyring file was rebuilt. It is written after the check against store and log. */
   readonly rebuilt: boolean;
 }
 
-/** Ignores the sidecar, which is lost or cannot be trusted, and rebuilds it. */
+/** Ignores the keyring file, which is lost or cannot be trusted, and rebuilds it. */
 export interface Rebuild {
-  /** Node id from an authentic but older sidecar. */
+  /** Node id from an authentic but older keyring file. */
   readonly formerNodeId: string | null;
 }
 
@@ -129,14 +129,14 @@ export async function openKeyMaterial(
   if (!reading) probeDirectorySync(disk, dataDir);
   const filled = (name: string): boolean => disk.list(`${dataDir}/${name}`).length > 0;
   const dataPresent = filled(folders.log) || filled(folders.store);
-  const sidecar = rebuild === null ? readSidecar(disk, dataDir) : null;
+  const keyringFile = rebuild === null ? readKeyringFile(disk, dataDir) : null;
   // An emptied node of a cluster gets its data from the others.
-  if (!dataPresent && sidecar === null && root === undefined) known?.refuseIfEmptied();
+  if (!dataPresent && keyringFile === null && root === undefined) known?.refuseIfEmptied();
   const plan = planStart({
     locked: true,
     foreignNames: foreignNames(disk, dataDir),
     dataPresent,
-    sidecar,
+    keyringFile,
     encryption,
     keks: keks.length,
     nodeId: options.nodeId ?? null,
@@ -157,17 +157,22 @@ export async function openKeyMaterial(
       const input = { disk, dataDir, primitives, keks, waiting, encryption, reading, ...ids };
       const document = await rebuildDocument({ ...input, inCluster: root !== undefined }, keystore);
       confirm(document);
-      const keeper = new SidecarKeeper(disk, dataDir, macs, document);
+      const keeper = new KeyringFileKeeper(disk, dataDir, macs, document);
       return { document, keeper, keystore, macs, first: false, rebuilt: true };
     }
     if (plan.kind === "open") {
-      const { document } = plan.sidecar;
+      const { document } = plan.keyringFile;
       const { store, log } = keyringGroup(dataDir);
       needCluster(options, document);
       checkCluster(document, clusterOfStore(disk, store));
       checkCluster(document, clusterOfLog(disk, log));
       await unwrapInto(keystore, document, deps);
-      const keeper = new SidecarKeeper(disk, dataDir, macs, verifySidecar(plan.sidecar, macs));
+      const keeper = new KeyringFileKeeper(
+        disk,
+        dataDir,
+        macs,
+        verifyKeyringFile(plan.keyringFile, macs),
+      );
       confirm(document);
       if (root !== undefined) await takeNewerKeyring(keeper, { ...deps, root }, keystore);
       return { document: keeper.document, keeper, keystore, macs, first: false, rebuilt: false };
@@ -177,11 +182,11 @@ export async function openKeyMaterial(
       root === undefined
         ? await makeKeys(options, deps, keystore)
         : await joinKeyring(options, { ...deps, root }, keystore);
-    const keeper = new SidecarKeeper(disk, dataDir, macs, null);
+    const keeper = new KeyringFileKeeper(disk, dataDir, macs, null);
     if (root === undefined) known?.begin(document);
     else confirm(document);
-    if (disk.status(`${dataDir}/${sidecarFolder}`) === null)
-      disk.makeDirectory(`${dataDir}/${sidecarFolder}`);
+    if (disk.status(`${dataDir}/${keyringFileFolder}`) === null)
+      disk.makeDirectory(`${dataDir}/${keyringFileFolder}`);
     await keeper.write(document);
     confirm(document);
     return { document, keeper, keystore, macs, first: true, rebuilt: false };
@@ -192,7 +197,7 @@ export async function openKeyMaterial(
 }
 
 /** @param found - Null: the node would create a database. @throws CLUSTER_OTHER. */
-function needCluster({ clusterId }: NodeOptions, found: SidecarDocument | null): void {
+function needCluster({ clusterId }: NodeOptions, found: KeyringFileDocument | null): void {
   const id = found === null ? "none" : Buffer.from(found.cluster).toString("hex");
   if (clusterId !== undefined && id !== clusterId)
     throw new StrongroomError("CLUSTER_OTHER", `expected ${clusterId}, found ${id}`);
@@ -202,7 +207,7 @@ async function makeKeys(
   options: NodeOptions,
   { random, keks, waiting, broken = null }: KeyMaterialDeps,
   keystore: Keystore,
-): Promise<SidecarDocument> {
+): Promise<KeyringFileDocument> {
   needCluster(options, null);
   const nodeId = options.nodeId ?? newNodeId(random);
   if (options.encryption === "off") {
@@ -227,14 +232,14 @@ async function joinKeyring(
   options: NodeOptions,
   deps: KeyMaterialDeps & { readonly root: ClusterRoot },
   keystore: Keystore,
-): Promise<SidecarDocument> {
+): Promise<KeyringFileDocument> {
   const { primitives, root, random } = deps;
   const shared = (await root.keyring()) ?? (await root.createKeyring(await newKeyring()));
-  const read = decodeSidecar(shared);
+  const read = decodeKeyringFile(shared);
   needCluster(options, read.document);
   checkFlag(options.encryption, read.document);
   await unwrapInto(keystore, read.document, deps);
-  const document = verifySidecar(read, macSource(keystore, primitives));
+  const document = verifyKeyringFile(read, macSource(keystore, primitives));
   return withoutEpochs(document, options.nodeId ?? newNodeId(random));
 
   async function newKeyring(): Promise<Buffer> {
@@ -253,18 +258,18 @@ async function joinKeyring(
  * @throws SIDECAR_FOREIGN, KEK_*.
  */
 async function takeNewerKeyring(
-  keeper: SidecarKeeper,
+  keeper: KeyringFileKeeper,
   deps: KeyMaterialDeps & { readonly root: ClusterRoot },
   keystore: Keystore,
 ): Promise<void> {
   const shared = await deps.root.keyring();
   if (shared === null) return;
   const { document } = keeper;
-  const read = decodeSidecar(shared);
+  const read = decodeKeyringFile(shared);
   checkCluster(document, read.document.cluster);
   if (read.document.appliedIndex <= document.appliedIndex) return;
   await unwrapInto(keystore, read.document, deps);
-  const newer = verifySidecar(read, macSource(keystore, deps.primitives));
+  const newer = verifyKeyringFile(read, macSource(keystore, deps.primitives));
   await keeper.write(withEpochs(newer, document));
 }
 
@@ -273,7 +278,7 @@ const newNodeId = (random: Random): string => `node-${random.bytes(8).toString("
 /** Puts the keys of a document into the keystore. @throws KEK_*. */
 export async function unwrapInto(
   keystore: Keystore,
-  document: SidecarDocument,
+  document: KeyringFileDocument,
   { keks, waiting }: Pick<KeyMaterialDeps, "keks" | "waiting">,
 ): Promise<void> {
   if (document.clear !== null)

@@ -66,7 +66,7 @@ for (const encryption of ["on", "off"] as const)
     expect(await read(disk, { encryption })).toMatch("attacker");
   });
 
-test("known: another database is refused even without its sidecar", async () => {
+test("known: another database is refused even without its keyring file", async () => {
   const disk = new MemoryDisk();
   await write(disk, "victim");
   await write(disk, "attacker", { dataDir: "/other" });
@@ -91,7 +91,7 @@ test("known: an emptied directory is refused, whichever files are left in it", a
   expect(await read(disk)).toBe("DATA_DIR_EMPTIED");
 });
 
-test("known: ignoring the sidecar does not make an emptied directory a new one", async () => {
+test("known: ignoring the keyring file does not make an emptied directory a new one", async () => {
   const disk = new MemoryDisk();
   await write(disk, "victim");
   for (const folder of ["store", "log"]) remove(disk, `/data/${folder}`);

@@ -2,7 +2,7 @@
 // says: `migrate` may still stand in the unit file long after the migration.
 // Method: a database in clear that has the cluster id of the encrypted one, in its place.
 import { expect, test } from "vitest";
-import { readSidecar } from "../control/keeper.ts";
+import { readKeyringFile } from "../control/keeper.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
@@ -24,7 +24,7 @@ test("known: an encrypted database is not exchanged for one in clear", async () 
   await victim.node.keys.bootstrap(fresh());
   await victim.node.close();
   await (await openTestNode(disk, { encryption: "migrate" })).node.close();
-  const cluster = readSidecar(disk, "/data")?.document.cluster as Buffer;
+  const cluster = readKeyringFile(disk, "/data")?.document.cluster as Buffer;
   const attacker = await forged(cluster);
   for (const path of disk.contents().keys()) if (path.startsWith("/data/")) disk.unlink(path);
   for (const [path, bytes] of attacker.contents())

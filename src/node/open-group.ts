@@ -15,7 +15,7 @@ import { WorkerExecutor } from "../replica/flush/worker-executor.ts";
 import { StorageKeyProvider } from "../replica/keystate/storage-keys.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import { LogSession } from "../replica/propose/log-session.ts";
-import { GroupRuntime } from "../replica/replica.ts";
+import { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import { SharedGroupLog } from "../storage/log/group-log.ts";
 import { openSegmentLog } from "../storage/log/segments/open.ts";
@@ -24,7 +24,7 @@ import { openSegmentStore, type SegmentStore } from "../storage/store/segments/s
 import { type Close, closeAll, restoreRows } from "./checks.ts";
 
 export interface OpenedGroup {
-  readonly runtime: GroupRuntime;
+  readonly replica: Replica;
   /** How the keyring file differs from the group's control state. */
   readonly reconciled: Reconciliation;
   /** Stops the group and closes its files. */
@@ -65,11 +65,11 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const indexKey = document.clear?.keyId ?? activeKey(document, "index");
   const keys = keystore.physicalKeys(indexKey, group);
   closers.push(() => keys.dispose());
-  const parts = { place, state, session, port, keys, store };
-  const runtime = new GroupRuntime(node, { ...parts, log, cluster });
-  closers.push(() => runtime.stop());
-  restoreRows(runtime, records, document.nodeId);
-  return { runtime, reconciled };
+  const parts = { place, control: state, session, storageKeys: port, keys, store };
+  const replica = new Replica(node, { ...parts, log, cluster });
+  closers.push(() => replica.stop());
+  restoreRows(replica, records, document.nodeId);
+  return { replica, reconciled };
 }
 
 function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider): SegmentStore {

@@ -15,7 +15,7 @@ import { MemberView } from "../cluster/view.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { type ClusterLog, liveOthers } from "../storage/log/cluster-log.ts";
 import { type Close, closeAll } from "./checks.ts";
 import { openGroupKey, sharedKeyOf } from "./group-key.ts";
@@ -40,19 +40,19 @@ function tidySnapshots({ disk, options }: NodeSystem): boolean {
 
 /** Opened files and keys of a node. */
 interface OpenedNode {
-  readonly group: { readonly runtime: GroupRuntime };
+  readonly group: { readonly replica: Replica };
 }
 
 /** A node that follows or leads. */
 export interface Joined {
-  readonly runtime: GroupRuntime;
+  readonly replica: Replica;
   readonly membership: Membership;
 }
 
 export class MemberOpening {
   readonly view: MemberView;
   /** Called with each group that continues the log, before it has applied the log's entries. */
-  onGroup: (runtime: GroupRuntime) => void = () => {};
+  onGroup: (replica: Replica) => void = () => {};
   private readonly system: NodeSystem;
   private readonly closers: Close[];
   /** Number of the closers that belong to the whole life of the node. */
@@ -98,11 +98,11 @@ export class MemberOpening {
       const needsSnapshot = tidySnapshots(this.system);
       try {
         const opened = await this.opened(open, needsSnapshot);
-        const { runtime } = opened.group;
-        runtime.space.makeRoom();
+        const { replica } = opened.group;
+        replica.space.makeRoom();
         await restore(opened);
-        this.onGroup(runtime);
-        return { runtime, membership: await this.join(runtime) };
+        this.onGroup(replica);
+        return { replica, membership: await this.join(replica) };
       } catch (error) {
         if (!isStrongroomError(error, "NODE_LEFT_BEHIND")) throw error;
       }
@@ -123,18 +123,18 @@ export class MemberOpening {
       const mark = closers.length;
       const opened = await open();
       await this.release();
-      const { runtime } = opened.group;
-      const { cluster: log, store, place } = runtime.deps;
+      const { replica } = opened.group;
+      const { cluster: log, store, place } = replica;
       assert(log !== null);
       this.view.entered(log);
-      await needOwnId(runtime.node, log);
+      await needOwnId(replica.node, log);
       await system.cluster?.root.enroll(log.self);
-      await this.connect(runtime);
+      await this.connect(replica);
       const mustCopy = copies && liveOthers(log).length > 0;
       if (log.first <= store.durable.appliedIndex + 1 && !mustCopy) return opened;
-      const secret = sharedKeyOf(runtime.node);
+      const secret = sharedKeyOf(replica.node);
       const { disk, primitives, options } = system;
-      const { cluster } = runtime.node.keeper.document;
+      const { cluster } = replica.node.keeper.document;
       const to = {
         disk,
         primitives,
@@ -147,7 +147,7 @@ export class MemberOpening {
       try {
         await store.close();
         await fetchSnapshot(system, log, to);
-        this.holder = await joinLog(runtime.node);
+        this.holder = await joinLog(replica.node);
       } finally {
         await closeAll(closes);
       }
@@ -155,31 +155,31 @@ export class MemberOpening {
   }
 
   /** Accepts calls of the other nodes, which the present group answers. */
-  private async connect(runtime: GroupRuntime): Promise<void> {
+  private async connect(replica: Replica): Promise<void> {
     if (this.service !== null) {
-      this.service.runtime = runtime;
+      this.service.replica = replica;
       return;
     }
-    const { node } = runtime;
+    const { node } = replica;
     const sharedKey = sharedKeyOf(node);
-    this.service = new PeerService(runtime, sharedKey, (request) => this.view.onAdmin(request));
+    this.service = new PeerService(replica, sharedKey, (request) => this.view.onAdmin(request));
     const keyOf = (group: number): Promise<Buffer> => openGroupKey(node, group);
     const calls = this.service;
     await node.cluster?.peers.open({ nodeId: node.identity.id, sharedKey, keyOf, calls });
   }
 
-  private async join(runtime: GroupRuntime): Promise<Membership> {
-    const { node, deps } = runtime;
+  private async join(replica: Replica): Promise<Membership> {
+    const { node, cluster, control } = replica;
     const { view } = this;
-    assert(node.cluster !== null && deps.cluster !== null);
+    assert(node.cluster !== null && cluster !== null);
     const { encryption, continueLog: continues } = node.options;
     const { changed } = view;
-    const membership = new Membership(runtime, deps.cluster, node.cluster, encryption, changed);
+    const membership = new Membership(replica, cluster, node.cluster, encryption, changed);
     this.closers.push(() => membership.stop());
     if (this.service !== null) this.service.slotMoves = membership.slotMoves;
-    if (continues === true) await continueLog(runtime, deps.cluster);
+    if (continues === true) await continueLog(replica, cluster);
     await membership.join();
-    if (membership.follows) confirmReplayed(node.keeper.document, deps.state, encryption);
+    if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     view.joined(membership);
     return membership;
   }

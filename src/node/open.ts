@@ -30,8 +30,8 @@ import {
   type Close,
   checkLogMatchesStore,
   closeAll,
+  keyringFileRebuildReason,
   replayLog,
-  sidecarRebuildReason,
 } from "./checks.ts";
 import {
   type KeyMaterial,
@@ -145,14 +145,14 @@ class Opening {
     const { cluster } = system;
     if (cluster !== null) return this.openMember({ ...own, known, root: cluster.root }, kekSet);
     const opened = await this.openKeysAndGroup({ ...own, known }, kekSet);
-    const { runtime } = opened.group;
-    runtime.space.makeRoom();
-    const full = this.mayServeReads(opened) && !runtime.space.allowsStart();
+    const { replica } = opened.group;
+    replica.space.makeRoom();
+    const full = this.mayServeReads(opened) && !replica.space.allowsStart();
     const whole = await this.replay(opened, full);
     const complete = (): Promise<void> => this.complete(opened);
     if (whole && !full) await complete();
     this.served = true;
-    return new ServingNode(runtime.node, runtime, closers, whole && full ? complete : null, null);
+    return new ServingNode(replica.node, replica, closers, whole && full ? complete : null, null);
   }
 
   /** Opens a node of a cluster, which follows or leads. */
@@ -169,13 +169,13 @@ class Opening {
         },
         (opened) => this.restore(opened),
       );
-    const { runtime, membership } = await enter();
+    const { replica, membership } = await enter();
     this.served = true;
     const cancel = (): void => {
       this.cancelled = true;
     };
     const member = { opening, membership, enter, cancel };
-    return new ServingNode(runtime.node, runtime, closers, null, member);
+    return new ServingNode(replica.node, replica, closers, null, member);
   }
 
   /** Uses the present keyring file or, if that is unusable, a rebuilt one. */
@@ -198,7 +198,7 @@ class Opening {
     try {
       return await attempt(null);
     } catch (error) {
-      const why = sidecarRebuildReason(error, options.rebuildSidecar === true);
+      const why = keyringFileRebuildReason(error, options.rebuildSidecar === true);
       if (why === null) throw error;
       alarm("sidecar-passed-over", (error as Error).message);
       await closeAll(closers.splice(mark));
@@ -211,20 +211,20 @@ class Opening {
   /** Restores the state of the store, and checks that the log continues it. */
   private async restore({ material, group }: Opened): Promise<void> {
     const { keeper, document } = material;
-    const { runtime, reconciled } = group;
-    const { machine, databases, executor } = runtime;
-    const { store, log, state, cluster } = runtime.deps;
+    const { replica, reconciled } = group;
+    const { machine, databases, executor } = replica;
+    const { store, log, control, cluster } = replica;
     const { durable } = store;
     machine.appliedIndex = durable.appliedIndex;
-    state.logDigest = durable.logDigest;
+    control.logDigest = durable.logDigest;
     // A shared log that ends before this state has lost entries. `follow` tells all nodes about it.
     if (cluster === null || log.last >= durable.appliedIndex)
-      await checkLogMatchesStore(log, durable, state.deps.sha256);
+      await checkLogMatchesStore(log, durable, control.deps.sha256);
     for (let id = 1; id < databases.nextId; id++)
       if (!databases.isLive(id) && store.recordsOf(id) > 0) store.dropKeyspace(id);
     if (reconciled.kind === "rewrite") {
       await executor.unwrapMissing();
-      await keeper.follow(state, document.nodeId);
+      await keeper.follow(control, document.nodeId);
     }
   }
 
@@ -236,14 +236,14 @@ class Opening {
   private async replay(opened: Opened, full: boolean): Promise<boolean> {
     await this.restore(opened);
     const { keeper } = opened.material;
-    const { runtime } = opened.group;
-    const { log, state } = runtime.deps;
+    const { replica } = opened.group;
+    const { log, control } = replica;
     if (full) log.confirmLast();
     else await log.start();
-    const whole = await replayLog(runtime);
+    const whole = await replayLog(replica);
     await this.saveRebuilt(opened.material);
     if (!whole) return false;
-    confirmReplayed(keeper.document, state, this.system.options.encryption);
+    confirmReplayed(keeper.document, control, this.system.options.encryption);
     return true;
   }
 
@@ -256,10 +256,10 @@ class Opening {
   /** The last steps of a start. They need free disk space. */
   private async complete({ material, group }: Opened): Promise<void> {
     const { keeper, document } = material;
-    const { state, log } = group.runtime.deps;
+    const { control, log } = group.replica;
     await log.start();
-    await keeper.follow(state, document.nodeId);
-    await register(group.runtime, this.system.options.encryption);
+    await keeper.follow(control, document.nodeId);
+    await register(group.replica, this.system.options.encryption);
   }
 
   /** False if the replay itself has to write the keyring file. */

@@ -6,7 +6,7 @@
  */
 import type { Membership } from "../cluster/membership.ts";
 import { startKeyMaintenance } from "../key-management/maintenance.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { prepareScripts } from "../replica/scripts.ts";
 
 const pauseMs = 200;
@@ -14,13 +14,13 @@ const pauseMs = 200;
 const tickMs = 100;
 
 /** Starts the periodic work of a serving node. @returns A function that ends it. */
-export function beginServing(runtime: GroupRuntime, membership: Membership | null): () => void {
-  runtime.state = "serving";
-  void prepareScripts(runtime);
-  const keysTick = startKeyMaintenance(runtime);
+export function beginServing(replica: Replica, membership: Membership | null): () => void {
+  replica.phase = "serving";
+  void prepareScripts(replica);
+  const keysTick = startKeyMaintenance(replica);
   const timer = setInterval(() => {
     membership?.tick();
-    runtime.tick();
+    replica.tick();
     keysTick();
   }, tickMs);
   timer.unref();
@@ -33,18 +33,18 @@ export function beginServing(runtime: GroupRuntime, membership: Membership | nul
  * @returns False if the node was stopped before.
  */
 export async function completeLater(
-  runtime: GroupRuntime,
+  replica: Replica,
   complete: () => Promise<void>,
 ): Promise<boolean> {
-  const { space, node } = runtime;
-  const stopped = (): boolean => runtime.state === "stopping";
+  const { space, node } = replica;
+  const stopped = (): boolean => replica.phase === "stopping";
   while (!stopped() && !space.allowsStart()) await node.scheduler.delay(pauseMs);
   if (stopped()) return false;
   try {
     await node.keyTurns.run(complete);
     space.started();
   } catch (error) {
-    if (!stopped()) runtime.applier.halt(error as Error);
+    if (!stopped()) replica.applier.halt(error as Error);
   }
   return !stopped();
 }

@@ -1,5 +1,5 @@
 /**
- * Rebuilds a lost sidecar from the store. The store's control records name every key, with its
+ * Rebuilds a lost keyring file from the store. The store's control records name every key, with its
  * wraps in readable form. The KEKs open these wraps. With the keys the store is opened and every
  * MAC verified, and only then open.ts writes the file. Before the first flush, the first log entry
  * contains the same data.
@@ -9,14 +9,14 @@
  * registration is applied before anything is sealed under it. It adds a margin for incarnations
  * that were planned but never registered. Even a repeated epoch would repeat no nonce, because each
  * incarnation and each segment has its own random salt, and so its own subkey
- * (docs/formats/sidecar.md).
+ * (docs/formats/keyring-file.md).
  * @module
  */
 import { equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import type { SidecarDocument, SidecarKey } from "../control/document.ts";
+import type { KeyringFileDocument, KeyringFileKey } from "../control/document.ts";
 import type { Encryption } from "../control/guards.ts";
 import { documentOf } from "../control/keyring-file.ts";
 import { epochMax, identityOf } from "../control/planning.ts";
@@ -47,7 +47,7 @@ export interface RebuildInput {
   readonly keks: readonly Kek[];
   readonly waiting?: KekWaiting | undefined;
   readonly encryption: Encryption;
-  /** From the configuration, and from an authentic but older sidecar. */
+  /** From the configuration, and from an authentic but older keyring file. */
   readonly nodeId: string | null;
   readonly formerNodeId: string | null;
   /** The node that served the database, from the state directory. */
@@ -66,7 +66,7 @@ export interface RebuildInput {
 export async function rebuildDocument(
   input: RebuildInput,
   keystore: Keystore,
-): Promise<SidecarDocument> {
+): Promise<KeyringFileDocument> {
   const document = plan(input);
   if (document.clear !== null)
     keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
@@ -77,7 +77,7 @@ export async function rebuildDocument(
   return document;
 }
 
-function plan(input: RebuildInput): SidecarDocument {
+function plan(input: RebuildInput): KeyringFileDocument {
   const { disk, dataDir, primitives, encryption } = input;
   const { group, store } = keyringGroup(dataDir);
   const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
@@ -139,7 +139,7 @@ function openedLog({ disk, dataDir }: RebuildInput): SegmentLog | null {
  * Rebuilds the document from the first log entry, which made the keys. The store is empty, so the
  * whole log will be replayed.
  */
-function fromLog(input: RebuildInput, stored: string | null): SidecarDocument {
+function fromLog(input: RebuildInput, stored: string | null): KeyringFileDocument {
   const log = openedLog(input);
   const first = log === null ? undefined : [...log.read(log.first, log.first)][0];
   if (first === undefined) throw new StrongroomError("SIDECAR_MISSING");
@@ -161,8 +161,8 @@ function fromLog(input: RebuildInput, stored: string | null): SidecarDocument {
   return { nodeId, cluster: Buffer.from(cluster), ...none, keys: new Map(), clear };
 }
 
-function keysOf(bootstrap: Bootstrap): Map<number, SidecarKey> {
-  const keys = new Map<number, SidecarKey>();
+function keysOf(bootstrap: Bootstrap): Map<number, KeyringFileKey> {
+  const keys = new Map<number, KeyringFileKey>();
   for (const purpose of ["storage", "log", "index"] as const) {
     const { keyId, wraps } = bootstrap[purpose];
     const registered = bootstrap.registrations.find(({ dek }) => dek === keyId);

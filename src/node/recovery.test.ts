@@ -1,11 +1,11 @@
-// Goal: a lost sidecar is rebuilt if that is safe. Every other sidecar that this node did not write
-// is refused with its own error code. No manual edit is accepted.
+// Goal: a lost keyring file is rebuilt if that is safe. Every other keyring file that this node did
+// not write is refused with its own error code. No manual edit is accepted.
 // Method: each case copies an in-memory disk and edits files as an attacker with write access
 // would, with correct checksums.
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import { decodeSidecar, encodeSidecar } from "../control/keyring-file.ts";
+import { decodeKeyringFile, encodeKeyringFile } from "../control/keyring-file.ts";
 import { macSource } from "../control/macs.ts";
 import { openKeks } from "../crypto/kek/kek-set.ts";
 import { Keystore } from "../crypto/keystore.ts";
@@ -15,7 +15,7 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 
-const sidecar = "/data/encryption/keys.json";
+const keyringFile = "/data/encryption/keys.json";
 const manifest = "/data/store/MANIFEST";
 const request = (n: number): string => n.toString(16).padStart(32, "0");
 
@@ -53,7 +53,7 @@ const refusal = async (disk: MemoryDisk, options: Partial<NodeOptions> = {}): Pr
   }
 };
 
-/** Checksums of all files of sidecar and store, and of the log unless `log` is false. */
+/** Checksums of all files of keyring file and store, and of the log unless `log` is false. */
 function contents(disk: MemoryDisk, log = true): string {
   return [...disk.contents()]
     .filter(([path]) => !path.endsWith("/lock") && (log || !path.startsWith("/data/log/")))
@@ -61,16 +61,16 @@ function contents(disk: MemoryDisk, log = true): string {
     .join();
 }
 
-test("sidecar lost: the next start rebuilds it, with epochs above all used ones", async () => {
+test("keyring file lost: the next start rebuilds it, with epochs above all used ones", async () => {
   const disk = await filled({ nodeId: "alpha" }, async (node) => {
     await node.node.keys.rotate(request(1), "storage", 0);
     await node.node.keys.rotate(request(2), "log", 0);
   });
-  const before = JSON.parse(disk.readFile(sidecar).toString());
-  disk.unlink(sidecar);
+  const before = JSON.parse(disk.readFile(keyringFile).toString());
+  disk.unlink(keyringFile);
   const node = await openTestNode(disk);
   expect(node.alarms.some((alarm) => alarm.startsWith("sidecar-rebuilt"))).toBe(true);
-  const after = JSON.parse(disk.readFile(sidecar).toString());
+  const after = JSON.parse(disk.readFile(keyringFile).toString());
   expect(after).toMatchObject({ node_id: "alpha", cluster_id: before.cluster_id });
   expect(Object.keys(after.keys)).toEqual(Object.keys(before.keys));
   for (const [id, key] of Object.entries(after.keys) as [string, { local_epoch: number }][]) {
@@ -84,7 +84,7 @@ test("sidecar lost: the next start rebuilds it, with epochs above all used ones"
   await expectWhole(disk, { nodeId: "alpha" });
 });
 
-test("sidecar lost before the first flush: rebuilt from the first log entry", async () => {
+test("keyring file lost before the first flush: rebuilt from the first log entry", async () => {
   for (const encryption of ["on", "off"] as const) {
     const disk = new MemoryDisk();
     const options = { encryption, flushBytes: 1 << 20, flushIntervalMs: 3_600_000 };
@@ -95,7 +95,7 @@ test("sidecar lost before the first flush: rebuilt from the first log entry", as
     await node.node.close().catch(() => {});
     const names = crashed.list("/data/store");
     expect(names.filter((name) => name.endsWith(".segment"))).toEqual([]);
-    crashed.unlink(sidecar);
+    crashed.unlink(keyringFile);
     const elsewhere = { ...options, stateDir: "/elsewhere" };
     expect(await refusal(copyOf(crashed), elsewhere)).toBe("NODE_ID_UNKNOWN");
     expect(await refusal(copyOf(crashed), options)).toBe("accepted");
@@ -107,9 +107,9 @@ test("sidecar lost before the first flush: rebuilt from the first log entry", as
   }
 });
 
-test("sidecar lost: if it cannot be rebuilt, the start fails and writes nothing", async () => {
+test("keyring file lost: if it cannot be rebuilt, the start fails and writes nothing", async () => {
   const disk = await filled({ nodeId: "alpha" });
-  disk.unlink(sidecar);
+  disk.unlink(keyringFile);
   const before = contents(disk);
   const other = { keks: ["env:STRONGROOM_OTHER_KEK"] };
   process.env.STRONGROOM_OTHER_KEK = "09".repeat(32);
@@ -119,48 +119,48 @@ test("sidecar lost: if it cannot be rebuilt, the start fails and writes nothing"
   expect(await refusal(disk, { encryption: "off" })).toBe("ENCRYPTION_OFF_OVER_SEALED");
   expect(contents(disk)).toBe(before);
   const clear = await filled({ encryption: "off" });
-  clear.unlink(sidecar);
+  clear.unlink(keyringFile);
   expect(await refusal(clear, { encryption: "off" })).toBe("SIDECAR_MISSING");
   await expectWhole(disk);
 });
 
-test("sidecar older: updated, or rebuilt if it lacks keys of the store", async () => {
+test("keyring file older: updated, or rebuilt if it lacks keys of the store", async () => {
   const disk = await filled();
-  const copies = [disk.readFile(sidecar)];
+  const copies = [disk.readFile(keyringFile)];
   for (let turn = 0; turn < 2; turn++) {
     const node = await openTestNode(disk);
     await node.node.keys.rotate(request(10 + turn), "storage", 0);
     await node.node.keys.rotate(request(20 + turn), "log", 0);
     await node.run("set", "k0", "0".repeat(500));
     await node.node.checkpoint();
-    copies.push(disk.readFile(sidecar));
+    copies.push(disk.readFile(keyringFile));
     await node.node.close();
   }
   for (const copy of copies) {
     const forked = copyOf(disk);
-    rewriteFile(forked, sidecar, copy);
+    rewriteFile(forked, keyringFile, copy);
     await expectWhole(forked);
   }
 });
 
-test("sidecar newer than log and store: refused", async () => {
+test("keyring file newer than log and store: refused", async () => {
   const disk = await filled();
   const older = copyOf(disk);
   const node = await openTestNode(disk);
   await node.node.keys.rotate(request(3), "storage", 0);
   await node.node.close();
-  rewriteFile(older, sidecar, disk.readFile(sidecar));
+  rewriteFile(older, keyringFile, disk.readFile(keyringFile));
   const before = contents(older, false);
   expect(await refusal(older)).toBe("SIDECAR_NEWER");
   expect(await refusal(older, { rebuildSidecar: true })).toBe("SIDECAR_NEWER");
   expect(contents(older, false)).toBe(before);
 });
 
-test("sidecar of another cluster or node: refused, and rebuilt on demand", async () => {
+test("keyring file of another cluster or node: refused, and rebuilt on demand", async () => {
   const disk = await filled({ nodeId: "alpha" });
   const foreign = await filled({ nodeId: "alpha" });
   const forked = copyOf(disk);
-  rewriteFile(forked, sidecar, foreign.readFile(sidecar));
+  rewriteFile(forked, keyringFile, foreign.readFile(keyringFile));
   const before = contents(forked);
   expect(await refusal(forked)).toBe("SIDECAR_FOREIGN");
   expect(contents(forked)).toBe(before);
@@ -169,9 +169,9 @@ test("sidecar of another cluster or node: refused, and rebuilt on demand", async
   expect(await refusal(copyOf(disk), { nodeId: "beta" })).toBe("NODE_ID_CHANGED");
 });
 
-test("authentic sidecar of another node: refused, and rebuilt on demand", async () => {
+test("authentic keyring file of another node: refused, and rebuilt on demand", async () => {
   const disk = await filled({ nodeId: "alpha" });
-  const { document } = decodeSidecar(disk.readFile(sidecar));
+  const { document } = decodeKeyringFile(disk.readFile(keyringFile));
   process.env.STRONGROOM_TEST_KEK = "07".repeat(32);
   const keks = await openKeks(["env:STRONGROOM_TEST_KEK"]);
   const keystore = new Keystore(loadPrimitives());
@@ -180,23 +180,23 @@ test("authentic sidecar of another node: refused, and rebuilt on demand", async 
     keystore,
   );
   const macs = macSource(keystore, loadPrimitives());
-  rewriteFile(disk, sidecar, encodeSidecar({ ...document, nodeId: "beta" }, macs));
+  rewriteFile(disk, keyringFile, encodeKeyringFile({ ...document, nodeId: "beta" }, macs));
   keystore.close();
   keks.close();
   const before = contents(disk);
   expect(await refusal(disk)).toBe("SIDECAR_OTHER_NODE");
   expect(contents(disk)).toBe(before);
   await expectWhole(disk, { rebuildSidecar: true });
-  expect(JSON.parse(disk.readFile(sidecar).toString()).node_id).toBe("alpha");
+  expect(JSON.parse(disk.readFile(keyringFile).toString()).node_id).toBe("alpha");
 });
 
-test("sidecar: a manual edit of any field is refused, and the file is kept", async () => {
+test("keyring file: a manual edit of any field is refused, and the file is kept", async () => {
   const disk = await filled({ nodeId: "alpha" });
-  const text = disk.readFile(sidecar).toString();
+  const text = disk.readFile(keyringFile).toString();
   const found: string[] = [];
   for (const [path, changed] of edits(JSON.parse(text))) {
     const forked = copyOf(disk);
-    rewriteFile(forked, sidecar, Buffer.from(`${JSON.stringify(changed, null, 2)}\n`));
+    rewriteFile(forked, keyringFile, Buffer.from(`${JSON.stringify(changed, null, 2)}\n`));
     const before = contents(forked);
     const code = await refusal(forked);
     if (!/^(SIDECAR|KEY_WRAP|KEK|FORMAT|ENCRYPTION|NODE_ID|STORE)_/.test(code))
@@ -205,19 +205,19 @@ test("sidecar: a manual edit of any field is refused, and the file is kept", asy
   }
   expect(found).toEqual([]);
   const forked = copyOf(disk);
-  rewriteFile(forked, sidecar, Buffer.from(text.replace('"alpha"', '"alphb"')));
+  rewriteFile(forked, keyringFile, Buffer.from(text.replace('"alpha"', '"alphb"')));
   await expectWhole(forked, { rebuildSidecar: true });
   await expectWhole(forked);
 }, 60_000);
 
 test("resync: lists its steps, then performs them on a serving node", async () => {
   const disk = await filled({ nodeId: "alpha" });
-  const older = disk.readFile(sidecar);
-  const foreign = (await filled()).readFile(sidecar);
+  const older = disk.readFile(keyringFile);
+  const foreign = (await filled()).readFile(keyringFile);
   const node = await openTestNode(disk);
   const { keys } = node.node;
   expect(await keys.resync(fresh(), false)).toMatchObject({ steps: [], done: false });
-  const good = disk.readFile(sidecar);
+  const good = disk.readFile(keyringFile);
   const text = good.toString();
   const cases: [Buffer | null, RegExp][] = [
     [null, /it is missing/],
@@ -227,19 +227,19 @@ test("resync: lists its steps, then performs them on a serving node", async () =
     [foreign, /SIDECAR_TAMPERED|another cluster/],
   ];
   for (const [bytes, why] of cases) {
-    if (bytes === null) disk.unlink(sidecar);
-    else rewriteFile(disk, sidecar, bytes);
+    if (bytes === null) disk.unlink(keyringFile);
+    else rewriteFile(disk, keyringFile, bytes);
     const before = contents(disk);
     const { steps, done } = await keys.resync(fresh(), false);
     expect([steps.length, done]).toEqual([1, false]);
     expect(steps[0]).toMatch(why);
     expect(contents(disk)).toBe(before);
     expect(await keys.resync(fresh(), true)).toMatchObject({ steps, done: true });
-    expect(disk.readFile(sidecar).equals(good)).toBe(true);
+    expect(disk.readFile(keyringFile).equals(good)).toBe(true);
     expect(await keys.resync(fresh(), true)).toMatchObject({ steps: [], done: true });
   }
   await keys.rotate(request(9), "storage", 0);
-  rewriteFile(disk, sidecar, good);
+  rewriteFile(disk, keyringFile, good);
   expect((await keys.resync(fresh(), true)).steps[0]).toMatch(/is at log entry/);
   await node.node.close();
   await expectWhole(disk);
@@ -308,7 +308,7 @@ function controlFrames(data: Buffer): { frame: number; length: number }[] {
   return found;
 }
 
-test("control records: any manual edit is refused, with and without a sidecar", async () => {
+test("control records: any manual edit is refused, also without a keyring file", async () => {
   const disk = await filled({ nodeId: "alpha" });
   const path = "/data/store/0000000001.segment";
   const data = disk.readFile(path);
@@ -325,7 +325,7 @@ test("control records: any manual edit is refused, with and without a sidecar", 
         // segment.
         const hint = path.replace("segment", "hint");
         if (forked.status(hint) !== null) forked.unlink(hint);
-        if (lost) forked.unlink(sidecar);
+        if (lost) forked.unlink(keyringFile);
         const code = await refusal(forked, { nodeId: "alpha" });
         codes.add(code);
         if (!/^[A-Z]+(_[A-Z]+)+$/.test(code)) wrong.push(`${frame}+${part}, ${lost}: ${code}`);
@@ -337,7 +337,7 @@ test("control records: any manual edit is refused, with and without a sidecar", 
   expect(codes).toContain("KEY_WRAP_DAMAGED");
 }, 60_000);
 
-test("manifest: a manual edit of any byte is refused, with and without a sidecar", async () => {
+test("manifest: a manual edit of any byte is refused, also without a keyring file", async () => {
   const disk = await filled({ nodeId: "alpha" });
   const data = disk.readFile(manifest);
   const wrong: string[] = [];
@@ -348,7 +348,7 @@ test("manifest: a manual edit of any byte is refused, with and without a sidecar
       changed.writeUInt32BE(crc32(changed.subarray(0, -4)), changed.length - 4);
       const forked = copyOf(disk);
       rewriteFile(forked, manifest, changed);
-      if (lost) forked.unlink(sidecar);
+      if (lost) forked.unlink(keyringFile);
       const code = await refusal(forked, { nodeId: "alpha" });
       if (!/^[A-Z]+(_[A-Z]+)+$/.test(code)) wrong.push(`${at}, ${lost}: ${code}`);
     }

@@ -2,7 +2,7 @@
 // fails. Otherwise repeated starts would use up the epochs, because each start takes one.
 // Method: raise the epochs of a node on an in-memory disk, and make its KEK unreachable.
 import { expect, test } from "vitest";
-import type { SidecarKeeper } from "../control/keeper.ts";
+import type { KeyringFileKeeper } from "../control/keeper.ts";
 import { epochRotateAt } from "../control/planning.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -11,7 +11,7 @@ import { openTestNode, type TestNode, until } from "./testing/harness.ts";
 
 const active = (node: TestNode) => node.node.keys.keyring().active;
 
-const keeperOf = ({ node }: TestNode): SidecarKeeper =>
+const keeperOf = ({ node }: TestNode): KeyringFileKeeper =>
   (node as unknown as { node: NodeContext }).node.keeper;
 
 test("register: with few epochs left, an unreachable KEK does not stop the node", async () => {

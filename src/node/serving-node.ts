@@ -14,7 +14,7 @@ import type { ClusterMembership } from "../replica/api/peer-api.ts";
 import type { GroupEngine } from "../replica/engine.ts";
 import { metricsOf, type NodeMetrics } from "../replica/metrics.ts";
 import type { NodeContext } from "../replica/node-context.ts";
-import type { GroupRuntime } from "../replica/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { statusOf } from "../replica/status.ts";
 import { type Close, closeAll } from "./checks.ts";
 import type { Joined, MemberOpening } from "./open-member.ts";
@@ -60,7 +60,7 @@ export class ServingNode implements StrongroomNode {
   readonly cluster: ClusterMembership | null;
   private readonly node: NodeContext;
   /** The group whose log holds the keyring. */
-  private keyring!: GroupRuntime;
+  private replica!: Replica;
   /** The key operations of this node alone. */
   private ownKeys!: KeyOperations;
   private readonly closers: Close[];
@@ -78,7 +78,7 @@ export class ServingNode implements StrongroomNode {
    */
   constructor(
     node: NodeContext,
-    group: GroupRuntime,
+    group: Replica,
     closers: Close[],
     complete: (() => Promise<void>) | null,
     member: ServingMember | null,
@@ -98,8 +98,8 @@ export class ServingNode implements StrongroomNode {
   }
 
   /** Answers clients and operators from this group. */
-  private use(group: GroupRuntime): void {
-    this.keyring = group;
+  private use(group: Replica): void {
+    this.replica = group;
     this.engine = group.engine;
     this.ownKeys = keyOperations(group);
     this.onEngine(this.engine);
@@ -110,11 +110,11 @@ export class ServingNode implements StrongroomNode {
     assert(cluster !== null);
     const { peers } = cluster;
     const local = (): KeyOperations => this.ownKeys;
-    const appliedIndex = (): number => this.keyring.machine.appliedIndex;
+    const appliedIndex = (): number => this.replica.machine.appliedIndex;
     return new KeyForwarding({ local, view, peers, scheduler, appliedIndex }).operations;
   }
 
-  private serve(group: GroupRuntime, membership: Membership | null): void {
+  private serve(group: Replica, membership: Membership | null): void {
     this.closers.push(beginServing(group, membership));
     group.reopen = () => {
       this.rejoining = this.rejoin();
@@ -128,8 +128,8 @@ export class ServingNode implements StrongroomNode {
     const { member, node } = this;
     while (member !== null && this.closing === null) {
       try {
-        const { runtime, membership } = await member.enter();
-        this.serve(runtime, membership);
+        const { replica, membership } = await member.enter();
+        this.serve(replica, membership);
         return;
       } catch (error) {
         if (this.closing !== null) return;
@@ -140,7 +140,7 @@ export class ServingNode implements StrongroomNode {
   }
 
   status(): NodeStatus {
-    return statusOf(this.keyring);
+    return statusOf(this.replica);
   }
 
   rotate(purpose: "storage" | "log"): Promise<RotateResult> {
@@ -152,11 +152,11 @@ export class ServingNode implements StrongroomNode {
   }
 
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress> {
-    return verifyNode(this.keyring, bytesPerSecond);
+    return verifyNode(this.replica, bytesPerSecond);
   }
 
   metrics(): NodeMetrics {
-    return metricsOf(this.keyring);
+    return metricsOf(this.replica);
   }
 
   close(): Promise<void> {

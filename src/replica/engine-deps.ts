@@ -11,13 +11,13 @@ import type { EngineSettings } from "./api/engine-api.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { Flusher } from "./flush/flusher.ts";
-import type { Admission } from "./prepare/admission.ts";
+import type { AdmissionDeps } from "./prepare/admission.ts";
 import type { Proposer } from "./propose/proposer.ts";
 import type { ExpiryCycle } from "./read/active-expiry.ts";
 import type { NodeKeyCatalog } from "./read/key-catalog.ts";
 import type { MemoryLoader } from "./read/memory-loader.ts";
 
-export interface EngineDeps extends Admission {
+export interface EngineDeps extends AdmissionDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
   readonly applier: ApplyLoop;

@@ -235,7 +235,7 @@ export class GroupEngine implements Engine {
     const { proposer, flusher, space } = this.deps;
     if (proposer.bytes > proposedBytesMax) return true;
     if (proposer.refusing !== null || space.isShort) return false;
-    return flusher.full || space.crowded;
+    return flusher.full || space.backpressure;
   }
 
   mayRead(client: Client): boolean {

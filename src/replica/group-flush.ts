@@ -48,13 +48,11 @@ const empty = Buffer.alloc(0);
 /** The parts of a group that take part in a flush. */
 export interface FlushedGroup {
   readonly node: NodeContext;
-  readonly deps: {
-    readonly state: ControlState;
-    readonly keys: PhysicalKeys;
-    readonly store: SegmentStore;
-    readonly log: ReplicatedLog;
-    readonly port: StorageKeyProvider;
-  };
+  readonly control: ControlState;
+  readonly keys: PhysicalKeys;
+  readonly store: SegmentStore;
+  readonly log: ReplicatedLog;
+  readonly storageKeys: StorageKeyProvider;
   readonly databases: Databases;
   readonly catalog: NodeKeyCatalog;
   readonly reclaimer: PageReclaimer;
@@ -67,7 +65,7 @@ export interface FlushedGroup {
   readonly engine: GroupEngine;
   readonly rewrites: RewriteJobs;
   readonly requests: RequestLog;
-  readonly state: "starting" | "serving" | "stopping";
+  readonly phase: "starting" | "serving" | "stopping";
   /** True if the store has the row with the node id. */
   nodeKnown: boolean;
   /** The error for writes while another node leads; null on the leader. */
@@ -94,8 +92,8 @@ export class GroupFlush implements FlusherDeps {
     const { clock, scheduler, options, disk } = group.node;
     this.group = group;
     this.databases = group.databases;
-    this.store = group.deps.store;
-    this.keys = group.deps.keys;
+    this.store = group.store;
+    this.keys = group.keys;
     this.clock = clock;
     this.scheduler = scheduler;
     this.limits = flushLimitsOf(options, fileSizesOf(disk, options).segmentBytes);
@@ -106,9 +104,9 @@ export class GroupFlush implements FlusherDeps {
   }
 
   mayFlush(): boolean {
-    const { machine, executor } = this.group;
-    const { port } = this.group.deps;
-    return !machine.midEntry && !executor.effectsPending && !this.halted() && port.mayWrite;
+    const { machine, executor, storageKeys } = this.group;
+
+    return !machine.midEntry && !executor.effectsPending && !this.halted() && storageKeys.mayWrite;
   }
 
   halted(): boolean {
@@ -130,10 +128,10 @@ export class GroupFlush implements FlusherDeps {
   }
 
   commit(): CommitMeta {
-    const { machine, deps } = this.group;
+    const { machine, control } = this.group;
     return {
       appliedIndex: machine.appliedIndex,
-      logDigest: deps.state.logDigest,
+      logDigest: control.logDigest,
       commitTs: (BigInt(machine.timeMs) << 16n) | BigInt(machine.timeLogical),
     };
   }
@@ -141,7 +139,7 @@ export class GroupFlush implements FlusherDeps {
   controls(run: RunBuilder): void {
     const { group, unflushed, databases } = this;
     const { machine } = group;
-    for (const record of takeChangedRecords(group.deps.state))
+    for (const record of takeChangedRecords(group.control))
       unflushed.push({ ...record, value: rowText(record.value) });
     unflushed.push(...group.rewrites.takeChanged(), ...group.requests.takeChanged());
     if (!group.nodeKnown) unflushed.push(nodeRow(group.node.identity.id));
@@ -178,13 +176,13 @@ export class GroupFlush implements FlusherDeps {
 
   flushed(index: number): void {
     const { group, databases } = this;
-    const { store, log } = group.deps;
+    const { store, log } = group;
     this.unflushed.splice(0, this.carried);
     group.catalog.flushed();
     for (const id of this.dropped)
       if (store.count(id) > 0 || store.recordsOf(id) > 0) store.dropKeyspace(id);
     databases.droppedKeyspaces.splice(0, this.dropped.length);
-    if (group.proposer.refusing !== null && group.state === "serving" && !this.halted())
+    if (group.proposer.refusing !== null && group.phase === "serving" && !this.halted())
       group.proposer.refuse(group.following);
     log.truncate((index + 1) as LogIndex).catch((error: Error) => {
       group.node.alarm("log-truncate", error.message);

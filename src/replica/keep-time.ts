@@ -24,7 +24,7 @@ export interface TimeParts {
   readonly expiry: ExpiryCycle;
   readonly guard: ClockGuard;
   readonly node: { readonly probe: CommandProbe; readonly scheduler: Scheduler };
-  readonly state: "starting" | "serving" | "stopping";
+  readonly phase: "starting" | "serving" | "stopping";
 }
 
 /** Expires keys. An idle node also commits the time, for the clock check of its next start. */
@@ -48,7 +48,7 @@ function expire(parts: TimeParts, nowMs: number): void {
   node.probe.sink?.event("expire-cycle", ms);
   if (!expiry.busy) return;
   void node.scheduler.delay(Math.max(pauseMsMin, ms * pauseFactor)).then(() => {
-    const stopped = parts.state !== "serving" || proposer.refusing !== null || !guard.sound;
+    const stopped = parts.phase !== "serving" || proposer.refusing !== null || !guard.sound;
     if (stopped) expiry.busy = false;
     else expire(parts, Math.max(parts.machine.timeMs, guard.nowMs()));
   });

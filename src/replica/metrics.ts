@@ -6,7 +6,7 @@
 import type { StoreStats } from "../storage/store/store.ts";
 import type { NodeStatus } from "./api/api.ts";
 import type { Histogram } from "./counters/histogram.ts";
-import type { GroupRuntime } from "./replica.ts";
+import type { Replica } from "./replica.ts";
 import { statusOf } from "./status.ts";
 
 /** Envelopes sealed and opened since the start. */
@@ -51,8 +51,7 @@ export interface ClusterMetrics {
   readonly usedShare: number;
 }
 
-function clusterMetrics({ deps, machine }: GroupRuntime): ClusterMetrics | null {
-  const { cluster } = deps;
+function clusterMetrics({ cluster, machine }: Replica): ClusterMetrics | null {
   if (cluster === null) return null;
   const { leads, leader, members, last, usedShare } = cluster;
   return {
@@ -80,9 +79,8 @@ export interface CommandMetrics {
 }
 
 /** @param group - The group whose log holds the keyring. */
-export function metricsOf(group: GroupRuntime): NodeMetrics {
-  const { node, deps, machine, engine, proposer, databases, space } = group;
-  const { store, session } = deps;
+export function metricsOf(group: Replica): NodeMetrics {
+  const { node, store, session, machine, engine, proposer, databases, space } = group;
   const { figures } = store;
   return {
     status: statusOf(group),

@@ -6,7 +6,7 @@
 import type { Audit } from "../audit/event.ts";
 import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import type { TurnQueue } from "../base/turn-queue.ts";
-import type { SidecarKeeper } from "../control/keeper.ts";
+import type { KeyringFileKeeper } from "../control/keeper.ts";
 import type { MacSource } from "../control/macs.ts";
 import type { NodeIdentity } from "../control/planning.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
@@ -53,7 +53,7 @@ export interface NodeContext extends NodeSystem {
   readonly keystore: Keystore;
   readonly macs: MacSource;
   /** Owns the keyring file. */
-  readonly keeper: SidecarKeeper;
+  readonly keeper: KeyringFileKeeper;
   /** Runs key operations one at a time, so that each sees the result of the one before. */
   readonly keyTurns: TurnQueue;
 }

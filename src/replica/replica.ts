@@ -1,6 +1,7 @@
 /**
- * A running group: log, store, state machine, and the parts between them. `startup/open-group.ts`
- * creates it. It runs while the node serves, and stops its parts in reverse order.
+ * This node's copy of a group: log, store, state machine, and the parts between them.
+ * `node/open-group.ts` creates it. It runs while the node serves, and stops its parts in reverse
+ * order.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -47,21 +48,22 @@ import { saveSpace, watchSpace } from "./space.ts";
 import { statusOf } from "./status.ts";
 
 /** The opened files and keys of a group. */
-export interface GroupDeps {
+export type ReplicaDeps = Pick<
+  Replica,
+  "place" | "control" | "session" | "storageKeys" | "keys" | "store" | "log" | "cluster"
+>;
+
+export class Replica implements ApplyObserver {
+  readonly node: NodeContext;
   readonly place: SealedPlace;
-  readonly state: ControlState;
+  readonly control: ControlState;
   readonly session: LogSession;
-  readonly port: StorageKeyProvider;
+  readonly storageKeys: StorageKeyProvider;
   readonly keys: PhysicalKeys;
   readonly store: SegmentStore;
   readonly log: GroupLog;
   /** The log as several nodes share it; null for an embedded log. */
   readonly cluster: ClusterLog | null;
-}
-
-export class GroupRuntime implements ApplyObserver {
-  readonly node: NodeContext;
-  readonly deps: GroupDeps;
   readonly databases: Databases;
   readonly catalog: NodeKeyCatalog;
   readonly executor: ControlExecutor;
@@ -93,13 +95,20 @@ export class GroupRuntime implements ApplyObserver {
   registerStore: () => Promise<void> = () => Promise.resolve();
   /** Lower limit for the time of new entries, from the log. */
   clockFloorMs = 0;
-  state: "starting" | "serving" | "stopping" = "starting";
+  phase: "starting" | "serving" | "stopping" = "starting";
 
-  constructor(node: NodeContext, deps: GroupDeps) {
+  constructor(node: NodeContext, deps: ReplicaDeps) {
     this.node = node;
-    this.deps = deps;
+    this.place = deps.place;
+    this.control = deps.control;
+    this.session = deps.session;
+    this.storageKeys = deps.storageKeys;
+    this.keys = deps.keys;
+    this.store = deps.store;
+    this.log = deps.log;
+    this.cluster = deps.cluster;
     const { clock, random, scheduler, alarm, probe, settings } = node;
-    const { state, session, keys, store, log } = deps;
+    const { control, session, keys, store, log } = deps;
     const source = new RecordLoader(store, keys);
     this.catalog = new NodeKeyCatalog({ store, source, keys, random, alarm });
     const resident = new ResidentSet(source, random.bytes(4).readInt32BE(), nativeEntries);
@@ -112,7 +121,7 @@ export class GroupRuntime implements ApplyObserver {
     this.flusher = new Flusher(new GroupFlush(this));
     this.catalog.attach(databases, this.flusher);
     const isShared = deps.cluster !== null;
-    const observed = { machine, state, executor, observer: this, isShared };
+    const observed = { machine, state: control, executor, observer: this, isShared };
     this.applier = new ApplyLoop({ log, opener: session, ...observed });
     this.guard = new ClockGuard({
       clock,
@@ -140,15 +149,15 @@ export class GroupRuntime implements ApplyObserver {
     const { keyEvents, blocked } = this.engine;
     this.applier.attach(this.proposer, new BatchReplies(this.engine, timer, keyEvents, blocked));
     const flush = (): Promise<void> => this.flusher.flush();
-    const parts = { state, store, log, clock, scheduler, flush, alarm };
+    const parts = { state: control, store, log, clock, scheduler, flush, alarm };
     this.rewrites = new RewriteJobs({ ...parts, ...this.logClearing });
   }
 
   private makeExecutor(): ControlExecutor {
     const { keystore, keeper, kekSet, macs, scheduler, identity, alarm, stopping } = this.node;
-    const { state, session, store, log } = this.deps;
+    const { control, session, store, log } = this;
     return new ControlExecutor({
-      state,
+      state: control,
       keystore,
       keeper,
       keks: kekSet.keks,
@@ -174,7 +183,7 @@ export class GroupRuntime implements ApplyObserver {
       flusher: this.flusher,
       space: this.space,
       role: this.role,
-      log: this.deps.log,
+      log: this.log,
       catalog: this.catalog,
       memoryLoader: this.memoryLoader,
       expiry: this.expiry,
@@ -192,7 +201,7 @@ export class GroupRuntime implements ApplyObserver {
 
   /** Starts a due flush first, because a new flush may end the backpressure. */
   applied(): void {
-    if (this.state === "serving") this.flusher.tick();
+    if (this.phase === "serving") this.flusher.tick();
     this.engine.progressed();
   }
 
@@ -206,14 +215,14 @@ export class GroupRuntime implements ApplyObserver {
   }
 
   private get mustWait(): boolean {
-    const { port } = this.deps;
-    if (this.state !== "serving" || !this.flusher.backpressure) return false;
-    return port.mayWrite || this.awaitsRegistration;
+    const { storageKeys } = this;
+    if (this.phase !== "serving" || !this.flusher.backpressure) return false;
+    return storageKeys.mayWrite || this.awaitsRegistration;
   }
 
   /** Without a leader, or with an old key, this node must read on before it can register. */
   private get awaitsRegistration(): boolean {
-    const { cluster } = this.deps;
+    const { cluster } = this;
     const leader = cluster?.leader ?? null;
     const isOther = leader?.alive === true && leader.incarnation !== cluster?.self.incarnation;
     return isOther && !this.knowsOldKey;
@@ -234,7 +243,7 @@ export class GroupRuntime implements ApplyObserver {
    */
   private checkRetired(keyId: number): void {
     const { disk, options } = this.node;
-    const usage = this.deps.store.stats().keys.find((key) => key.keyId === keyId);
+    const usage = this.store.stats().keys.find((key) => key.keyId === keyId);
     const isUsed = usage !== undefined && usage.records + usage.bytes > 0;
     if (this.following === null || !isUsed) return;
     markIncoming(disk, options.dataDir);
@@ -295,8 +304,8 @@ export class GroupRuntime implements ApplyObserver {
 
   /** Periodic work, a few times per second. */
   tick(): void {
-    if (this.state !== "serving") return;
-    const { store } = this.deps;
+    if (this.phase !== "serving") return;
+    const { store } = this;
     if (this.applier.haltedBy === null) {
       if (!this.machine.midEntry) this.reclaimer.step();
       this.flusher.tick();
@@ -314,7 +323,7 @@ export class GroupRuntime implements ApplyObserver {
   readonly logClearing: Pick<ClearingDeps, "follows" | "lengthen"> = {
     follows: () => this.following !== null,
     lengthen: () => {
-      if (this.deps.cluster !== null) this.proposer.expire(0, []);
+      if (this.cluster !== null) this.proposer.expire(0, []);
     },
   };
 
@@ -325,25 +334,25 @@ export class GroupRuntime implements ApplyObserver {
     applied: () => void = () => {},
   ): Promise<number> {
     const { macs, keeper } = this.node;
-    const { state, place } = this.deps;
+    const { control, place } = this;
     const build = (session: bigint, seq: number, previous: Uint8Array): Buffer => {
       const at = { cluster: keeper.document.cluster, group: place.group, session, seq, previous };
-      return payloadOf(proposal, at, state, macs);
+      return payloadOf(proposal, at, control, macs);
     };
     return this.proposer.control(opens, build, applied);
   }
 
   /** Stops serving. When it resolves, every acknowledged write is in the store or in the log. */
   async stop(): Promise<void> {
-    if (this.state === "stopping") return;
-    const wasServing = this.state === "serving";
-    this.state = "stopping";
+    if (this.phase === "stopping") return;
+    const wasServing = this.phase === "serving";
+    this.phase = "stopping";
     this.proposer.refuse(new StrongroomError("NODE_STOPPING"));
     this.executor.stop();
     await this.space.close();
     await this.proposer.drained();
     this.engine.blocked.fail(refusalText(this.proposer.refusing));
-    const flushes = wasServing && this.applier.haltedBy === null && this.deps.port.mayWrite;
+    const flushes = wasServing && this.applier.haltedBy === null && this.storageKeys.mayWrite;
     if (flushes) await this.flusher.flush().catch(() => {});
     await this.flusher.stop();
   }

@@ -10,7 +10,7 @@ import { LuaEngine } from "../state/lua/engine.ts";
 import { luaModule } from "../state/lua/module.ts";
 import { ScriptRuntime } from "../state/lua/runtime.ts";
 import type { WasmModule } from "../state/lua/webassembly.ts";
-import type { GroupRuntime } from "./replica.ts";
+import type { Replica } from "./replica.ts";
 
 /** Compiled once for all nodes of a process. */
 let compiled: WasmModule | null = null;
@@ -19,10 +19,10 @@ let compiled: WasmModule | null = null;
 const preparationMs = 200;
 
 /** Creates the interpreter if the database contains scripts, so that none of them waits for it. */
-export async function prepareScripts(runtime: GroupRuntime): Promise<void> {
-  const { machine, node } = runtime;
+export async function prepareScripts(replica: Replica): Promise<void> {
+  const { machine, node } = replica;
   await node.scheduler.delay(preparationMs);
-  if (runtime.state !== "serving" || machine.midEntry) return;
+  if (replica.phase !== "serving" || machine.midEntry) return;
   machine.databases.beginCommand(true);
   try {
     const { scripts, functions } = countScripts(machine.databases);

@@ -18,21 +18,16 @@ const scarceDeadShareMin = 0.25;
 /** The same while writers wait for space or get errors. */
 const urgentDeadShareMin = 0.05;
 
-interface Files {
-  readonly log: GroupLog;
-  readonly store: SegmentStore;
-}
-
 export interface SpaceParts {
   readonly node: NodeContext;
-  readonly deps: Files;
+  readonly log: GroupLog;
+  readonly store: SegmentStore;
   readonly flusher: Flusher;
   readonly proposer: Proposer;
 }
 
-export function watchSpace({ node, deps, flusher, proposer }: SpaceParts): DiskSpace {
+export function watchSpace({ node, log, store, flusher, proposer }: SpaceParts): DiskSpace {
   const { disk, options, clock, alarm } = node;
-  const { log, store } = deps;
   return new DiskSpace({
     disk,
     dataDir: options.dataDir,
@@ -53,8 +48,8 @@ export function watchSpace({ node, deps, flusher, proposer }: SpaceParts): DiskS
 /** Call it a few times per second. */
 export function saveSpace(space: DiskSpace, { compactor }: SegmentStore): void {
   space.check();
-  const { shortage, roomBytes, crowded } = space;
-  const urgent = space.isShort || crowded;
+  const { shortage, roomBytes, backpressure } = space;
+  const urgent = space.isShort || backpressure;
   const deadShareMin = urgent ? urgentDeadShareMin : scarceDeadShareMin;
   compactor.setShortage(shortage === "none" ? null : { deadShareMin, roomBytes, urgent });
 }

@@ -25,14 +25,12 @@ export interface StatusSource {
   readonly applier: ApplyLoop;
   readonly databases: Databases;
   readonly flusher: Flusher;
-  readonly state: "starting" | "serving" | "stopping";
+  readonly phase: "starting" | "serving" | "stopping";
   readonly writeRefusal: Error | null;
-  readonly deps: {
-    readonly state: ControlState;
-    readonly store: SegmentStore;
-    readonly log: GroupLog;
-    readonly cluster: ClusterLog | null;
-  };
+  readonly control: ControlState;
+  readonly store: SegmentStore;
+  readonly log: GroupLog;
+  readonly cluster: ClusterLog | null;
   readonly following: Error | null;
 }
 
@@ -45,25 +43,25 @@ function refusalText(error: Error): string {
 
 /** @param group - The group whose log holds the keyring. */
 export function statusOf(group: StatusSource): NodeStatus {
-  const { node, deps, machine, applier, databases, flusher, writeRefusal } = group;
-  const { state, store, log } = deps;
+  const { node, machine, applier, databases, flusher, writeRefusal } = group;
+  const { control, store, log, cluster } = group;
   const { document } = node.keeper;
   const stats = store.stats();
   const usage = new Map(stats.keys.map((key) => [key.keyId, key]));
-  const keys: KeyStatus[] = [...state.keys.values()].map(({ id, purpose, state: of }) => ({
+  const keys: KeyStatus[] = [...control.keys.values()].map(({ id, purpose, state: of }) => ({
     id,
     purpose,
     state: of,
     bytes: usage.get(id)?.bytes ?? 0,
     records: usage.get(id)?.records ?? 0,
   }));
-  const active = (purpose: "storage" | "log" | "index"): number => state.active(purpose)?.id ?? 0;
+  const active = (purpose: "storage" | "log" | "index"): number => control.active(purpose)?.id ?? 0;
   const { haltedBy } = applier;
   return {
     nodeId: document.nodeId,
     clusterId: document.cluster.toString("hex"),
-    encryption: state.storageCutover > 0 && state.logCutover > 0,
-    state: haltedBy !== null ? "halted" : group.state === "stopping" ? "stopping" : "serving",
+    encryption: control.storageCutover > 0 && control.logCutover > 0,
+    state: haltedBy !== null ? "halted" : group.phase === "stopping" ? "stopping" : "serving",
     ...(haltedBy === null ? {} : { haltReason: applier.haltReason }),
     ...(writeRefusal === null ? {} : { writesRefused: refusalText(writeRefusal) }),
     appliedIndex: machine.appliedIndex,
@@ -78,7 +76,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     active: { storage: active("storage"), log: active("log"), index: active("index") },
     keys,
     primitives: node.primitives.kind,
-    ...(deps.cluster === null ? {} : { cluster: roleOf(group, deps.cluster) }),
+    ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),
   };
 }
 

@@ -41,7 +41,7 @@ test("layers: an import that goes up or sideways is refused, at every depth", ()
   expect(mayImport("src/replica/replica.ts", "src/node/open.ts")).toBe(false);
   expect(mayImport("src/state/machine/machine.ts", "src/storage/log/log.ts")).toBe(false);
   expect(mayImport("src/replica/propose/proposer.ts", "src/replica/replica.ts")).toBe(false);
-  expect(mayImport("src/state/keyspace/api.ts", "src/state/keyspace/pages/root.ts")).toBe(false);
+  expect(mayImport("src/state/keyspace/pages/root.ts", "src/state/keyspace/api.ts")).toBe(false);
   expect(mayImportBuiltin("src/servers/redis/host.ts", "node:net")).toBe(false);
 });
 

@@ -30,8 +30,8 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
   "src/state/keyspace": [
     ["collections.ts", "deletions.ts", "errors.ts"],
     ["pages", "streams"],
-    ["encoding-limits.ts"],
-    ["api.ts", "stored-rows.ts"],
+    ["encoding-limits.ts", "stored-rows.ts"],
+    ["api.ts"],
     ["resident"],
     ["removal.ts"],
     ["implied-events.ts"],

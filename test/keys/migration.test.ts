@@ -38,8 +38,8 @@ class Secrets {
   readonly indexKey: string;
 
   constructor(server: Server) {
-    const sidecar = readFileSync(join(server.dataDir, "encryption/keys.json"), "utf8");
-    this.indexKey = JSON.parse(sidecar).clear_index_key.key;
+    const keyringFile = readFileSync(join(server.dataDir, "encryption/keys.json"), "utf8");
+    this.indexKey = JSON.parse(keyringFile).clear_index_key.key;
   }
 
   /** Fills a new node. */

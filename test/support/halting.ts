@@ -5,7 +5,7 @@
  */
 
 import { activeKey } from "../../src/control/document.ts";
-import { readSidecar } from "../../src/control/keeper.ts";
+import { readKeyringFile } from "../../src/control/keeper.ts";
 import {
   entryHeaderBytes,
   logDigestOf,
@@ -24,8 +24,8 @@ const envelopeVersion = 1;
 /** @returns the index of the entry; 0 if the log is empty and has no session. */
 export async function spoilLog(dataDir: string, fileBytes: number): Promise<number> {
   const disk = new NodeDisk();
-  const document = readSidecar(disk, dataDir)?.document;
-  if (document === undefined) throw new Error("no sidecar");
+  const document = readKeyringFile(disk, dataDir)?.document;
+  if (document === undefined) throw new Error("no keyring file");
   const log = openSegmentLog({
     disk,
     directory: `${dataDir}/log`,

@@ -187,7 +187,7 @@ static bool encode_one(struct encoding *encoding, uint32_t id) {
   if (end > encoding->run.length || end > encoding->order[ORDER_AT_MAX]) return false;
   if ((flags & FLAG_PHYSICAL) == 0) sign_name(encoding, keyspace, memory.data, key_length);
   write_frame(encoding, encoding->run.data + at, line, memory.data, (uint32_t)copied);
-  line[WORD_FLAGS] = (int32_t)((flags & ~(uint32_t)FLAG_FROZEN) | FLAG_FLYING | FLAG_PHYSICAL);
+  line[WORD_FLAGS] = (int32_t)((flags & ~(uint32_t)FLAG_FROZEN) | FLAG_FLUSHING | FLAG_PHYSICAL);
   encoding->order[ORDER_AT] = (uint32_t)end;
   return true;
 }

@@ -32,9 +32,9 @@
 #define FLAG_USED 64
 #define FLAG_DIRTY 128
 #define FLAG_FROZEN 256
-#define FLAG_FLYING 512
+#define FLAG_FLUSHING 512
 #define FLAG_PHYSICAL 1024
-#define FLAG_LISTED 2048
+#define FLAG_COUNTED_PRESENT 2048
 #define FLAG_UNSEEN 8192
 /* Types of entries, in their flags. */
 #define TYPE_STRING 1

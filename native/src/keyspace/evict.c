@@ -7,7 +7,7 @@
 
 /* Number of entries whose slots are prefetched together. */
 #define AHEAD 16u
-#define PINNED (FLAG_DIRTY | FLAG_FROZEN | FLAG_FLYING)
+#define PINNED (FLAG_DIRTY | FLAG_FROZEN | FLAG_FLUSHING)
 
 enum order {
   ORDER_HAND, /* the last entry examined; updated */

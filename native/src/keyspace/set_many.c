@@ -122,12 +122,12 @@ static void mark_changed(struct run *run, int32_t *line, uint32_t id, uint32_t p
   int64_t bytes =
       (int64_t)order[ORDER_OVERHEAD] + line[WORD_KEY_LENGTH] + line[WORD_VALUE_LENGTH];
   order[ORDER_DIRTY_BYTES] = word_sum(order[ORDER_DIRTY_BYTES], bytes);
-  if ((flags & FLAG_FLYING) != 0)
+  if ((flags & FLAG_FLUSHING) != 0)
     order[ORDER_SHARED_BYTES] = word_sum(order[ORDER_SHARED_BYTES], bytes);
 }
 
 static void fill_value(struct run *run, int32_t *line, const struct set *set, uint8_t *memory) {
-  uint32_t kept = FLAG_DIRTY | FLAG_FLYING | FLAG_PHYSICAL | FLAG_LISTED | FLAG_UNSEEN;
+  uint32_t kept = FLAG_DIRTY | FLAG_FLUSHING | FLAG_PHYSICAL | FLAG_COUNTED_PRESENT | FLAG_UNSEEN;
   line[WORD_FLAGS] =
       (int32_t)(((uint32_t)line[WORD_FLAGS] & kept) | TYPE_STRING | FLAG_USED);
   set_line_double(line, DOUBLE_EXPIRE_AT, 0);

@@ -7,14 +7,14 @@
 import type { AuditLog } from "../../audit/log.ts";
 import { shareDescriptors } from "../../base/descriptors.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { sidecarFolder } from "../../control/keeper.ts";
+import { keyringFileFolder } from "../../control/keeper.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { healthPages } from "../../servers/admin/health.ts";
 import { doorLimits, type HttpTls } from "../../servers/admin/http-server.ts";
 import { metricsPage } from "../../servers/admin/metrics/page.ts";
-import { sidecarProbe } from "../../servers/admin/preconditions.ts";
+import { keyringFileProbe } from "../../servers/admin/preconditions.ts";
 import {
   identityOf,
   readRunFile,
@@ -116,7 +116,7 @@ export async function openAdminPort(
     backend,
     random,
     etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
-    probe: sidecarProbe(disk, `${dataDir}/${sidecarFolder}`),
+    probe: keyringFileProbe(disk, `${dataDir}/${keyringFileFolder}`),
     host: settings["admin-bind"],
     tls,
     doorLimits: { ...doorLimits, connectionsMax: shareDescriptors(disk.descriptorsMax).admin },

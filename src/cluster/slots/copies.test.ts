@@ -3,16 +3,16 @@ import { expect, test } from "vitest";
 import { allSlots, parseSlots } from "../../base/slots.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import type { GroupRuntime } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import { SlotCopies } from "./copies.ts";
 import { OwnSide } from "./group-side.ts";
 
 function copiesOf({ node }: TestNode, slots = allSlots, deletes = false): SlotCopies {
-  const { keyring: runtime } = node as unknown as { keyring: GroupRuntime };
-  const { engine, databases } = runtime;
+  const { replica } = node as unknown as { replica: Replica };
+  const { engine, databases } = replica;
   const monotonicMs = (): number => 0;
-  const needLeader = (): void => new OwnSide(runtime).needLeader();
+  const needLeader = (): void => new OwnSide(replica).needLeader();
   const deps = { engine, databases, monotonicMs, needLeader };
   const copies = new SlotCopies(deps, parseSlots(slots), deletes);
   databases.resident.changeObservers.add(copies);

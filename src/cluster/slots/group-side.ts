@@ -5,7 +5,7 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { submitOwn } from "../../replica/propose/own-write.ts";
-import type { GroupRuntime } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { look } from "../../state/commands/look.ts";
@@ -31,23 +31,23 @@ export interface GroupSide {
 const pollMs = 2;
 
 export class OwnSide implements GroupSide {
-  private readonly runtime: GroupRuntime;
+  private readonly replica: Replica;
 
-  constructor(runtime: GroupRuntime) {
-    this.runtime = runtime;
+  constructor(replica: Replica) {
+    this.replica = replica;
   }
 
   /** @throws NODE_NOT_LEADER, NODE_STOPPING, or the reason of a halt. */
   needLeader(): void {
-    const { following, applier, state } = this.runtime;
+    const { following, applier, phase } = this.replica;
     const error = following ?? applier.haltedBy;
     if (error !== null) throw error;
-    if (state === "stopping") throw new StrongroomError("NODE_STOPPING");
+    if (phase === "stopping") throw new StrongroomError("NODE_STOPPING");
   }
 
   async state(): Promise<SlotState> {
     this.needLeader();
-    const { slots } = this.runtime.engine;
+    const { slots } = this.replica.engine;
     // Without the row, the group would seem to own all slots.
     await slots.claim();
     return new SlotState(slots.rows);
@@ -55,7 +55,7 @@ export class OwnSide implements GroupSide {
 
   async change(changes: readonly RowChange[]): Promise<boolean> {
     this.needLeader();
-    const { engine, node, deps } = this.runtime;
+    const { engine, node, cluster } = this.replica;
     try {
       return await engine.slots.change(changes);
     } catch (error) {
@@ -63,7 +63,7 @@ export class OwnSide implements GroupSide {
       throw new StrongroomError("SLOTS_MOVE_FAILED", error.message);
     } finally {
       // The other nodes learn at once where to send clients.
-      const incarnation = deps.cluster?.self.incarnation ?? "";
+      const incarnation = cluster?.self.incarnation ?? "";
       node.cluster?.groups?.publish(engine.slots.text, incarnation);
     }
   }
@@ -74,19 +74,19 @@ export class OwnSide implements GroupSide {
     const read = look(({ db }) => {
       nowMs = db.nowMs;
     });
-    this.runtime.engine.read(read, 0, new Args(), discardReply);
+    this.replica.engine.read(read, 0, new Args(), discardReply);
     return nowMs;
   }
 
   /** Like a client, it waits while the group has too much data that is not flushed. */
   async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
-    const { engine, node } = this.runtime;
+    const { engine, node } = this.replica;
     this.needLeader();
     while (engine.busy) {
       await node.scheduler.delay(pollMs);
       this.needLeader();
     }
-    const { writeRefusal } = this.runtime;
+    const { writeRefusal } = this.replica;
     if (writeRefusal !== null && keys.some(({ payload }) => payload.length > 0)) throw writeRefusal;
     const refusal = await this.submit(movedKeysArgs(row, keys));
     if (refusal === null) return true;
@@ -96,7 +96,7 @@ export class OwnSide implements GroupSide {
 
   /** Resolves when the write is applied, with its error reply or null. */
   private async submit(args: Args): Promise<string | null> {
-    const { engine } = this.runtime;
+    const { engine } = this.replica;
     const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not answer");
     try {
       const spec = movedKeys as CommandSpec;

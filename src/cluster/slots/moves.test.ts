@@ -8,7 +8,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { allSlots, parseSlots, slotCount, union } from "../../base/slots.ts";
 import { type TestNode, until } from "../../node/testing/harness.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
-import type { GroupRuntime } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
@@ -39,14 +39,14 @@ class Group {
 
   async open(name: string): Promise<Member> {
     const opened = await this.cluster.open(name);
-    const { keyring: runtime } = opened.node as unknown as { keyring: GroupRuntime };
-    const moves = new SlotMoves(runtime, {
+    const { replica } = opened.node as unknown as { replica: Replica };
+    const moves = new SlotMoves(replica, {
       own: this.number,
       call: this.call,
       isKnown: async () => {},
     });
     const member: Member = { ...opened, moves, held: false };
-    runtime.engine.holdClients = () => {
+    replica.engine.holdClients = () => {
       member.held = true;
       return () => {
         member.held = false;

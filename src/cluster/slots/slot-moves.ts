@@ -4,7 +4,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { GroupRuntime } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { databaseCount } from "../../state/keyspace/databases.ts";
 import {
   leftoverRow,
@@ -33,20 +33,20 @@ export interface OtherGroups {
 export class SlotMoves {
   /** Resolves at the end of the present move. */
   running: Promise<void> = Promise.resolve();
-  private readonly runtime: GroupRuntime;
+  private readonly replica: Replica;
   private readonly own: OwnSide;
   private readonly deps: MoveDeps;
   private readonly source: CopiesDeps;
   private isMoving = false;
   private isDeleting = false;
 
-  constructor(runtime: GroupRuntime, groups: OtherGroups) {
-    const { engine, node, databases } = runtime;
+  constructor(replica: Replica, groups: OtherGroups) {
+    const { engine, node, databases } = replica;
     const { scheduler, clock } = node;
     const { changeObservers } = databases.resident;
     const monotonicMs = (): number => clock.monotonicMs();
-    this.runtime = runtime;
-    this.own = new OwnSide(runtime);
+    this.replica = replica;
+    this.own = new OwnSide(replica);
     this.source = { engine, databases, monotonicMs, needLeader: () => this.own.needLeader() };
     this.deps = {
       source: groups.own,
@@ -70,7 +70,7 @@ export class SlotMoves {
 
   /** True while slots move from or to this group. */
   get isBusy(): boolean {
-    const state = new SlotState(this.runtime.engine.slots.rows);
+    const state = new SlotState(this.replica.engine.slots.rows);
     const receives = (source: number): boolean => state.incoming(source)?.state === "receiving";
     return this.isMoving || state.sources.some(receives);
   }
@@ -87,7 +87,7 @@ export class SlotMoves {
    */
   async begin(target: number, slots: SlotTable): Promise<number> {
     if (this.isMoving) throw new StrongroomError("SLOTS_MOVE_RUNNING");
-    const { directory } = this.runtime.databases;
+    const { directory } = this.replica.databases;
     for (let number = 1; number < databaseCount; number++)
       if (directory.count(number) > 0)
         throw new StrongroomError("SLOTS_MOVE_FAILED", `database ${number} has keys`);
@@ -113,7 +113,7 @@ export class SlotMoves {
 
   /** Call it a few times per second while this node leads. */
   tick(): void {
-    const { rows } = this.runtime.engine.slots;
+    const { rows } = this.replica.engine.slots;
     const state = rows.get("out")?.split(" ")[1] ?? "ended";
     if (state !== "ended" && !this.isMoving) this.run(() => finishMove(this.deps));
     if (!rows.has(leftoverRow) || this.isDeleting) return;

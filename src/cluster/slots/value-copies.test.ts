@@ -7,7 +7,7 @@ import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import type { GroupRuntime } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { closeAll } from "../testing/nodes.ts";
 import { SlotMoves } from "./slot-moves.ts";
 
@@ -38,8 +38,8 @@ async function move(source: TestNode, target: TestNode, meanwhile: () => Promise
     return reply;
   };
   const [from, to] = [source, target].map(({ node }, own) => {
-    const { keyring } = node as unknown as { keyring: GroupRuntime };
-    return new SlotMoves(keyring, { own, call, isKnown: async () => {} });
+    const { replica } = node as unknown as { replica: Replica };
+    return new SlotMoves(replica, { own, call, isKnown: async () => {} });
   }) as [SlotMoves, SlotMoves];
   source.node.engine.holdClients = () => {
     held = true;

@@ -8,7 +8,7 @@ import { ByteWriter } from "../../base/bytes.ts";
 import type { Disk, DiskFile } from "../../base/ports.ts";
 import { folders } from "../../replica/api/data-directory.ts";
 import type { HeldFiles } from "../../replica/api/peer-api.ts";
-import type { GroupRuntime } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import {
   chunkTextBytes,
   encodeHeader,
@@ -21,15 +21,15 @@ let streams = 0;
 
 /** Yields the header, then the encrypted chunks. */
 export async function* sendSnapshot(
-  runtime: GroupRuntime,
+  replica: Replica,
   secret: Uint8Array,
   held: HeldFiles,
 ): AsyncGenerator<Buffer> {
-  const { disk, options, primitives, random, keeper } = runtime.node;
-  const { store, place } = runtime.deps;
+  const { disk, options, primitives, random, keeper } = replica.node;
+  const { store, place } = replica;
   const parent = `${options.dataDir}/${folders.snapshot}`;
   const directory = `${parent}/${++streams}`;
-  await runtime.flusher.flush();
+  await replica.flusher.flush();
   try {
     for (const path of [parent, directory])
       if (disk.status(path) === null) disk.makeDirectory(path);
@@ -44,7 +44,7 @@ export async function* sendSnapshot(
     yield header;
     const chunks = new SnapshotChunks(primitives, secret, header);
     try {
-      for await (const text of texts(runtime, directory, held)) yield chunks.seal(text, false);
+      for await (const text of texts(replica, directory, held)) yield chunks.seal(text, false);
       yield chunks.seal(Buffer.alloc(0), true);
     } finally {
       chunks.dispose();
@@ -57,7 +57,7 @@ export async function* sendSnapshot(
 
 /** The files one after the other: `name length u8 | name | size u64 | is held u8 | bytes`. */
 async function* texts(
-  { node }: GroupRuntime,
+  { node }: Replica,
   directory: string,
   held: HeldFiles,
 ): AsyncGenerator<Buffer> {

@@ -10,7 +10,7 @@ import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
-import type { GroupRuntime } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { stateHash } from "../../state/machine/testing/state-hash.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
 import { type SharedGroup, SharedStorage } from "../../storage/log/testing/shared-log.ts";
@@ -72,7 +72,7 @@ export async function closeAll(nodes: readonly TestNode[]): Promise<void> {
 
 /** Digest of all keys of a node. */
 export function hashOf({ node }: TestNode): string {
-  const { databases } = (node as unknown as { keyring: GroupRuntime }).keyring;
+  const { databases } = (node as unknown as { replica: Replica }).replica;
   databases.nowMs = 0;
   return stateHash(databases, (data) => nodePrimitives.sha256(data)).toString("hex");
 }

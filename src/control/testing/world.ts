@@ -1,7 +1,7 @@
 /**
- * A test node that has only control entries. Its sidecar is real. The log has one file per entry,
- * and the store is one file of control records. All files are on an in-memory disk that can crash
- * at any operation. The node performs the effects of entries in the required order.
+ * A test node that has only control entries. Its keyring file is real. The log has one file per
+ * entry, and the store is one file of control records. All files are on an in-memory disk that can
+ * crash at any operation. The node performs the effects of entries in the required order.
  * @module
  */
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
@@ -25,8 +25,8 @@ import { type Admission, advance, classify, needSameHistory } from "../admit.ts"
 import { applyControl } from "../apply.ts";
 import { bootstrapDeks, type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../deks.ts";
 import { planStart, probeDirectorySync } from "../guards.ts";
-import { readSidecar, SidecarKeeper } from "../keeper.ts";
-import { verifySidecar } from "../keyring-file.ts";
+import { KeyringFileKeeper, readKeyringFile } from "../keeper.ts";
+import { verifyKeyringFile } from "../keyring-file.ts";
 import { type MacSource, macSource, verifierOf } from "../macs.ts";
 import type { Outcome } from "../outcome.ts";
 import {
@@ -125,7 +125,7 @@ export interface NodeSetup {
   readonly random: Random;
   readonly keks: readonly Kek[];
   readonly encryption?: "on" | "off";
-  /** The configured id. Default: the sidecar's, else "node-a". */
+  /** The configured id. Default: the keyring file's, else "node-a". */
   readonly nodeId?: string;
 }
 
@@ -134,8 +134,8 @@ export class TestNode {
   readonly keystore = new Keystore(nodePrimitives);
   readonly macs: MacSource = macSource(this.keystore, nodePrimitives);
   state = new ControlState(deps);
-  keeper!: SidecarKeeper;
-  load!: IncarnationPlan;
+  keeper!: KeyringFileKeeper;
+  incarnation!: IncarnationPlan;
   nodeId = "node-a";
   applied = 0;
   session = 0n;
@@ -175,22 +175,22 @@ export class TestNode {
       locked: this.lock !== null,
       foreignNames: [],
       dataPresent: readLog(disk).length > 0 || disk.status(storePath) !== null,
-      sidecar: this.lock === null ? null : readSidecar(disk, dataDir),
+      keyringFile: this.lock === null ? null : readKeyringFile(disk, dataDir),
       encryption: this.encryption,
       keks: keks.length,
       nodeId: this.setup.nodeId ?? null,
     });
     probeDirectorySync(disk, dataDir);
-    const keep = (found: ConstructorParameters<typeof SidecarKeeper>[3]): void => {
-      this.keeper = new SidecarKeeper(disk, dataDir, this.macs, found);
+    const keep = (found: ConstructorParameters<typeof KeyringFileKeeper>[3]): void => {
+      this.keeper = new KeyringFileKeeper(disk, dataDir, this.macs, found);
     };
     if (plan.kind === "open") {
-      const { document } = plan.sidecar;
+      const { document } = plan.keyringFile;
       moveToKeystore(
         await unwrapAll(wrappedKeys(document.keys), document.cluster, keks),
         this.keystore,
       );
-      keep(verifySidecar(plan.sidecar, this.macs));
+      keep(verifyKeyringFile(plan.keyringFile, this.macs));
       this.nodeId = document.nodeId;
       if (document.clear !== null)
         this.keystore.add(document.clear.keyId, "index", document.clear.raw);
@@ -200,14 +200,14 @@ export class TestNode {
       if (plan.kind === "first") await this.firstStart(random);
     }
     await this.recover();
-    this.load = planIncarnation(this.state, this.keeper.document, random);
-    await this.keeper.raiseEpochs(this.load.epochs);
-    this.session = this.load.session;
+    this.incarnation = planIncarnation(this.state, this.keeper.document, random);
+    await this.keeper.raiseEpochs(this.incarnation.epochs);
+    this.session = this.incarnation.session;
     this.seq = 0;
     for (;;) {
-      const step = nextStep(this.state, this.load, this.encryption);
+      const step = nextStep(this.state, this.incarnation, this.encryption);
       if (step === "serve") break;
-      await this.propose(proposalOf(step, this.keeper.document, this.load));
+      await this.propose(proposalOf(step, this.keeper.document, this.incarnation));
     }
   }
 
@@ -221,7 +221,7 @@ export class TestNode {
     await this.keeper.write(first.document);
   }
 
-  /** Reads the store, compares the sidecar with it, and replays the log. */
+  /** Reads the store, compares the keyring file with it, and replays the log. */
   private async recover(): Promise<void> {
     const { disk } = this.setup;
     const store = readStore(disk);
@@ -290,7 +290,7 @@ export class TestNode {
     const clear = effects.clearIndexKey;
     if (clear !== null) this.keystore.add(clear.keyId, "index", clear.raw);
     await this.unwrapMissing(effects.unwrap);
-    if (effects.sidecar) await this.keeper.follow(this.state, this.nodeId);
+    if (effects.keyringFile) await this.keeper.follow(this.state, this.nodeId);
     for (const id of effects.forget) this.keystore.drop(id);
     this.applied = index;
     return outcome;
@@ -334,7 +334,7 @@ export class TestNode {
   /** Writes a batch of commands. Only its header matters here. */
   async write(): Promise<Outcome | Admission> {
     const sealed = this.state.logSealedAt(this.applied + 1);
-    const keyId = sealed ? this.state.current.get(this.load.node.fullNodeId)!.dek : 0;
+    const keyId = sealed ? this.state.current.get(this.incarnation.node.fullNodeId)!.dek : 0;
     const { session, previous } = this;
     const header = { keyId, session, seq: ++this.seq, previous };
     const entry = encodeEntry(header, Buffer.from([1]));

@@ -1,8 +1,8 @@
 /**
- * Purposes of DEKs, and their wraps, as used in control entries, control records and the sidecar:
- * `count u8 | (kek id: length u8, UTF-8 | length u16 | bytes)*`. A wrap is a DEK encrypted with one
- * KEK and bound to cluster, purpose and key id. Any one wrap is enough to decrypt the DEK. Counts
- * and lengths are checked against the remaining bytes before they are used. Format:
+ * Purposes of DEKs, and their wraps, as used in control entries, control records and the keyring
+ * file: `count u8 | (kek id: length u8, UTF-8 | length u16 | bytes)*`. A wrap is a DEK encrypted
+ * with one KEK and bound to cluster, purpose and key id. Any one wrap is enough to decrypt the DEK.
+ * Counts and lengths are checked against the remaining bytes before they are used. Format:
  * docs/formats/log-entry.md.
  * @module
  */

@@ -3,7 +3,7 @@
  * @module
  */
 import type { GroupId } from "../../base/brand.ts";
-import { readSidecar } from "../../control/keeper.ts";
+import { readKeyringFile } from "../../control/keeper.ts";
 import {
   type EntryHeader,
   entryHeaderBytes,
@@ -23,7 +23,7 @@ const logKeyId = 2;
 
 /** The log of a stopped node. */
 export function logOf(disk: MemoryDisk) {
-  const cluster = readSidecar(disk, "/data")?.document.cluster;
+  const cluster = readKeyringFile(disk, "/data")?.document.cluster;
   return openSegmentLog({
     disk,
     directory: "/data/log",

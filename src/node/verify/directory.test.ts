@@ -12,7 +12,7 @@ import { openTestNode, type TestNode } from "../testing/harness.ts";
 import { verifyDirectory } from "./directory.ts";
 import type { VerifyResult } from "./findings.ts";
 
-const sidecar = "/data/encryption/keys.json";
+const keyringFile = "/data/encryption/keys.json";
 const kek = "env:STRONGROOM_TEST_KEK";
 const request = (n: number): string => n.toString(16).padStart(32, "0");
 const copyOf = (disk: MemoryDisk): MemoryDisk => disk.fork({ kind: "kept" });
@@ -143,7 +143,7 @@ test("verify: a keyring file that a start rebuilds from the store is not damage"
   const without = await verified(disk);
   expect(without).toMatchObject({ damage: [], counts });
   expect(Object.keys(without.counts)).toContain(rebuiltByStart);
-  expect(disk.status(sidecar)).toBeNull();
+  expect(disk.status(keyringFile)).toBeNull();
   expect(await codes(disk, [])).toBe("KEK_NOT_CONFIGURED");
   expect(await started(disk)).toBe("");
   const clear = remove(await filled({ encryption: "off" }), "encryption");
@@ -168,18 +168,18 @@ test("verify: a keyring file that a start rebuilds from the log is not damage", 
 
 test("verify: keys missing from an old keyring file come from the store and the log", async () => {
   const disk = await filled();
-  const copies = [disk.readFile(sidecar)];
+  const copies = [disk.readFile(keyringFile)];
   for (let turn = 0; turn < 2; turn++)
     await use(disk, async (node) => {
       await node.node.keys.rotate(request(10 + turn), "storage", 0);
       await node.node.keys.rotate(request(20 + turn), "log", 0);
       await fill(node, turn * 30);
-      copies.push(disk.readFile(sidecar));
+      copies.push(disk.readFile(keyringFile));
     });
   const whole = (await verified(disk)).counts;
   for (const copy of copies) {
     const forked = copyOf(disk);
-    rewriteFile(forked, sidecar, copy);
+    rewriteFile(forked, keyringFile, copy);
     const { counts, damage } = await verified(forked);
     expect(damage).toEqual([]);
     for (const what of ["records", "log entries", "control entries"])

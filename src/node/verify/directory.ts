@@ -9,7 +9,7 @@ import type { Disk, Random } from "../../base/ports.ts";
 import type { Kek } from "../../control/deks.ts";
 import { bornEncrypted } from "../../control/document.ts";
 import type { Encryption } from "../../control/guards.ts";
-import { readSidecar } from "../../control/keeper.ts";
+import { readKeyringFile } from "../../control/keeper.ts";
 import { openKeks } from "../../crypto/kek/kek-set.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
@@ -77,12 +77,12 @@ class DirectoryCheck {
   /** Opens the keys from the keyring file, or from the store if a start would rebuild the file. */
   private async found(): Promise<KeyMaterial> {
     const { dataDir, findings } = this;
-    const sidecar = readSidecar(this.deps.disk, dataDir);
-    if (sidecar === null) {
+    const keyringFile = readKeyringFile(this.deps.disk, dataDir);
+    if (keyringFile === null) {
       findings.count("keyring file missing, a start rebuilds it (no damage)");
       return this.rebuilt();
     }
-    const { clear, nodeId } = sidecar.document;
+    const { clear, nodeId } = keyringFile.document;
     const encryption = clear === null ? "migrate" : "off";
     const foundation = await this.lay(encryption, null);
     if (!this.isOlderThanStore(foundation)) return foundation;
@@ -142,11 +142,11 @@ class DirectoryCheck {
     const { group, log: directory } = this.group;
     const survey = findings.attempt(directory, () => recoverLog(disk, directory, place));
     if (survey === undefined) return;
-    const { recovered, loads } = store;
+    const { recovered, incarnations } = store;
     // This comes first because it may find keys that encrypt entries of the log.
     const shared = { disk, primitives, foundation, survey };
     if (recovered !== null) await verifyHistory({ ...shared, group, keks, recovered }, findings);
-    const log = { disk, primitives, directory, place, keystore, macs, loads, survey };
+    const log = { disk, primitives, directory, place, keystore, macs, incarnations, survey };
     verifyLog(log, findings);
   }
 }

@@ -4,7 +4,7 @@
  * last commit, and the control entries of the log must lead to the state of the keyring file. Each
  * part may be intact while another is missing or from a different moment; acknowledged writes are
  * then lost, and no start serves the data. Only reads. Keys that only the log or the store name are
- * added to the keystore. See docs/formats/sidecar.md.
+ * added to the keystore. See docs/formats/keyring-file.md.
  * @module
  */
 import type { GroupId, LogIndex } from "../../base/brand.ts";

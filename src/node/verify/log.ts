@@ -38,7 +38,7 @@ import type { LogEntry } from "../../storage/log/log.ts";
 import { readEntries } from "../../storage/log/segments/reader.ts";
 import type { RecoveredLog } from "../../storage/log/segments/recover.ts";
 import type { Findings } from "./findings.ts";
-import type { LoadRow } from "./store.ts";
+import type { IncarnationRow } from "./store.ts";
 
 export interface LogInput {
   readonly disk: Disk;
@@ -48,7 +48,7 @@ export interface LogInput {
   readonly keystore: Keystore;
   readonly macs: MacSource;
   /** Registered incarnations from the store. */
-  readonly loads: readonly LoadRow[];
+  readonly incarnations: readonly IncarnationRow[];
   readonly survey: RecoveredLog;
 }
 
@@ -83,7 +83,7 @@ class LogCheck {
     if (first === undefined) return;
     const all = () => readEntries(disk, survey.files, first.firstIndex, survey.last);
     findings.count("log files", survey.files.length);
-    for (const { key, value } of this.input.loads)
+    for (const { key, value } of this.input.incarnations)
       findings.attempt("control records", () => this.learnRow(key, value));
     const each = (visit: (index: number, header: EntryHeader, entry: Buffer) => void): void => {
       for (const { index, entry } of all())
@@ -105,7 +105,7 @@ class LogCheck {
 
   /** A row of the incarnations: `dek u32 | node16 u16` → `epoch u16 | salt 32 | …`. */
   private learnRow(key: Buffer, value: Buffer): void {
-    const name = afterPrefix(key, prefixes.loads);
+    const name = afterPrefix(key, prefixes.incarnations);
     const keyId = name.u32();
     const node16 = name.u16();
     const reader = new ByteReader(value);

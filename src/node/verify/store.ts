@@ -30,19 +30,19 @@ import type { Findings } from "./findings.ts";
 
 export interface VerifiedStore {
   /** Registered incarnations in the store, which are needed to decrypt the log. */
-  readonly loads: readonly LoadRow[];
+  readonly incarnations: readonly IncarnationRow[];
   /** The recovered state; null if a start would fail. */
   readonly recovered: Recovered | null;
 }
 
 /** Key and value of the control record of an incarnation. */
-export interface LoadRow {
+export interface IncarnationRow {
   readonly key: Buffer;
   readonly value: Buffer;
 }
 
 class StoreCheck implements VerifiedStore {
-  readonly loads: LoadRow[] = [];
+  readonly incarnations: IncarnationRow[] = [];
   recovered: Recovered | null = null;
   private readonly input: RecoveryInput;
   private readonly findings: Findings;
@@ -89,8 +89,11 @@ class StoreCheck implements VerifiedStore {
     for (const { body, length } of toDecodedHint(found.entries).controls) {
       const row = readControl(body, 0, length);
       this.findings.count("control records");
-      if (row.table === controlTables.loads && !row.deleted)
-        this.loads.push({ key: Buffer.from(row.key), value: rowValue(Buffer.from(row.value)) });
+      if (row.table === controlTables.incarnations && !row.deleted)
+        this.incarnations.push({
+          key: Buffer.from(row.key),
+          value: rowValue(Buffer.from(row.value)),
+        });
     }
     this.findings.count("commits", found.commits);
   }

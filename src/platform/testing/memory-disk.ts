@@ -1,7 +1,7 @@
 /**
  * An in-memory disk whose failures a test controls: a crash at any operation with any fate of
  * unsynced writes, a full disk, failing calls, flipped bits. It implements the whole Disk port, so
- * log, store and sidecar see the same failures as on a real disk.
+ * log, store and keyring file see the same failures as on a real disk.
  *
  * Counted operations are create, write, truncate, sync, rename, unlink, link, makeDirectory and
  * syncDirectory. `stopAfter(n)` makes the n-th of them throw CrashError; `crash` then decides

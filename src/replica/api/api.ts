@@ -16,7 +16,7 @@ export interface NodeOptions {
   readonly cacheBytes: number;
   /** Compress string values of 4 KiB or more with zstd before sealing. */
   readonly compress: boolean;
-  /** Ignore a sidecar that fails verification, and rebuild it from the store. */
+  /** Ignore a keyring file that fails verification, and rebuild it from the store. */
   readonly rebuildSidecar?: boolean;
   /** Continue a shared log that has lost entries with the state of this node. */
   readonly continueLog?: boolean;

@@ -44,11 +44,11 @@ export function keyringGroup(dataDir: string): GroupPlace {
   };
 }
 
-/** True if there is a log, a store or a sidecar. A failed start may leave other files. */
+/** True if there is a log, a store or a keyring file. A failed start may leave other files. */
 export function holdsData(disk: Disk, dataDir: string): boolean {
   const filled = (name: string): boolean => disk.list(`${dataDir}/${name}`).length > 0;
-  const sidecar = `${dataDir}/encryption/keys.json`;
-  return filled(folders.log) || filled(folders.store) || disk.status(sidecar) !== null;
+  const keyringFile = `${dataDir}/encryption/keys.json`;
+  return filled(folders.log) || filled(folders.store) || disk.status(keyringFile) !== null;
 }
 
 /**

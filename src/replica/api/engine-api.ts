@@ -226,7 +226,7 @@ export interface LatencyProbe {
   /** Set by the server. */
   sink: LatencySink | null;
   /** Measure every command, not only those that may take long. */
-  closely: boolean;
+  timesAll: boolean;
   /** Measure some calls of the commands that are normally fast. */
   sampling: boolean;
   /** Measure latency events. */

@@ -214,6 +214,6 @@ export interface KeyOperations {
   cancelRewrite(request: RequestId, keyId: number): Promise<RewriteChanged>;
   rewrite(keyId: number): RewriteInfo | null;
 
-  /** Lists the differences between sidecar and store. With `apply`, also repairs them. */
+  /** Lists the differences between keyring file and store. With `apply`, also repairs them. */
   resync(request: RequestId, apply: boolean): Promise<Applied & ResyncReport>;
 }

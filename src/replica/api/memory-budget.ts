@@ -43,12 +43,12 @@ export function commandChangeFor(largestValueBytes: number): number {
 export function cacheProblem(cacheBytes: number, memoryBytes: number): string | null {
   const needed = cacheBytes + runtimeBytes;
   if (needed <= memoryBytes || cacheBytes <= cacheBytesMin) return null;
-  const [cache, runtime, all, memory] = [cacheBytes, runtimeBytes, needed, memoryBytes].map(
+  const [cache, replica, all, memory] = [cacheBytes, runtimeBytes, needed, memoryBytes].map(
     (bytes) => `${Math.ceil(bytes / mebibyte)} MiB`,
   );
   const most = Math.max(Math.floor((memoryBytes - runtimeBytes) / mebibyte), 4);
   return (
-    `${cache} for the cache and ${runtime} for the program are ${all}, but the machine or ` +
+    `${cache} for the cache and ${replica} for the program are ${all}, but the machine or ` +
     `container has ${memory}; use at most ${most}mb`
   );
 }

@@ -109,11 +109,11 @@ export interface ClusterMembership extends ClusterView {
    */
   remove(nodeId: string): Promise<void>;
   /** The slots of a group. @throws CLUSTER_NONE: there is only one group. */
-  slotsOf(group: number): GroupSlots;
+  slotsOf(group: number): SlotCalls;
 }
 
 /** The calls to the leader of any group. They throw CLUSTER_NO_LEADER, SLOTS_GROUP_UNKNOWN. */
-export interface GroupSlots {
+export interface SlotCalls {
   state(): Promise<SlotState>;
   /**
    * Begins to move slots to another group.

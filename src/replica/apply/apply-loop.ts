@@ -250,7 +250,7 @@ export class ApplyLoop implements Applier {
     state.logDigest = entry.digest;
     await executor.applyKeyEffects();
     if (own === null) {
-      await executor.persistSidecar();
+      await executor.persistKeyringFile();
       return;
     }
     const refusal = executor.refusal();
@@ -265,7 +265,7 @@ export class ApplyLoop implements Applier {
     refusal: StrongroomError | null,
   ): Promise<void> {
     try {
-      await this.deps.executor.persistSidecar();
+      await this.deps.executor.persistKeyringFile();
       if (refusal === null) own.resolve(index);
       else own.reject(refusal);
     } catch (error) {

@@ -1,9 +1,9 @@
 /**
  * Performs the effects of control entries. The effects must be durable before the entry counts as
  * applied, for its proposer and for the store. Order: unwrap new DEKs into the keystore, write the
- * sidecar, drop retired keys. Later commands wait only for the first step (docs/decisions/0053).
- * The executor retries while a KEK service is unreachable or the disk is full. Every other error
- * halts the group.
+ * keyring file, drop retired keys. Later commands wait only for the first step
+ * (docs/decisions/0053). The executor retries while a KEK service is unreachable or the disk is
+ * full. Every other error halts the group.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
@@ -17,7 +17,7 @@ import {
   unwrapDek,
   type WrappedDek,
 } from "../../control/deks.ts";
-import type { SidecarKeeper } from "../../control/keeper.ts";
+import type { KeyringFileKeeper } from "../../control/keeper.ts";
 import type { VerifyMac } from "../../control/macs.ts";
 import type { ControlResult } from "../../control/outcome.ts";
 import { proposerOf } from "../../control/registry.ts";
@@ -36,7 +36,7 @@ const waitMsMax = 10_000;
 
 /** The error code for each cause while the executor waits for disk space. */
 const fullCodes = {
-  sidecar: "SIDECAR_DISK_FULL",
+  keyringFile: "SIDECAR_DISK_FULL",
   storage: "STORE_DISK_FULL",
   log: "LOG_DISK_FULL",
 } as const;
@@ -47,7 +47,7 @@ export type Alarm = (event: string, detail: string) => void;
 export interface ControlExecutorDeps {
   readonly state: ControlState;
   readonly keystore: Keystore;
-  readonly keeper: SidecarKeeper;
+  readonly keeper: KeyringFileKeeper;
   readonly keks: readonly Kek[];
   readonly verify: VerifyMac;
   readonly scheduler: Scheduler;
@@ -59,7 +59,7 @@ export interface ControlExecutorDeps {
   readonly session: { isOwn(session: bigint): boolean };
   /** Called before a retired key is dropped. @throws if this node's store still needs it. */
   readonly retiring: (keyId: number) => void;
-  /** Store and log prepare for their cutover before the sidecar records it. */
+  /** Store and log prepare for their cutover before the keyring file records it. */
   readonly store: Pick<SegmentStore, "cutover">;
   readonly log: Pick<GroupLog, "forbidReuse">;
 }
@@ -162,7 +162,7 @@ export class ControlExecutor implements ControlApplier {
     return same;
   }
 
-  /** Performs the effects that later entries may need. `persistSidecar` does the rest. */
+  /** Performs the effects that later entries may need. `persistKeyringFile` does the rest. */
   async applyKeyEffects(): Promise<void> {
     const { result, deps } = this;
     if (result === null) return;
@@ -187,14 +187,14 @@ export class ControlExecutor implements ControlApplier {
   }
 
   /**
-   * Writes the sidecar, and drops retired keys. Meanwhile commands may be applied, but no control
-   * entries. Until it resolves, no commit of the store may include the entry (`effectsPending`).
-   * After a crash before that, the start replays the entry from the log.
+   * Writes the keyring file, and drops retired keys. Meanwhile commands may be applied, but no
+   * control entries. Until it resolves, no commit of the store may include the entry
+   * (`effectsPending`). After a crash before that, the start replays the entry from the log.
    */
-  async persistSidecar(): Promise<void> {
+  async persistKeyringFile(): Promise<void> {
     const { result, deps } = this;
     for (const keyId of result?.effects.forget ?? []) deps.retiring(keyId);
-    if (result?.effects.sidecar === true) await this.writeSidecar();
+    if (result?.effects.keyringFile === true) await this.writeKeyringFile();
     for (const keyId of result?.effects.forget ?? []) deps.keystore.drop(keyId);
     this.effectsPending = false;
   }
@@ -215,9 +215,9 @@ export class ControlExecutor implements ControlApplier {
     if (ends()) throw new StrongroomError("NODE_STOPPING");
   }
 
-  private writeSidecar(): Promise<void> {
+  private writeKeyringFile(): Promise<void> {
     const { keeper, state, nodeId } = this.deps;
-    return this.withRoom("sidecar", () => keeper.follow(state, nodeId));
+    return this.withRoom("keyringFile", () => keeper.follow(state, nodeId));
   }
 
   private cutOver(of: "storage" | "log"): Promise<void> {
@@ -239,14 +239,16 @@ export class ControlExecutor implements ControlApplier {
         const coded = isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL");
         if (!coded && !isDiskFull(error)) throw error;
         const full = coded ? (error as StrongroomError) : new StrongroomError(fullCodes[of]);
-        const what = of === "sidecar" ? "encryption/keys.json" : `enabling ${of} encryption`;
+        const what = of === "keyringFile" ? "encryption/keys.json" : `enabling ${of} encryption`;
         this.deps.alarm("disk-full", `${what} waits for free disk space: ${full.explain()}`);
         await this.wait(wait);
       }
     }
   }
 
-  /** Unwraps the keys that the keystore lacks, for example after a start with an older sidecar. */
+  /**
+   * Unwraps the keys that the keystore lacks, for example after a start with an older keyring file.
+   */
   async unwrapMissing(): Promise<void> {
     for (const { id, state } of this.deps.state.keys.values())
       if (state !== "retired") await this.unwrap(id);

@@ -42,9 +42,9 @@ test("probe: by default, times commands that may be slow or have large arguments
   await node.close();
 });
 
-test("probe: with `closely`, times every command in its place of a batch", async () => {
+test("probe: with `timesAll`, times every command in its place of a batch", async () => {
   const { node, run, exec, ran, probe, events } = await timedNode();
-  probe.closely = probe.monitoring = true;
+  probe.timesAll = probe.monitoring = true;
   const { engine } = node;
   const client = testClient(new RespWriter(), () => {});
   const write = (name: string, ...args: string[]): void =>

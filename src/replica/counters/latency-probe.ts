@@ -1,7 +1,7 @@
 /**
  * Decides which commands are timed, for SLOWLOG and LATENCY. To read the clock twice per command
  * would cost a pipelined SET several percent. So by default only commands that may be slow are
- * timed, and with `sampling` some of the others; `closely` times all. As in Redis, the time
+ * timed, and with `sampling` some of the others; `timesAll` times all. As in Redis, the time
  * excludes waiting for the disk.
  * @module
  */
@@ -16,7 +16,7 @@ const codesMax = 0x1000;
 /** Commands with arguments of this size are always timed. */
 const largeBytes = 64 * 1024;
 
-/** O(1) commands, timed only with `closely`: SET, and those that Redis flags "fast". */
+/** O(1) commands, timed only with `timesAll`: SET, and those that Redis flags "fast". */
 const quick = new Set<CommandSpec>([
   set as CommandSpec,
   ...commands.filter(({ flags }) => flags.includes("fast")),
@@ -27,7 +27,7 @@ const slowCodes = new Set(
 
 export class CommandProbe implements LatencyProbe {
   sink: LatencySink | null = null;
-  closely = false;
+  timesAll = false;
   sampling = false;
   /** Number of calls of each quick command. */
   private readonly calls = new Map<CommandSpec, number>();
@@ -37,7 +37,7 @@ export class CommandProbe implements LatencyProbe {
 
   /** Number of calls for which the duration of this write stands; 0: do not time it. */
   times(code: number, bytes: number): number {
-    if (this.closely || bytes >= largeBytes) return 1;
+    if (this.timesAll || bytes >= largeBytes) return 1;
     if (code !== set.code && slowCodes.has(code)) return 1;
     return this.sampling ? callsPerSample(++this.writes[code & (codesMax - 1)]) : 0;
   }
@@ -45,7 +45,7 @@ export class CommandProbe implements LatencyProbe {
   /** The same for a command of a transaction. */
   timesSpec(spec: CommandSpec): number {
     if (this.sink === null) return 0;
-    if (this.closely || !quick.has(spec)) return 1;
+    if (this.timesAll || !quick.has(spec)) return 1;
     if (!this.sampling) return 0;
     const call = (this.calls.get(spec) ?? 0) + 1;
     this.calls.set(spec, call);

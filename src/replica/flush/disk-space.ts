@@ -75,7 +75,7 @@ export interface DiskSpaceDeps {
 export class DiskSpace {
   shortage: Shortage = "none";
   /** True while writers must wait for a flush or a compaction that makes room. */
-  crowded = false;
+  backpressure = false;
   /** Free bytes of the volume at the last check, without the reserve's file. */
   freeBytes = Number.POSITIVE_INFINITY;
   /** True while a start waits for space. */
@@ -126,7 +126,7 @@ export class DiskSpace {
   /** True if the next flush must not wait, because it frees space. */
   get needsFlush(): boolean {
     const { reclaimableBytes, reserveBytes } = this.deps;
-    return this.crowded || (this.isShort && reclaimableBytes() > reserveBytes * hurryShare);
+    return this.backpressure || (this.isShort && reclaimableBytes() > reserveBytes * hurryShare);
   }
 
   /** For metrics. */
@@ -186,7 +186,7 @@ export class DiskSpace {
     this.budget = this.isShort ? 0 : (room - unflushed - reserveBytes / 2) / 2;
     // Larger runs would make segments that the compactor cannot copy into the reserve.
     const large = this.shortage === "scarce" && unflushed > reserveBytes / 2;
-    this.crowded = !this.isShort && unflushed > 0 && (this.budget <= 0 || large);
+    this.backpressure = !this.isShort && unflushed > 0 && (this.budget <= 0 || large);
     if (left >= 0) this.waitUntilMs = 0;
     if (left < 0 && !this.isShort && this.mayWait(left)) this.release();
     else if (left < (this.isShort ? reserveBytes * resumeShare : 0)) this.begin();
@@ -203,7 +203,7 @@ export class DiskSpace {
     const now = monotonicMs();
     if (this.waitUntilMs === 0) this.waitUntilMs = now + waitMsMax;
     if (now > this.waitUntilMs || left + deadBytes() < reserveBytes * resumeShare) return false;
-    this.crowded = true;
+    this.backpressure = true;
     return true;
   }
 
@@ -237,7 +237,7 @@ export class DiskSpace {
   }
 
   private begin(): void {
-    this.crowded = false;
+    this.backpressure = false;
     this.budget = 0;
     this.release();
     this.turn("short");

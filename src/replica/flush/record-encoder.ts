@@ -76,7 +76,7 @@ export class Encoder {
     const end = Math.min(from + sliceRecords, frozen.length);
     if (this.deps.store.hasCollections) this.findReplaced(frozen, from, end);
     const { many } = this;
-    return many === null ? this.each(frozen, from, end) : this.together(frozen, from, end, many);
+    return many === null ? this.each(frozen, from, end) : this.bulk(frozen, from, end, many);
   }
 
   private each(frozen: Int32Array, from: number, end: number): number {
@@ -89,7 +89,7 @@ export class Encoder {
     return end;
   }
 
-  private together(frozen: Int32Array, from: number, end: number, many: EncodeRecords): number {
+  private bulk(frozen: Int32Array, from: number, end: number, many: EncodeRecords): number {
     const { ids, order, run } = this;
     const { entries } = this.deps.databases.resident;
     const full = run.bytes + sliceBytes;

@@ -81,7 +81,7 @@ const deps = {
 };
 const firstId = (node: TestNode): string => node.node.keys.keyring().keks[0]?.id as string;
 
-/** Every wrap by this KEK in the sidecar, in every form. */
+/** Every wrap by this KEK in the keyring file, in every form. */
 const wrapsBy = (disk: MemoryDisk, kekId: string): Buffer[] =>
   [1, 2, 3].flatMap((id) => formsOf(disk, id, kekId));
 

@@ -7,7 +7,7 @@ import { readLocalRows, requestIdsMax } from "./local-records.ts";
 import { RequestLog } from "./request-log.ts";
 
 const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
-const sidecar = "/data/encryption/keys.json";
+const keyringFile = "/data/encryption/keys.json";
 
 async function filled(disk: MemoryDisk): Promise<TestNode> {
   const node = await openTestNode(disk, calm);
@@ -52,11 +52,11 @@ test("requests: a repeated step of a rewrite has no effect after a kill", async 
   await next.node.close();
 });
 
-test("requests: a sidecar is repaired once, and the repeated request says so", async () => {
+test("requests: a keyring file is repaired once, and the repeated request says so", async () => {
   const disk = new MemoryDisk();
   const node = await filled(disk);
   const id = fresh();
-  disk.unlink(sidecar);
+  disk.unlink(keyringFile);
   const mended = await node.node.keys.resync(id, true);
   expect(mended).toMatchObject({ done: true, changed: true });
   expect(mended.steps).toHaveLength(1);

@@ -1,8 +1,8 @@
 /**
- * Remembers requests that changed only this node: rewrites and repairs of its sidecar. They are not
- * log entries, so each one gets a local row, in the same commit as its change. A repeated request
- * id returns the first result, also after a kill. Hazard: a client that lost the answer to a pause
- * sends the pause again, long after the rewrite was resumed. docs/decisions/0038.
+ * Remembers requests that changed only this node: rewrites and repairs of its keyring file. They
+ * are not log entries, so each one gets a local row, in the same commit as its change. A repeated
+ * request id returns the first result, also after a kill. Hazard: a client that lost the answer to
+ * a pause sends the pause again, long after the rewrite was resumed. docs/decisions/0038.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -14,14 +14,14 @@ import { preloadErrorText } from "./preload.ts";
 const noSpace = new StrongroomError("NODE_DISK_FULL");
 
 /** The reasons to refuse a write before it is proposed. */
-export interface Admission {
+export interface AdmissionDeps {
   readonly space: DiskSpace;
   /** `refusal`: the error reply for writes while another node leads; null on the leader. */
   readonly role: { readonly refusal: CommandError | null };
 }
 
 /** @throws CommandError if the write must be refused. */
-export function admitWrite({ space, role }: Admission, spec: CommandSpec, args: Args): void {
+export function admitWrite({ space, role }: AdmissionDeps, spec: CommandSpec, args: Args): void {
   if (role.refusal !== null) throw role.refusal;
   const { starts, ends, first, count } = args;
   const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];
@@ -30,7 +30,7 @@ export function admitWrite({ space, role }: Admission, spec: CommandSpec, args: 
 }
 
 /** @throws CommandError if one of the writes must be refused. */
-export function admitTransaction(to: Admission, commands: readonly QueuedCommand[]): void {
+export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCommand[]): void {
   for (const { spec, args } of commands)
     if (spec !== null && isWrite(spec)) admitWrite(to, spec, args);
 }

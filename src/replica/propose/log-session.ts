@@ -59,29 +59,30 @@ export class LogSession implements EntrySealer, EntryOpener {
 
   /** Continues in an accepted session of this node. */
   enter(session: bigint): void {
-    const load = this.load(session);
+    const incarnation = this.load(session);
     this.sealer?.dispose();
     this.sealer = null;
     this.session = session;
     this.sealed = 0;
-    if (load.dek !== this.keyId) this.sealedBytes = 0;
-    this.keyId = load.dek;
-    if (load.dek === 0) return;
-    const { dek, node16, epoch } = load;
-    const subkey = this.subkey(load);
+    if (incarnation.dek !== this.keyId) this.sealedBytes = 0;
+    this.keyId = incarnation.dek;
+    if (incarnation.dek === 0) return;
+    const { dek, node16, epoch } = incarnation;
+    const subkey = this.subkey(incarnation);
     const identity = { keyId: dek, node16, epoch };
     this.sealer = new LogSealer(this.primitives, subkey, logPrefix(this.place), identity);
     subkey.fill(0);
   }
 
   private load(session: bigint): Incarnation {
-    const load = this.state.sessions.get(session);
-    if (load === undefined) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", "an unknown session");
-    return load;
+    const incarnation = this.state.sessions.get(session);
+    if (incarnation === undefined)
+      throw new StrongroomError("CRYPTO_KEY_UNKNOWN", "an unknown session");
+    return incarnation;
   }
 
-  private subkey(load: Incarnation): Buffer {
-    const { dek, node16, epoch, salt } = load;
+  private subkey(incarnation: Incarnation): Buffer {
+    const { dek, node16, epoch, salt } = incarnation;
     const { group } = this.place;
     return this.keystore.derive({ use: "log", keyId: dek, salt, group, node16, epoch });
   }
@@ -120,9 +121,9 @@ export class LogSession implements EntrySealer, EntryOpener {
   open(header: EntryHeader, entry: Buffer): { at: number; end: number } {
     let opener = this.openers.get(header.session);
     if (opener === undefined) {
-      const load = this.load(header.session);
-      const subkey = this.subkey(load);
-      opener = new LogOpener(this.primitives, subkey, logPrefix(this.place), load.dek);
+      const incarnation = this.load(header.session);
+      const subkey = this.subkey(incarnation);
+      opener = new LogOpener(this.primitives, subkey, logPrefix(this.place), incarnation.dek);
       subkey.fill(0);
       if (this.openers.size >= openersMax) this.dropOpeners();
       this.openers.set(header.session, opener);

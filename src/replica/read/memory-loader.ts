@@ -1,6 +1,6 @@
 /**
  * Loads all records into memory, if they fit. A script can read any key, so each script runs twice
- * while some records are only on disk (../replication/preload.ts). Each of these scripts also loads
+ * while some records are only on disk (../prepare/preload.ts). Each of these scripts also loads
  * a few records here. After the last one, scripts run once.
  * @module
  */

@@ -123,7 +123,7 @@ test("admin: only one verification runs, and it ends when its client disconnects
 });
 
 test("admin: resync explains, and repairs only on request", async () => {
-  const steps = ["write the sidecar from the store"];
+  const steps = ["write the keyring file from the store"];
   expect(await client.resync(false)).toMatchObject({ steps, done: false });
   expect(await client.resync(true)).toMatchObject({ steps, done: true, changed: true });
 });

@@ -27,14 +27,14 @@ import { toMessage } from "./convert.ts";
 import { wireError } from "./errors.ts";
 import { OtherGroups } from "./groups.ts";
 import { type MutationLimits, Mutations } from "./mutations.ts";
-import { checkPreconditions, type GateKind, type SidecarProbe } from "./preconditions.ts";
+import { checkPreconditions, type GateKind, type KeyringFileProbe } from "./preconditions.ts";
 import { beginMove, slotGroups } from "./slots.ts";
 import { Streams, watchRewrite } from "./streams.ts";
 
 export interface HandlerDeps {
   readonly backend: AdminBackend;
   readonly random: Random;
-  readonly probe: SidecarProbe;
+  readonly probe: KeyringFileProbe;
   readonly limits?: MutationLimits;
   /** Where the log of the cluster is. */
   readonly etcd?: { readonly etcdEndpoints: string[]; readonly etcdRoot: string };

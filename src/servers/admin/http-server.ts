@@ -259,13 +259,13 @@ export async function openHttpServer(
   limits: HttpLimits = doorLimits,
 ): Promise<HttpServer> {
   const guests = new Guests(limits.connectionsMax);
-  const judged: HttpListener = (request, response) => {
+  const limited: HttpListener = (request, response) => {
     const access = listener(request, response);
     guests.admit(request.socket, access);
     return access;
   };
-  const first = whereTlsValid(() => firstVersion(judged, limits, address.tls));
-  const second = secondVersion(judged, limits);
+  const first = whereTlsValid(() => firstVersion(limited, limits, address.tls));
+  const second = secondVersion(limited, limits);
   const sockets = new Set<Socket>();
   const event = address.tls === undefined ? "connection" : "secureConnection";
   // The handler of HTTP/1.1 connections. The server also listens itself, because otherwise its time

@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { type AdminClient, connectAdmin } from "./client.ts";
 import { Mutations, mutationLimits } from "./mutations.ts";
-import { checkPreconditions, sidecarProbe } from "./preconditions.ts";
+import { checkPreconditions, keyringFileProbe } from "./preconditions.ts";
 import { NodeDouble } from "./testing/double.ts";
 import { disk, openTestPort, type TestPort } from "./testing/port.ts";
 
@@ -193,7 +193,7 @@ test("preconditions: the first keys need no keys; reading needs nothing", async 
 test("preconditions: the probe really writes to the disk", async () => {
   const directory = mkdtempSync(join(tmpdir(), "probe-"));
   const node = new NodeDouble();
-  const pass = (at: string) => checkPreconditions(node, sidecarProbe(disk, at), "keys");
+  const pass = (at: string) => checkPreconditions(node, keyringFileProbe(disk, at), "keys");
   await pass(directory);
   expect(disk.list(directory)).toEqual([]);
   await expect(pass(join(directory, "missing"))).rejects.toThrow(

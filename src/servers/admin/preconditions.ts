@@ -14,7 +14,7 @@ import type { KeyOperations } from "../../replica/api/key-api.ts";
 export type GateKind = "keys" | "first";
 
 /** Rejects if the directory of the keyring file cannot be written. */
-export type SidecarProbe = () => Promise<void>;
+export type KeyringFileProbe = () => Promise<void>;
 
 const probeBytes = 4096;
 
@@ -23,7 +23,7 @@ const probeBytes = 4096;
  * deletes it.
  * @param directory - Directory of the keyring file.
  */
-export function sidecarProbe(disk: Disk, directory: string): SidecarProbe {
+export function keyringFileProbe(disk: Disk, directory: string): KeyringFileProbe {
   const path = `${directory}/probe`;
   let turn = Promise.resolve();
   const probe = async (): Promise<void> => {
@@ -43,7 +43,7 @@ export function sidecarProbe(disk: Disk, directory: string): SidecarProbe {
  */
 export async function checkPreconditions(
   operations: Pick<KeyOperations, "capability" | "keyring">,
-  probe: SidecarProbe,
+  probe: KeyringFileProbe,
   kind: GateKind,
 ): Promise<void> {
   if (!operations.capability().kekConfigured) throw new StrongroomError("ADMIN_GATE_KEK_MISSING");

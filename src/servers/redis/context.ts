@@ -243,7 +243,7 @@ export interface SettingChange {
 }
 
 /** CONFIG parameters by lower-case name, as text. */
-export interface Settings {
+export interface ConfigParameters {
   readonly names: readonly string[];
   get(name: string): string | null;
   /** @returns null, or the error text. */
@@ -320,7 +320,7 @@ export interface ServerContext {
   readonly host: Host;
   readonly table: CommandTable;
   readonly clients: ReadonlyMap<number, ClientConnection>;
-  readonly settings: Settings;
+  readonly settings: ConfigParameters;
   readonly limits: RespLimits;
   readonly outputLimits: OutputLimits;
   readonly stats: ServerStats;

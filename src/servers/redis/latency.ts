@@ -33,7 +33,7 @@ export class Latency {
   private readonly histograms = new Map<object, DurationHistogram>();
 
   /** True if every command must be timed, even commands that are normally fast. */
-  get closely(): boolean {
+  get timesAll(): boolean {
     return this.thresholdMs > 0 || (this.slowUsec >= 0 && this.slowUsec < 10_000);
   }
 

@@ -343,6 +343,6 @@ export class NodeDouble implements AdminBackend, KeyOperations {
 
   async resync(request: string, apply: boolean) {
     const applied = await this.change("resync", request, apply);
-    return { ...applied, steps: ["write the sidecar from the store"], done: apply };
+    return { ...applied, steps: ["write the keyring file from the store"], done: apply };
   }
 }

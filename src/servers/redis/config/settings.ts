@@ -4,7 +4,7 @@
  * effect.
  * @module
  */
-import type { ServerContext, SettingChange, Settings } from "../context.ts";
+import type { ConfigParameters, ServerContext, SettingChange } from "../context.ts";
 import { type Act, acting } from "./acting.ts";
 import { immutable, only } from "./fixed.ts";
 import { anything, choice, type Kind, port } from "./kinds.ts";
@@ -26,7 +26,7 @@ const isProtected = "can't set protected config";
 /** The values of these parameters are not kept. CONFIG GET shows only that they are set. */
 const hidden = new Set(["requirepass", "masterauth", "masteruser"]);
 
-class Parameters implements Settings {
+class Parameters implements ConfigParameters {
   private readonly server: ServerContext;
   private readonly own: Map<string, Parameter>;
   private readonly renewTls: ServerOptions["renewTls"];
@@ -125,7 +125,7 @@ function started(options: ServerOptions, databaseCount: number, isClustered: boo
   ];
 }
 
-export function makeSettings(server: ServerContext, options: ServerOptions): Settings {
+export function makeSettings(server: ServerContext, options: ServerOptions): ConfigParameters {
   const own = new Map<string, Parameter>();
   for (const [name, value] of Object.entries(immutable))
     own.set(name, { value, kind: anything, fixed: refused });

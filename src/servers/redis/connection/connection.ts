@@ -102,7 +102,7 @@ export class Connection extends Dispatcher {
 
   /** True if a read would run at once. */
   private get readsAtOnce(): boolean {
-    return this.halt === running && this.idle && !this.guarded && !this.server.guardsAll;
+    return this.pausedBy === running && this.idle && !this.guarded && !this.server.guardsAll;
   }
 
   /** Processes bytes from the socket. They are valid during the call. */
@@ -113,7 +113,7 @@ export class Connection extends Dispatcher {
     if (this.closed) return;
     this.server.refreshClock();
     this.activeMs = this.server.nowMs;
-    if (this.halt === output || this.input.bytes > 0) {
+    if (this.pausedBy === output || this.input.bytes > 0) {
       this.hold(chunk, start, end);
       return;
     }
@@ -121,7 +121,7 @@ export class Connection extends Dispatcher {
     this.listed = true;
     this.proceed();
     this.listed = false;
-    if (this.writer.pending > 0 || this.halt === ended) this.flush();
+    if (this.writer.pending > 0 || this.pausedBy === ended) this.flush();
   }
 
   /**
@@ -152,7 +152,7 @@ export class Connection extends Dispatcher {
       this.transport.flush();
     }
     this.level = this.transport.unsentBytes;
-    if (this.halt === ended && this.idle) this.transport.end();
+    if (this.pausedBy === ended && this.idle) this.transport.end();
   }
 
   /** Called when the socket has sent all bytes. */
@@ -176,8 +176,8 @@ export class Connection extends Dispatcher {
     if (this.closed) return;
     this.closed = true;
     this.relay?.close();
-    if (this.halt === blocked) this.unblock("closed");
-    this.halt = ended;
+    if (this.pausedBy === blocked) this.unblock("closed");
+    this.pausedBy = ended;
     this.writer.close();
     this.order.clear();
     if (this.waiting !== null) detachBuffer(this.waiting.args.buffer);
@@ -191,16 +191,16 @@ export class Connection extends Dispatcher {
 
   /** Called by the server at the end of a tick. Resumes if the awaited event has occurred. */
   turn(): void {
-    const { halt } = this;
-    if (halt === promised ? this.passed : halt === barrier && this.passed && this.idle)
-      this.resume(halt);
-    else if ((halt === order || halt === blocked) && this.idle) this.resume(halt);
+    const { pausedBy } = this;
+    if (pausedBy === promised ? this.passed : pausedBy === barrier && this.passed && this.idle)
+      this.resume(pausedBy);
+    else if ((pausedBy === order || pausedBy === blocked) && this.idle) this.resume(pausedBy);
   }
 
   /** Resumes if the parser is paused for this reason. */
   resume(from: PauseReason): void {
-    if (this.closed || this.halt !== from) return;
-    this.halt = running;
+    if (this.closed || this.pausedBy !== from) return;
+    this.pausedBy = running;
     if (from === promised) this.passed = false;
     const { waiting } = this;
     this.waiting = null;
@@ -225,8 +225,8 @@ export class Connection extends Dispatcher {
     this.answered(count);
     if (this.order.waiting > 0) this.answerDue();
     if (this.closed) return;
-    const { halt } = this;
-    if ((halt === order || halt === barrier || halt === blocked) && this.idle)
+    const { pausedBy } = this;
+    if ((pausedBy === order || pausedBy === barrier || pausedBy === blocked) && this.idle)
       this.server.resumeAtTickEnd(this);
     this.wake();
   }
@@ -244,7 +244,7 @@ export class Connection extends Dispatcher {
     if (this.enforceOutputLimit()) return;
     const unread = this.writer.pending + this.transport.unsentBytes;
     this.level = unread;
-    if (this.listed || (unread === 0 && this.halt !== ended)) return;
+    if (this.listed || (unread === 0 && this.pausedBy !== ended)) return;
     this.listed = true;
     this.server.flushAtTickEnd(this);
   }
@@ -258,7 +258,7 @@ export class Connection extends Dispatcher {
     if (hardBytes === 0 || bytes + this.transport.unsentBytes < hardBytes) return false;
     if (!this.overLimit && !this.closed) {
       this.overLimit = true;
-      this.halt = ended;
+      this.pausedBy = ended;
       this.waiting = null;
       this.server.flushAtTickEnd(this);
     }
@@ -281,8 +281,8 @@ export class Connection extends Dispatcher {
    */
   endIfIdle(sinceMs: number): void {
     const { sentMark } = this.transport;
-    const { halt } = this;
-    const waits = !this.idle || (halt !== running && halt !== output && halt !== ended);
+    const { pausedBy } = this;
+    const waits = !this.idle || (pausedBy !== running && pausedBy !== output && pausedBy !== ended);
     if (sentMark !== this.sentMark) {
       this.sentMark = sentMark;
       this.activeMs = this.server.nowMs;
@@ -320,9 +320,9 @@ export class Connection extends Dispatcher {
   }
 
   closeAfterReplies(): void {
-    if (this.halt === ended) return;
-    if (this.halt === blocked) this.unblock("closed");
-    this.halt = ended;
+    if (this.pausedBy === ended) return;
+    if (this.pausedBy === blocked) this.unblock("closed");
+    this.pausedBy = ended;
     this.waiting = null;
     this.pauseReading();
     this.wake();
@@ -338,7 +338,7 @@ export class Connection extends Dispatcher {
     if (this.parsing) return;
     this.parsing = true;
     const { parser, writer } = this;
-    while (this.halt === running) {
+    while (this.pausedBy === running) {
       if (parser.aheadAt >= this.toldTo) this.lookAhead();
       if (!parser.next()) {
         const more = parser.error === null ? this.input.take() : null;
@@ -356,12 +356,12 @@ export class Connection extends Dispatcher {
       parser.close();
       return;
     }
-    if (this.halt !== running) {
+    if (this.pausedBy !== running) {
       parser.detach();
       this.toldTo = 0;
     }
-    const reads = this.halt === running || this.halt === output;
-    const keeps = this.halt === blocked && parser.pendingBytes <= blockedBytesMax;
+    const reads = this.pausedBy === running || this.pausedBy === output;
+    const keeps = this.pausedBy === blocked && parser.pendingBytes <= blockedBytesMax;
     if (!reads && !keeps) this.pauseReading();
     else if (parser.error !== null) this.endBroken(parser.error);
     else if (this.readingPaused) {
@@ -388,7 +388,8 @@ export class Connection extends Dispatcher {
 
   private awaitOutput(): void {
     this.transport.flush();
-    if (this.transport.unsentBytes > this.input.bytes && this.halt === running) this.halt = output;
+    if (this.transport.unsentBytes > this.input.bytes && this.pausedBy === running)
+      this.pausedBy = output;
   }
 
   private endBroken(text: string): void {

@@ -62,7 +62,7 @@ export abstract class Dispatcher
   abstract unblock(end: WaitEnd, done?: (ended: boolean) => void): boolean;
   protected abstract failRead(entry: TableEntry, error: unknown, pending: number): void;
 
-  protected halt: PauseReason = running;
+  protected pausedBy: PauseReason = running;
   protected waiting: WaitingCommand | null = null;
   private readonly args = new Args();
   /** CLIENT REPLY SKIP: discard the reply of the current command. */
@@ -73,7 +73,7 @@ export abstract class Dispatcher
   /** True if all received commands have replied, and the socket has the replies. */
   get quiet(): boolean {
     const { parser, writer } = this;
-    return this.halt === running && this.idle && parser.pendingBytes + writer.pending === 0;
+    return this.pausedBy === running && this.idle && parser.pendingBytes + writer.pending === 0;
   }
 
   submitExec(transaction: Transaction, watches: WatchToken[]): void {
@@ -90,13 +90,13 @@ export abstract class Dispatcher
   }
 
   private pauseIfBusy(): void {
-    if (!this.server.engine.busy || this.halt !== running) return;
-    this.halt = engineBusy;
+    if (!this.server.engine.busy || this.pausedBy !== running) return;
+    this.pausedBy = engineBusy;
     this.server.awaitEngine(this);
   }
 
   protected awaitOrder(): void {
-    if (!this.idle && this.halt === running) this.halt = order;
+    if (!this.idle && this.pausedBy === running) this.pausedBy = order;
   }
 
   parked(): void {
@@ -108,7 +108,7 @@ export abstract class Dispatcher
   }
 
   pause(reason: PauseReason): void {
-    if (this.halt === running) this.halt = reason;
+    if (this.pausedBy === running) this.pausedBy = reason;
   }
 
   audited(record: AuditEvent): void {
@@ -223,14 +223,14 @@ export abstract class Dispatcher
     return true;
   }
 
-  private waitWith(halt: PauseReason, entry: TableEntry, args: Args): void {
+  private waitWith(pausedBy: PauseReason, entry: TableEntry, args: Args): void {
     // `resume` looks the subcommand up again, starting from its container.
     const whole = copyArgs(args);
     whole.count += whole.first - 1;
     whole.first = 1;
     const found = this.server.table.byName(entry.name.split("|")[0]) ?? entry;
-    this.waiting = { entry: found, args: whole, shown: halt !== paused };
-    this.halt = halt;
+    this.waiting = { entry: found, args: whole, shown: pausedBy !== paused };
+    this.pausedBy = pausedBy;
   }
 
   private performData(entry: TableEntry, args: Args, db: number): void {
@@ -276,7 +276,7 @@ export abstract class Dispatcher
       this.awaitOrder();
     }
     // Later commands run after the reply, which may take any time.
-    if (spec.waits !== undefined && !this.idle) this.halt = blocked;
+    if (spec.waits !== undefined && !this.idle) this.pausedBy = blocked;
     this.pauseIfBusy();
   }
 
@@ -368,7 +368,7 @@ export abstract class Dispatcher
   }
 
   private awaitPromise(pending: Promise<void>): void {
-    if (this.halt === running) this.halt = promised;
+    if (this.pausedBy === running) this.pausedBy = promised;
     const done = () => {
       this.readReady();
       this.wake();
@@ -390,8 +390,8 @@ export abstract class Dispatcher
 
   protected endSkip(): void {
     if (!this.skipping) return;
-    if (this.halt === running && !this.idle) this.halt = order;
-    if (this.halt !== running) return;
+    if (this.pausedBy === running && !this.idle) this.pausedBy = order;
+    if (this.pausedBy !== running) return;
     this.skipping = false;
     this.mute(this.session.replies !== "on");
     this.refresh();

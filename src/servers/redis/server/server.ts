@@ -30,9 +30,9 @@ import {
 import type {
   ClientConnection,
   CommandTable,
+  ConfigParameters,
   PubSub,
   ServerStats,
-  Settings,
   SlowEntry,
   TableEntry,
   Transaction,
@@ -69,7 +69,7 @@ export class RedisServer implements ConnectionServer, LatencySink {
   readonly clients = new Map<number, Connection>();
   readonly limits = defaultRespLimits();
   readonly outputLimits = new OutputLimits();
-  readonly settings: Settings;
+  readonly settings: ConfigParameters;
   readonly stats: ServerStats = {
     connections: 0,
     commands: 0,
@@ -325,7 +325,7 @@ export class RedisServer implements ConnectionServer, LatencySink {
   }
 
   callsToTime(entry: TableEntry): number {
-    if (entry.timed || this.engine.probe.closely) return 1;
+    if (entry.timed || this.engine.probe.timesAll) return 1;
     return callsPerSample(++entry.stats.runs);
   }
 
@@ -372,7 +372,7 @@ export class RedisServer implements ConnectionServer, LatencySink {
   latencySettingsChanged(): void {
     const { latency } = this;
     const { probe } = this.engine;
-    probe.closely = latency.closely;
+    probe.timesAll = latency.timesAll;
     probe.monitoring = latency.thresholdMs > 0;
   }
 

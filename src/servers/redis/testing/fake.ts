@@ -52,7 +52,7 @@ export class FakeEngine implements Engine {
   };
   readonly probe: Engine["probe"] = {
     sink: null,
-    closely: false,
+    timesAll: false,
     sampling: false,
     monitoring: false,
   };

@@ -17,13 +17,13 @@ import { type GroupKeys, indexIn } from "./format/keys.ts";
 import { readParts } from "./format/parts.ts";
 import { type Continuity, compareWithLog, type Held } from "./group/position.ts";
 import type { LogTail } from "./group/tail.ts";
-import type { Leadership } from "./leader/lead.ts";
+import type { EtcdLeader } from "./leader/lead.ts";
 
 export interface FollowerDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly tail: LogTail;
-  readonly leadership: Leadership;
+  readonly leadership: EtcdLeader;
   readonly scheduler: Scheduler;
   readonly changed: Signal;
   readonly closed: () => boolean;

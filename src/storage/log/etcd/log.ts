@@ -22,7 +22,7 @@ import { adoptLog } from "./leader/adopt.ts";
 import { Appender } from "./leader/append.ts";
 import { Barrier } from "./leader/barrier.ts";
 import { discardFrom } from "./leader/discard.ts";
-import { Leadership } from "./leader/lead.ts";
+import { EtcdLeader } from "./leader/lead.ts";
 import { Space } from "./leader/space.ts";
 import { Truncator } from "./leader/truncate.ts";
 
@@ -56,7 +56,7 @@ export class EtcdLog implements ClusterLog {
   private readonly view: GroupView;
   private readonly heartbeat: Heartbeat;
   private readonly observer: Observer;
-  private readonly leadership: Leadership;
+  private readonly leadership: EtcdLeader;
   private readonly appender: Appender;
   private readonly follower: Follower;
   private readonly barriers: Barrier;
@@ -93,7 +93,7 @@ export class EtcdLog implements ClusterLog {
     };
     const observer = new Observer({ ...ports, channels, view, leaderChanged });
     const group = { ...ports, channel: control, view, heartbeat, observer, self: local };
-    const leadership = new Leadership(group);
+    const leadership = new EtcdLeader(group);
     const leading = { ...group, leadership, storesMin, quotaBytes };
     const space = new Space({ ...leading, servers, durable: options.durable });
     const inFlightMax = (): number => space.inFlightMax;

@@ -1,5 +1,5 @@
 /**
- * Reads the cluster id from a log, for a node that has lost its sidecar.
+ * Reads the cluster id from a log, for a node that has lost its keyring file.
  * @module
  */
 import { join } from "node:path";

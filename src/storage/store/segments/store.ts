@@ -295,7 +295,9 @@ export class SegmentStore implements Store {
     return result;
   }
 
-  /** Durably forbids unencrypted segments. Must finish before the sidecar records the cutover. */
+  /**
+   * Durably forbids unencrypted segments. Must finish before the keyring file records the cutover.
+   */
   cutover(): Promise<void> {
     const result = this.queue.then(async () => {
       if (this.recovered !== null) await this.settle();

@@ -10,7 +10,7 @@ import { GroupKeys } from "../format/keys.ts";
 import { etcdLogDefaults } from "../format/limits.ts";
 import { LogTail } from "../group/tail.ts";
 import { Appender } from "./append.ts";
-import type { Leadership } from "./lead.ts";
+import type { EtcdLeader } from "./lead.ts";
 
 const keys = new GroupKeys("/test");
 
@@ -63,7 +63,7 @@ test.each([10, 25])(
       channel: etcd as unknown as EtcdChannel,
       keys,
       tail: new LogTail(),
-      leadership: leadership as unknown as Leadership,
+      leadership: leadership as unknown as EtcdLeader,
       scheduler: systemScheduler,
       limits: { ...etcdLogDefaults, partBytesMax: 10 },
       inFlightMax: () => 4,

@@ -19,13 +19,13 @@ import type { GroupKeys } from "../format/keys.ts";
 import type { EtcdLogLimits } from "../format/limits.ts";
 import { writeParts } from "../format/parts.ts";
 import type { LogTail } from "../group/tail.ts";
-import type { Leadership } from "./lead.ts";
+import type { EtcdLeader } from "./lead.ts";
 
 export interface AppenderDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly tail: LogTail;
-  readonly leadership: Leadership;
+  readonly leadership: EtcdLeader;
   readonly scheduler: Scheduler;
   readonly limits: EtcdLogLimits;
   /** Number of entries that may be in flight; 0 while etcd is too full. */

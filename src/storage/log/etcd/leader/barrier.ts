@@ -9,12 +9,12 @@ import type { Clock, Scheduler } from "../../../../base/ports.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import type { GroupKeys } from "../format/keys.ts";
-import type { Leadership } from "./lead.ts";
+import type { EtcdLeader } from "./lead.ts";
 
 export interface BarrierDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
-  readonly leadership: Leadership;
+  readonly leadership: EtcdLeader;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly closed: () => boolean;

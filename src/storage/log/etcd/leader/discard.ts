@@ -11,14 +11,14 @@ import { type Comparison, type Operation, writtenAt } from "../client/requests.t
 import type { GroupKeys } from "../format/keys.ts";
 import type { LogTail } from "../group/tail.ts";
 import type { GroupView } from "../group/view.ts";
-import type { Leadership } from "./lead.ts";
+import type { EtcdLeader } from "./lead.ts";
 
 export interface DiscardDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly view: GroupView;
   readonly tail: LogTail;
-  readonly leadership: Leadership;
+  readonly leadership: EtcdLeader;
 }
 
 const timeoutMs = 3000;

@@ -7,7 +7,7 @@ import { systemScheduler } from "../../../../platform/process/scheduler.ts";
 import type { Transaction } from "../client/requests.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { LogTail } from "../group/tail.ts";
-import { Leadership, type LeadershipDeps } from "./lead.ts";
+import { EtcdLeader, type LeadershipDeps } from "./lead.ts";
 
 test("lead: a resignation is repeated until etcd has confirmed it", async () => {
   const keys = new GroupKeys("/test");
@@ -22,7 +22,7 @@ test("lead: a resignation is repeated until etcd has confirmed it", async () => 
   };
   // Time passes a thousand times faster.
   const scheduler = { ...systemScheduler, delay: (ms: number) => systemScheduler.delay(ms / 1000) };
-  const leadership = new Leadership({
+  const leadership = new EtcdLeader({
     channel: { transact },
     keys,
     view: { leader: { incarnation: "a", revision: 7 } },

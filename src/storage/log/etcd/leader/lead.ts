@@ -44,7 +44,7 @@ const jitterShareMax = 0.03;
 const successorMark = ">";
 const successorShare = 0.25;
 
-export class Leadership {
+export class EtcdLeader {
   /** Revision of the `leader` key from a complete takeover until the node is deposed; else 0. */
   term = 0;
   /** True while this node may append. */

@@ -15,7 +15,7 @@ import type { GroupKeys } from "../format/keys.ts";
 import type { Heartbeat } from "../group/heartbeat.ts";
 import type { LogTail } from "../group/tail.ts";
 import type { GroupView } from "../group/view.ts";
-import type { Leadership } from "./lead.ts";
+import type { EtcdLeader } from "./lead.ts";
 
 export interface SpaceDeps {
   readonly servers: EtcdServers;
@@ -24,7 +24,7 @@ export interface SpaceDeps {
   readonly view: GroupView;
   readonly tail: LogTail;
   readonly heartbeat: Heartbeat;
-  readonly leadership: Leadership;
+  readonly leadership: EtcdLeader;
   readonly clock: Clock;
   readonly self: { readonly nodeId: string };
   /** Asks another node for the index up to which its store is durable. */

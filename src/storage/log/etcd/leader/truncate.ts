@@ -13,7 +13,7 @@ import type { EtcdLogLimits } from "../format/limits.ts";
 import type { Heartbeat } from "../group/heartbeat.ts";
 import type { LogTail } from "../group/tail.ts";
 import type { GroupView } from "../group/view.ts";
-import type { Leadership } from "./lead.ts";
+import type { EtcdLeader } from "./lead.ts";
 import { RecentEntries } from "./recent-entries.ts";
 
 export interface TruncatorDeps {
@@ -22,7 +22,7 @@ export interface TruncatorDeps {
   readonly view: GroupView;
   readonly tail: LogTail;
   readonly heartbeat: Heartbeat;
-  readonly leadership: Leadership;
+  readonly leadership: EtcdLeader;
   readonly self: { readonly nodeId: string };
   readonly clock: Clock;
   readonly limits: EtcdLogLimits;

@@ -71,7 +71,7 @@ function errorOf(reply: ReplyError): Error {
  * The client of an embedded node. Commands run in the order of the calls: writes are pipelined, and
  * a read waits for the writes before it.
  */
-export class Session implements Client {
+export class LibraryClient implements Client {
   readonly reply = new ValueReply();
   closed = false;
   private readonly node: StrongroomNode;
