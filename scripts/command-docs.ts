@@ -11,7 +11,10 @@ import { fileURLToPath } from "node:url";
 import { RawClient } from "../test/differential/client.ts";
 import { readTree, type Tree } from "../test/differential/wire.ts";
 
-const path = new URL("../src/servers/redis/commands/command/documentation.json", import.meta.url);
+const path = new URL(
+  "../src/servers/redis/commands/introspection/command/documentation.json",
+  import.meta.url,
+);
 
 type Fields = Map<string, Tree>;
 

@@ -4,8 +4,8 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
+import { serverCommands } from "../../src/servers/redis/commands/index.ts";
 import { makeTable } from "../../src/servers/redis/server/command-table.ts";
-import { serverCommands } from "../../src/servers/redis/server/commands.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
 import { redisOfTests } from "./redis.ts";

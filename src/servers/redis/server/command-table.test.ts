@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { commands } from "../../../state/commands/table.ts";
+import { serverCommands } from "../commands/index.ts";
 import { makeTable } from "./command-table.ts";
-import { serverCommands } from "./commands.ts";
 
 const table = makeTable(commands, serverCommands);
 

@@ -1,0 +1,28 @@
+/**
+ * ACL CAT [category]. The categories, or the commands of this server in one of them.
+ * @module
+ */
+import { categories, idsIn } from "../../../../../state/acl/catalog.ts";
+import { subcommandSyntax } from "../../../../../state/commands/container.ts";
+import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { command, sessionFlags } from "../../define.ts";
+
+export const cat = command({
+  name: "cat",
+  arity: -2,
+  flags: sessionFlags,
+  since: "6.0.0",
+  summary: "List the ACL categories or the commands inside a category",
+  complexity: "O(1) since the categories and commands are a fixed set.",
+  run: ({ server, args, reply }) => {
+    if (args.count > 1) throw subcommandSyntax("acl", "cat");
+    const ids = args.count === 0 ? [] : idsIn(args.text(0));
+    if (ids === undefined) throw new CommandError(`ERR Unknown category '${args.text(0)}'`);
+    const found = server.table.all
+      .filter(({ access }) => ids.includes(access.id))
+      .map(({ name }) => name);
+    const names = args.count === 0 ? categories : found;
+    reply.array(names.length);
+    for (const name of names) reply.bulkText(name);
+  },
+});

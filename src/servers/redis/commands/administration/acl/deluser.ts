@@ -1,0 +1,21 @@
+/**
+ * ACL DELUSER username [username ...]. Deletes users and closes their connections. The number of
+ * users that existed.
+ * @module
+ */
+import { adminFlags, command } from "../../define.ts";
+
+export const deluser = command({
+  name: "deluser",
+  arity: -3,
+  flags: adminFlags,
+  since: "6.0.0",
+  summary: "Remove the specified ACL users and the associated rules",
+  complexity: "O(1) amortized time considering the typical user.",
+  audited: () => null,
+  answersLater: () => true,
+  run: async ({ server, args, reply }) => {
+    const names = Array.from({ length: args.count }, (_, n) => args.text(n));
+    reply.integer(await server.users.delete(names));
+  },
+});

@@ -1,0 +1,40 @@
+/**
+ * ACL LOAD. Replaces all users by those of the ACL file. An error in the file changes nothing. If
+ * the file does not name the user "default", that one stays as it is: otherwise it would lose its
+ * password.
+ * @module
+ */
+import type { User } from "../../../../../state/acl/user.ts";
+import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { parseFile } from "../../../acl-file.ts";
+import { defaultName } from "../../../users.ts";
+import { adminFlags, command } from "../../define.ts";
+import { fileOf, withFile } from "./save.ts";
+
+const unchanged =
+  "WARNING: ACL errors detected, no change to the previously active ACL rules was performed";
+
+export const load = command({
+  name: "load",
+  arity: 2,
+  flags: adminFlags,
+  since: "6.0.0",
+  summary: "Reload the ACLs from the configured ACL file",
+  complexity: "O(N). Where N is the number of configured users.",
+  audited: () => null,
+  answersLater: () => true,
+  run: async ({ server, reply }) => {
+    const { users, host } = server;
+    const file = fileOf(server);
+    const text = await withFile(() => file.read());
+    const found = parseFile(file.path, text, users.options, host.sha256);
+    if (found.errors.length > 0)
+      throw new CommandError(`ERR ${[...found.errors, unchanged].join(" ")}`);
+    await users.change(() => {
+      const gone = users.all.filter(({ name }) => name !== defaultName && !found.users.has(name));
+      const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
+      return new Map([...deleted, ...found.users]);
+    });
+    reply.ok();
+  },
+});

@@ -1,0 +1,49 @@
+/**
+ * ACL LOG [count | RESET]. The commands and logins that were refused, newest first.
+ * @module
+ */
+import { subcommandSyntax } from "../../../../../state/commands/container.ts";
+import type { AclLogEntry } from "../../../acl-log.ts";
+import type { Call } from "../../../context.ts";
+import { adminFlags, bulkLatin1, command } from "../../define.ts";
+
+const shownDefault = 10;
+
+function writeEntry(call: Call, entry: AclLogEntry): void {
+  const { reply, server } = call;
+  reply.map(7);
+  reply.bulkText("count");
+  reply.integer(entry.count);
+  const { reason, context, object, user: username } = entry;
+  for (const [name, text] of Object.entries({ reason, context, object, username })) {
+    reply.bulkText(name);
+    bulkLatin1(call, text);
+  }
+  reply.bulkText("age-seconds");
+  reply.double(Math.max(server.nowMs - entry.atMs, 0) / 1000);
+  reply.bulkText("client-info");
+  bulkLatin1(call, entry.client);
+}
+
+export const log = command({
+  name: "log",
+  arity: -2,
+  flags: adminFlags,
+  since: "6.0.0",
+  summary: "List latest events denied because of ACLs in place",
+  complexity: "O(N) with N being the number of entries shown.",
+  run: (call) => {
+    const { server, args, reply } = call;
+    const { aclLog } = server;
+    if (args.count > 1) throw subcommandSyntax("acl", "log");
+    if (args.count === 1 && args.is(0, "reset")) {
+      aclLog.entries = [];
+      reply.ok();
+      return;
+    }
+    const count = args.count === 0 ? shownDefault : Math.max(args.long(0), 0);
+    const entries = aclLog.entries.slice(0, count);
+    reply.array(entries.length);
+    for (const entry of entries) writeEntry(call, entry);
+  },
+});

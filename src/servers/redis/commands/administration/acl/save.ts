@@ -1,0 +1,44 @@
+/**
+ * ACL SAVE. Writes all users to the ACL file, in plaintext. The node itself does not need the file.
+ * @module
+ */
+import { StrongroomError } from "../../../../../base/errors.ts";
+import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { type AclFile, fileText } from "../../../acl-file.ts";
+import type { ServerContext } from "../../../context.ts";
+import { adminFlags, command } from "../../define.ts";
+
+const noFile =
+  "ERR This node has no ACL file. Users are durable without one. To export or import them, start " +
+  "the node with --aclfile PATH";
+
+/** @throws CommandError without `--aclfile`. */
+export function fileOf({ aclFile }: ServerContext): AclFile {
+  if (aclFile === null) throw new CommandError(noFile);
+  return aclFile;
+}
+
+/** Makes the errors of file operations visible to the client. */
+export async function withFile<Result>(run: () => Promise<Result>): Promise<Result> {
+  try {
+    return await run();
+  } catch (error) {
+    throw error instanceof StrongroomError ? new CommandError(`ERR ${error.explain()}`) : error;
+  }
+}
+
+export const save = command({
+  name: "save",
+  arity: 2,
+  flags: adminFlags,
+  since: "6.0.0",
+  summary: "Save the current ACL rules in the configured ACL file",
+  complexity: "O(N). Where N is the number of configured users.",
+  audited: () => null,
+  answersLater: () => true,
+  run: async ({ server, reply }) => {
+    const file = fileOf(server);
+    await withFile(() => file.write(fileText(server.users.all)));
+    reply.ok();
+  },
+});

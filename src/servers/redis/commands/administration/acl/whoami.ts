@@ -1,0 +1,14 @@
+/**
+ * ACL WHOAMI. The name of the connection's user.
+ * @module
+ */
+import { bulkLatin1, command, sessionFlags } from "../../define.ts";
+
+export const whoami = command({
+  name: "whoami",
+  arity: 2,
+  flags: sessionFlags,
+  since: "6.0.0",
+  summary: "Return the name of the user associated to the current connection",
+  run: (call) => bulkLatin1(call, call.client.session.user.name),
+});

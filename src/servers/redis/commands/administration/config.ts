@@ -1,0 +1,177 @@
+/**
+ * CONFIG GET pattern ..., SET name value ..., RESETSTAT, REWRITE.
+ * @module
+ */
+import { syntaxError } from "../../../../state/commands/errors.ts";
+import { globMatches } from "../../../../state/commands/glob.ts";
+import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { sharedKind } from "../../config/parameters.ts";
+import type { Call, SettingChange } from "../../context.ts";
+import { adminFlags, bulkLatin1, command, container } from "../define.ts";
+
+const since = "2.0.0";
+
+/**
+ * Names for the reply. A plain name keeps the client's spelling; a pattern yields the stored names.
+ */
+function namesOf({ server, args }: Call): string[] {
+  const found = new Map<string, string>();
+  for (let i = 0; i < args.count; i++) {
+    const asked = args.text(i);
+    const lower = asked.toLowerCase();
+    const pattern = /[[*?]/.test(asked) ? Buffer.from(lower, "latin1") : null;
+    for (const name of server.settings.names) {
+      const fits = pattern === null ? name === lower : globMatches(pattern, Buffer.from(name));
+      if (fits && !found.has(name)) found.set(name, pattern === null ? asked : name);
+    }
+  }
+  return [...found.values()];
+}
+
+const get = command({
+  name: "get",
+  arity: -3,
+  flags: adminFlags,
+  since,
+  summary: "Get the values of configuration parameters",
+  complexity: "O(N) when N is the number of configuration parameters provided",
+  run: (call) => {
+    const { server, reply } = call;
+    const names = namesOf(call);
+    reply.map(names.length);
+    for (const name of names) {
+      reply.bulkText(name);
+      bulkLatin1(call, server.settings.get(name.toLowerCase()) ?? "");
+    }
+  },
+});
+
+function failed(name: string, why: string): CommandError {
+  return new CommandError(
+    `ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`,
+  );
+}
+
+/** @throws CommandError for an unknown or duplicate name. */
+function changesOf({ server, args }: Call): SettingChange[] {
+  if (args.count % 2 !== 0) throw syntaxError();
+  const changes: SettingChange[] = [];
+  for (let i = 0; i < args.count; i += 2) {
+    const name = args.text(i).toLowerCase();
+    if (!server.settings.names.includes(name))
+      throw new CommandError(
+        `ERR Unknown option or number of arguments for CONFIG SET - '${args.text(i)}'`,
+      );
+    if (changes.some((change) => change.name === name))
+      throw failed(args.text(i), "duplicate parameter");
+    changes.push({ name, value: args.text(i + 1) });
+  }
+  return changes;
+}
+
+const isShared = (name: string): boolean => sharedKind(name) !== undefined;
+
+/** @throws CommandError for a wrong value of a parameter that all replicas share. */
+function checkShared(changes: readonly SettingChange[]): void {
+  for (const { name, value } of changes) {
+    const taken = sharedKind(name)?.(value);
+    if (taken !== undefined && "error" in taken) throw failed(name, taken.error);
+  }
+}
+
+/**
+ * Sets all parameters. If one is refused, restores those that were already set.
+ * @returns a promise if all replicas share one of them.
+ */
+function setAll(call: Call): Promise<void> | null {
+  const { settings } = call.server;
+  const all = changesOf(call);
+  const shared = all.filter(({ name }) => isShared(name));
+  checkShared(shared);
+  // Set the password last: setting it cannot fail, and the old password could not be restored.
+  const changes = all.filter(({ name }) => name !== "requirepass" && !isShared(name));
+  const before = changes.map(({ name }) => settings.get(name) ?? "");
+  const restore = (count: number): void => {
+    for (let j = 0; j < count; j++) settings.set(changes[j].name, before[j]);
+  };
+  const refuse = (name: string, why: string, count: number): never => {
+    restore(count);
+    throw failed(name, why);
+  };
+  for (const [i, { name, value }] of changes.entries()) {
+    const why = settings.set(name, value);
+    if (why !== null) refuse(name, why, i);
+  }
+  const names = changes.map(({ name }) => name);
+  const why = settings.apply(names);
+  if (why !== null)
+    refuse(names.find((name) => name.startsWith("tls-")) ?? "", why, changes.length);
+  const setPassword = (): void => {
+    for (const { name, value } of all) if (name === "requirepass") settings.set(name, value);
+  };
+  if (shared.length > 0)
+    return settings.share(shared).then(setPassword, (error) => {
+      restore(changes.length);
+      throw error;
+    });
+  setPassword();
+  return null;
+}
+
+const set = command({
+  name: "set",
+  tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
+  arity: -4,
+  flags: adminFlags,
+  since,
+  summary: "Set configuration parameters to the given values",
+  audited: ({ server, args }) => {
+    const given = new Set<string>();
+    for (let i = 0; i < args.count; i += 2) given.add(args.beginning(i, 64).toLowerCase());
+    return { parameters: server.settings.names.filter((name) => given.has(name)) };
+  },
+  complexity: "O(N) when N is the number of configuration parameters provided",
+  answersLater(args) {
+    for (let i = 0; i < args.count; i += 2) if (isShared(args.text(i).toLowerCase())) return true;
+    return false;
+  },
+  run(call) {
+    const pending = setAll(call);
+    const done = (): void => call.reply.ok();
+    return pending === null ? done() : pending.then(done);
+  },
+});
+
+const resetstat = command({
+  name: "resetstat",
+  arity: 2,
+  flags: adminFlags,
+  since,
+  summary: "Reset the stats returned by INFO",
+  audited: () => null,
+  run: ({ server, reply }) => {
+    server.resetStats();
+    reply.ok();
+  },
+});
+
+const rewrite = command({
+  name: "rewrite",
+  arity: 2,
+  flags: adminFlags,
+  since: "2.8.0",
+  summary: "Rewrite the configuration file with the in memory configuration",
+  run: () => {
+    throw new CommandError("ERR The server is running without a config file");
+  },
+});
+
+export const config = container({
+  name: "config",
+  arity: -2,
+  since,
+  helpSince: "5.0.0",
+  summary: "A container for server configuration commands",
+  complexity: "Depends on subcommand.",
+  subcommands: [get, resetstat, rewrite, set],
+});

@@ -1,0 +1,56 @@
+/**
+ * DEBUG OBJECT key. O(size), because it serialises the value like DUMP. A status line with Redis's
+ * fields: number of references, encoding, size of the serialised value, last access on this node.
+ * The address is always 0x0.
+ * @module
+ */
+
+import { type CommandSpec, defineCommand } from "../../../../../state/commands/command.ts";
+import { referencesTo } from "../../../../../state/commands/keys/object/refcount.ts";
+import { payloadOf } from "../../../../../state/commands/rdb/dumping.ts";
+import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import type { DebugSubcommand } from "./subcommand.ts";
+
+/** Bytes of a DUMP payload beside the value: type, version, checksum. */
+const payloadOverheadBytes = 11;
+/** The access clock of Redis: seconds, modulo 2^24. */
+const lruMask = 0xffffff;
+
+const about: CommandSpec = defineCommand<Buffer>({
+  name: "debug",
+  code: 0,
+  arity: 3,
+  flags: ["readonly"],
+  keys: { first: 1, last: 1, step: 1 },
+  group: "server",
+  since: "1.0.0",
+  summary: "Show low level info about a key and its value",
+  complexity: "O(N) where N is the size of the value",
+  touches: false,
+  parse: (args) => args.bytes(0),
+  run: ({ keyspace, db }, key, reply) => {
+    keyspace.counting = false;
+    const accesses = db.accesses(key);
+    if (accesses === null) throw new CommandError("ERR no such key");
+    const idle = accesses.idleSeconds ?? 0;
+    const encoding = db.encoding(key);
+    const references = referencesTo(db, key);
+    const payload = payloadOf(db, key, db.typeOf(key));
+    const bytes = (payload?.length ?? 0) - payloadOverheadBytes;
+    const lru = (Math.floor(db.nowMs / 1000) - idle) & lruMask;
+    reply.simple(
+      `Value at:0x0 refcount:${references} encoding:${encoding} serializedlength:${bytes} ` +
+        `lru:${lru} lru_seconds_idle:${idle}`,
+    );
+  },
+}) as CommandSpec;
+
+export const object: DebugSubcommand = {
+  name: "object",
+  usage: "<key>",
+  summary: "Show low level info about a key and its value",
+  argumentsMin: 1,
+  argumentsMax: 1,
+  run: ({ server, client, args, reply }) =>
+    server.engine.read(about, client.session.db, args, reply),
+};

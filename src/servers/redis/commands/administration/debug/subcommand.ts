@@ -1,0 +1,21 @@
+/**
+ * The interface of a DEBUG subcommand. DEBUG is a single command in Redis's command table, so its
+ * subcommands have no entries there. DEBUG checks their arguments when it runs.
+ * @module
+ */
+import type { Call } from "../../../context.ts";
+
+export interface DebugSubcommand {
+  /** In lower case. */
+  readonly name: string;
+  /** Arguments after the name, as HELP shows them: "<key> [<key> ...]". */
+  readonly usage: string;
+  readonly summary: string;
+  /** Number of arguments after the name. */
+  readonly argumentsMin: number;
+  readonly argumentsMax: number;
+  /** The reply is asynchronous, which is not allowed inside a transaction. */
+  readonly later?: true;
+  /** `args` begin after the name. */
+  run(call: Call): void | Promise<void>;
+}

@@ -1,0 +1,33 @@
+/**
+ * SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]. Stops the process cleanly, without a reply. All
+ * data is durable, so SAVE and NOSAVE are equivalent, and NOW and FORCE have nothing to skip. ABORT
+ * must be the only argument and fails, because a shutdown cannot be aborted.
+ * @module
+ */
+import { syntaxError } from "../../../../state/commands/errors.ts";
+import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { adminFlags, command } from "../define.ts";
+
+const words = ["nosave", "save", "now", "force", "abort"] as const;
+
+export const shutdown = command({
+  name: "shutdown",
+  arity: -1,
+  flags: [...adminFlags, "no_multi", "allow_busy"],
+  since: "1.0.0",
+  summary: "Synchronously save the dataset to disk and then shut down the server",
+  audited: () => null,
+  endsProcess: true,
+  run: ({ server, args }) => {
+    const given = new Set<string>();
+    for (let i = 0; i < args.count; i++) {
+      const word = words.find((each) => args.is(i, each));
+      if (word === undefined) throw syntaxError();
+      given.add(word);
+    }
+    if (given.has("nosave") && given.has("save")) throw syntaxError();
+    if (given.has("abort") && given.size > 1) throw syntaxError();
+    if (given.has("abort")) throw new CommandError("ERR No shutdown in progress.");
+    return server.engine.shutdown();
+  },
+});

@@ -1,0 +1,88 @@
+/**
+ * The groups of the cluster as Redis describes them: each has one master with slots, and its
+ * replicas.
+ * @module
+ */
+import { splitAddress } from "../../../../../base/address.ts";
+import { parseSlots, slotRanges } from "../../../../../base/slots.ts";
+import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import type { GroupSummary } from "../../../../../storage/log/cluster-groups.ts";
+import type { Member } from "../../../../../storage/log/cluster-log.ts";
+import type { ClusterAccess } from "../../../cluster-api.ts";
+import type { Call, ServerContext } from "../../../context.ts";
+
+export interface ClusterNode {
+  /** 40 hexadecimal digits. */
+  readonly id: string;
+  readonly host: string;
+  readonly port: number;
+  readonly peerPort: number;
+  readonly isSelf: boolean;
+  readonly isMaster: boolean;
+  readonly alive: boolean;
+  /** Last entry that the node has applied, as far as it is known. */
+  readonly offset: number;
+}
+
+/** The id of a node in the form of Redis. */
+export function nodeIdOf({ host }: ServerContext, { nodeId }: Pick<Member, "nodeId">): string {
+  return host.sha256(Buffer.from(nodeId)).toString("hex", 0, 20);
+}
+
+/** @throws CommandError on a node that is no member of a cluster. */
+export function clusterOf({ server }: Pick<Call, "server">): ClusterAccess {
+  if (server.cluster === null)
+    throw new CommandError("ERR This instance has cluster support disabled");
+  return server.cluster;
+}
+
+/** A group of nodes as Redis Cluster describes a shard. */
+export interface ClusterShard {
+  /** Ranges of slots, with both ends. */
+  readonly ranges: readonly (readonly [first: number, last: number])[];
+  /** The master first, if there is one. */
+  readonly nodes: readonly ClusterNode[];
+}
+
+/** The nodes of this node's group, the master first. None without a cluster. */
+export function nodesOf(server: ServerContext, cluster: ClusterAccess | null): ClusterNode[] {
+  return cluster === null ? [] : describe(server, cluster, cluster.view);
+}
+
+function describe(
+  server: ServerContext,
+  cluster: ClusterAccess,
+  { members, leader }: Pick<GroupSummary, "members" | "leader">,
+): ClusterNode[] {
+  const { self } = cluster.view;
+  const nodes = members.map((member): ClusterNode => {
+    const isSelf = member.incarnation === self.incarnation;
+    const applied = isSelf ? server.engine.status().appliedIndex : cluster.appliedBy(member);
+    return {
+      id: nodeIdOf(server, member),
+      ...splitAddress(member.clientAddress),
+      peerPort: splitAddress(member.peerAddress).port,
+      isSelf,
+      isMaster: member.incarnation === leader?.incarnation,
+      alive: member.alive,
+      offset: applied,
+    };
+  });
+  return nodes.sort((one, other) => Number(other.isMaster) - Number(one.isMaster));
+}
+
+/** All groups of the cluster. Every node describes the same distribution of slots. */
+export function shardsOf({ server }: Pick<Call, "server">): ClusterShard[] {
+  const cluster = clusterOf({ server });
+  const { view } = cluster;
+  const { groups } = view;
+  const known = groups?.all ?? [];
+  const shards = known.map(({ group, slots, ...seen }): ClusterShard => {
+    const state = group === groups?.own ? view : seen;
+    return { ranges: slotRanges(slots), nodes: describe(server, cluster, state) };
+  });
+  if (known.some(({ group }) => group === groups?.own)) return shards;
+  // Nobody has published the slots of this group yet.
+  const ranges = slotRanges(parseSlots(server.engine.slots.text));
+  return [{ ranges, nodes: describe(server, cluster, view) }, ...shards];
+}

@@ -1,0 +1,58 @@
+/**
+ * MIGRATE host port key | "" destination-db timeout [COPY] [REPLACE] [AUTH password |
+ * AUTH2 username password] [KEYS key ...]
+ *
+ * O(size of the keys). +OK when the keys are on the target and, without COPY, deleted here. +NOKEY
+ * if none of them exists. After an error, a key may exist on both sides, but never on none.
+ * @module
+ */
+import { Args } from "../../../../state/commands/args.ts";
+import { exists } from "../../../../state/commands/keys/exists.ts";
+import type { Call } from "../../context.ts";
+import { command } from "../define.ts";
+import { migratedKeys, parseMigrate } from "./migrate/arguments.ts";
+import { KeyMover, readValue } from "./migrate/moving.ts";
+import { MigrateTarget } from "./migrate/target.ts";
+
+async function run({ server, client, args, reply }: Call): Promise<void> {
+  const request = parseMigrate(args);
+  const { db } = client.session;
+  if (request.keys.length === 0 || readValue(server, exists, db, Args.from(request.keys)) === 0) {
+    reply.simple("NOKEY");
+    return;
+  }
+  const target = await MigrateTarget.open(server.host, request);
+  try {
+    await new KeyMover(server, db, request, target).run();
+  } finally {
+    target.close();
+  }
+  reply.ok();
+}
+
+export const migrate = command({
+  name: "migrate",
+  arity: -6,
+  flags: ["write", "movablekeys"],
+  keys: { first: 3, last: 3, step: 1 },
+  keySpecs: [
+    { flags: "RW access delete" },
+    {
+      flags: "RW access delete incomplete",
+      keys: { keyword: "KEYS", startFrom: -2, toEnd: true },
+    },
+  ],
+  findKeys: migratedKeys,
+  tips: ["nondeterministic_output"],
+  group: "generic",
+  since: "2.6.0",
+  summary: "Atomically transfer a key from a Redis instance to another one.",
+  complexity:
+    "This command actually executes a DUMP+DEL in the source instance, and a RESTORE in the " +
+    "target instance. See the pages of these commands for time complexity. Also an O(N) data " +
+    "transfer between the two instances is performed.",
+  // It can send any key to any server.
+  audited: () => null,
+  answersLater: () => true,
+  run,
+});

@@ -1,0 +1,134 @@
+/**
+ * Moves keys for MIGRATE: DUMP here, RESTORE on the target, then DEL here, through the log. Hazard:
+ * a write between DUMP and DEL would be lost. The DEL therefore runs only if the key has not
+ * changed, as after WATCH. Keys that have changed are sent again while all writes of this node
+ * wait, as they do in Redis from the beginning.
+ * @module
+ */
+
+import type { Word } from "../../../../../resp/requests.ts";
+import { ReplyError, type Value, ValueReply } from "../../../../../resp/values.ts";
+import { Args } from "../../../../../state/commands/args.ts";
+import type { CommandSpec } from "../../../../../state/commands/command.ts";
+import { del } from "../../../../../state/commands/keys/del.ts";
+import { dump } from "../../../../../state/commands/keys/dump.ts";
+import { pexpiretime } from "../../../../../state/commands/keys/pexpiretime.ts";
+import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import type { ServerContext } from "../../../context.ts";
+import type { Client, WatchToken } from "../../../engine-api.ts";
+import type { MigrateRequest } from "./arguments.ts";
+import type { MigrateTarget } from "./target.ts";
+
+/** Size in bytes at which the collected payloads are sent. */
+const partBytesMax = 1 << 20;
+/** The later rounds hold writes, so only writes that were already on their way can interfere. */
+const roundsMax = 5;
+
+interface Sent {
+  readonly key: Buffer;
+  readonly token: WatchToken;
+  readonly command: readonly Word[];
+}
+
+/** Runs a data command that reads. */
+export function readValue(server: ServerContext, spec: unknown, db: number, args: Args): Value {
+  const reply = new ValueReply(false);
+  server.engine.read(spec as CommandSpec, db, args, reply);
+  return reply.take();
+}
+
+export class KeyMover {
+  private readonly server: ServerContext;
+  private readonly db: number;
+  private readonly request: MigrateRequest;
+  private readonly target: MigrateTarget;
+  private error: CommandError | null = null;
+
+  constructor(server: ServerContext, db: number, request: MigrateRequest, target: MigrateTarget) {
+    this.server = server;
+    this.db = db;
+    this.request = request;
+    this.target = target;
+  }
+
+  /** @throws CommandError, after it has moved the keys that can be moved. */
+  async run(): Promise<void> {
+    let left = await this.round(this.request.keys, false);
+    if (left.length > 0) {
+      const release = this.server.pause.hold("writes");
+      try {
+        for (let n = 1; left.length > 0 && n < roundsMax; n++) left = await this.round(left, true);
+      } finally {
+        release();
+      }
+    }
+    if (this.error !== null) throw this.error;
+    if (left.length > 0)
+      throw new CommandError(
+        "ERR the keys changed while they were moved; they are still here and also on the target",
+      );
+  }
+
+  /** @param again - The target has old copies. @returns the keys that changed meanwhile. */
+  private async round(keys: readonly Buffer[], again: boolean): Promise<Buffer[]> {
+    const changed: Buffer[] = [];
+    let part: Sent[] = [];
+    let bytes = 0;
+    for (const key of keys) {
+      const sent = this.prepare(key, again);
+      if (sent === null) continue;
+      part.push(sent);
+      bytes += sent.command.reduce((sum, word) => sum + word.length, 0);
+      if (bytes < partBytesMax) continue;
+      changed.push(...(await this.move(part)));
+      part = [];
+      bytes = 0;
+    }
+    if (part.length > 0) changed.push(...(await this.move(part)));
+    return changed;
+  }
+
+  /** Null: the key does not exist, and the target needs no command. */
+  private prepare(key: Buffer, again: boolean): Sent | null {
+    const { server, db } = this;
+    const token = server.engine.watch(db, key);
+    const payload = readValue(server, dump, db, Args.of(key)) as Buffer | null;
+    if (payload === null) return again ? { key, token, command: ["DEL", key] } : null;
+    const expireAt = readValue(server, pexpiretime, db, Args.of(key)) as number;
+    const left = Math.max(1, expireAt - Math.floor(server.host.clock.nowMs()));
+    const command: Word[] = ["RESTORE", key, expireAt < 0 ? "0" : String(left), payload];
+    if (again || this.request.replaces) command.push("REPLACE");
+    return { key, token, command };
+  }
+
+  /** @returns the keys that changed. */
+  private async move(part: readonly Sent[]): Promise<Buffer[]> {
+    const errors = await this.target.send(part.map(({ command }) => command));
+    this.error ??= errors.find((error) => error !== null) ?? null;
+    if (this.request.copies) return [];
+    const restored = part.filter((_, n) => errors[n] === null);
+    const deleted = await Promise.all(restored.map((sent) => this.delete(sent)));
+    return restored.filter((_, n) => !deleted[n]).map(({ key }) => key);
+  }
+
+  /** @returns false if the key has changed. It was not deleted then. */
+  private delete({ key, token }: Sent): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const reply = new ValueReply(false);
+      const client: Client = {
+        reply,
+        closed: false,
+        hasDeferredReads: false,
+        completed: () => {
+          const result = reply.take();
+          const error = Array.isArray(result) ? result[0] : result;
+          if (error instanceof ReplyError) reject(new CommandError(error.message));
+          else resolve(result !== null);
+        },
+        readReady: () => {},
+      };
+      const command = { spec: del as CommandSpec, db: this.db, args: Args.of(key), local: null };
+      this.server.engine.exec(client, [command], [token]);
+    });
+  }
+}

@@ -1,0 +1,18 @@
+/**
+ * READONLY. O(1). Makes the reads of this connection local: they do not wait for a barrier.
+ * @module
+ */
+import { command } from "../define.ts";
+
+export const readonly = command({
+  name: "readonly",
+  arity: 1,
+  flags: ["loading", "stale", "fast"],
+  group: "cluster",
+  since: "3.0.0",
+  summary: "Enables read queries for a connection to a cluster replica node",
+  run: ({ client, reply }) => {
+    client.session.localReads = true;
+    reply.ok();
+  },
+});

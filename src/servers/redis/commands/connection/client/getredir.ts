@@ -1,0 +1,16 @@
+/**
+ * CLIENT GETREDIR. O(1). The id of the connection that gets the messages of CLIENT TRACKING; 0:
+ * this one, -1: tracking is off.
+ * @module
+ */
+import { command, sessionFlags } from "../../define.ts";
+
+export const getredir = command({
+  name: "getredir",
+  arity: 2,
+  flags: sessionFlags,
+  group: "connection",
+  since: "6.0.0",
+  summary: "Get tracking notifications redirection client ID if any",
+  run: ({ client, reply }) => reply.integer(client.session.tracking?.redirect ?? -1),
+});

@@ -1,0 +1,18 @@
+/**
+ * QUIT. O(1). +OK, then the connection is closed.
+ * @module
+ */
+import { command, entryFlags } from "../define.ts";
+
+export const quit = command({
+  name: "quit",
+  arity: -1,
+  flags: entryFlags,
+  group: "connection",
+  since: "1.0.0",
+  summary: "Close the connection",
+  run: ({ client, reply }) => {
+    reply.ok();
+    client.closeAfterReplies();
+  },
+});

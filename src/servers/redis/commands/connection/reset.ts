@@ -1,0 +1,26 @@
+/**
+ * RESET. O(1). +RESET. Restores the initial state of the connection.
+ * @module
+ */
+import { newSession } from "../../connection/session.ts";
+import { command, entryFlags } from "../define.ts";
+
+export const reset = command({
+  name: "reset",
+  arity: 1,
+  flags: entryFlags,
+  group: "connection",
+  since: "6.2.0",
+  summary: "Reset the connection",
+  run: ({ server, client, reply }) => {
+    server.pubsub.dropAll(client);
+    server.monitors.delete(client);
+    server.tracking.disable(client);
+    // After CLIENT REPLY SKIP the reply of RESET itself stays muted.
+    if (client.session.replies === "off") client.mute(false);
+    Object.assign(client.session, newSession(server.users));
+    client.protocol = 2;
+    client.refresh();
+    reply.simple("RESET");
+  },
+});

@@ -1,0 +1,67 @@
+/**
+ * INFO replication: the role of this node. Tools and load balancers find the leader of a cluster
+ * with it. Offsets are indexes of log entries.
+ * @module
+ */
+import { countFollowers } from "../../../cluster-api.ts";
+import type { ServerContext } from "../../../context.ts";
+import { type ClusterNode, nodesOf } from "../../cluster/cluster/nodes-of.ts";
+import type { Field } from "./memory.ts";
+
+function followerFields(server: ServerContext, master: ClusterNode | undefined): Field[] {
+  const { appliedIndex } = server.engine.status();
+  return [
+    ["role", "slave"],
+    ["master_host", master?.host ?? ""],
+    ["master_port", master?.port ?? 0],
+    ["master_link_status", master === undefined ? "down" : "up"],
+    ["master_last_io_seconds_ago", master === undefined ? -1 : 0],
+    ["master_sync_in_progress", 0],
+    ["slave_read_repl_offset", appliedIndex],
+    ["slave_repl_offset", appliedIndex],
+    ["slave_priority", 100],
+    ["slave_read_only", 1],
+    ["replica_announced", 1],
+    ["connected_slaves", 0],
+  ];
+}
+
+function leaderFields(nodes: readonly ClusterNode[]): Field[] {
+  const online = nodes.filter(({ isMaster, alive }) => !isMaster && alive);
+  return [
+    ["role", "master"],
+    ["connected_slaves", online.length],
+    ...online.map(
+      ({ host, port, offset }, n): Field => [
+        `slave${n}`,
+        `ip=${host},port=${port},state=online,offset=${offset},lag=0`,
+      ],
+    ),
+  ];
+}
+
+export function replicationSection(server: ServerContext): Field[] {
+  const { runId, engine, replicas, cluster, host } = server;
+  const nodes = nodesOf(server, cluster);
+  const { appliedIndex, clusterId } = engine.status();
+  const shared = host.sha256(Buffer.from(clusterId)).toString("hex", 0, 20);
+  const checksReplicas = replicas.countMin > 0 && replicas.lagMax > 0;
+  return [
+    ...(server.relays
+      ? followerFields(
+          server,
+          nodes.find(({ isMaster }) => isMaster),
+        )
+      : leaderFields(nodes)),
+    ...(checksReplicas ? [["min_slaves_good_slaves", countFollowers(cluster)] as const] : []),
+    ["master_failover_state", "no-failover"],
+    ["master_replid", cluster === null ? runId : shared],
+    ["master_replid2", "0".repeat(40)],
+    ["master_repl_offset", appliedIndex],
+    ["second_repl_offset", -1],
+    ["repl_backlog_active", 0],
+    ["repl_backlog_size", 0],
+    ["repl_backlog_first_byte_offset", 0],
+    ["repl_backlog_histlen", 0],
+  ];
+}

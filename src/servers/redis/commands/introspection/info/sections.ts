@@ -1,0 +1,240 @@
+/**
+ * The sections of INFO, with the fields that clients, dashboards and exporters read. Fields about
+ * features that do not exist here (fork, AOF rewrite) have the value for "none".
+ * @module
+ */
+import type { ServerContext, TableEntry } from "../../../context.ts";
+import { redisVersion } from "../../../version.ts";
+import { type Field, memorySection } from "./memory.ts";
+import { replicationSection } from "./replication.ts";
+
+export type Section = (server: ServerContext) => Field[];
+
+function serverSection(server: ServerContext): Field[] {
+  const { host, runId, startMs, settings, nowMs, engine, cluster } = server;
+  const process = host.processStats();
+  const uptime = Math.floor((nowMs - startMs) / 1000);
+  return [
+    ["redis_version", redisVersion],
+    ["redis_git_sha1", "00000000"],
+    ["redis_git_dirty", 0],
+    ["redis_build_id", "strongroom"],
+    ["redis_mode", cluster === null ? "standalone" : "cluster"],
+    ["os", process.system],
+    ["arch_bits", 64],
+    ["monotonic_clock", "POSIX clock_gettime"],
+    ["multiplexing_api", "epoll"],
+    ["process_id", process.pid],
+    ["process_supervised", "no"],
+    ["run_id", runId],
+    ["tcp_port", settings.get("port") ?? 0],
+    ["server_time_usec", nowMs * 1000],
+    ["uptime_in_seconds", uptime],
+    ["uptime_in_days", Math.floor(uptime / 86_400)],
+    ["hz", settings.get("hz") ?? 10],
+    ["configured_hz", settings.get("hz") ?? 10],
+    ["lru_clock", Math.floor(nowMs / 1000) & 0xffffff],
+    ["executable", process.executable],
+    ["config_file", ""],
+    ["io_threads_active", 0],
+    ["strongroom_node_id", engine.status().nodeId],
+    ["strongroom_state", engine.status().state],
+    ["strongroom_encryption", engine.status().encryption ? 1 : 0],
+    ["strongroom_primitives", engine.status().primitives],
+  ];
+}
+
+function clientsSection({ clients, engine, settings, pause, tracking }: ServerContext): Field[] {
+  const all = [...clients.values()].map(({ stats }) => stats);
+  const input = all.map(({ queryBytes, queryRoomBytes }) => queryBytes + queryRoomBytes);
+  const output = all.map(({ outputBytes }) => outputBytes);
+  const largest = (sizes: number[]): number => sizes.reduce((a, b) => Math.max(a, b), 0);
+  return [
+    ["connected_clients", clients.size],
+    ["cluster_connections", 0],
+    ["maxclients", settings.get("maxclients") ?? 0],
+    ["client_recent_max_input_buffer", largest(input)],
+    ["client_recent_max_output_buffer", largest(output)],
+    ["blocked_clients", engine.blocked.count + pause.waitingCount],
+    ["tracking_clients", tracking.counts.clients],
+    ["clients_in_timeout_table", 0],
+  ];
+}
+
+function persistenceSection({ engine }: ServerContext): Field[] {
+  const { log, store, appliedIndex, durableIndex } = engine.status();
+  const { flushes, lastTookMs, storeFails, logFails } = engine.saves();
+  return [
+    ["loading", 0],
+    ["async_loading", 0],
+    ["current_cow_peak", 0],
+    ["current_cow_size", 0],
+    ["current_cow_size_age", 0],
+    ["current_fork_perc", "0.00"],
+    ["current_save_keys_processed", 0],
+    ["current_save_keys_total", 0],
+    ["rdb_changes_since_last_save", Math.max(appliedIndex - durableIndex, 0)],
+    ["rdb_bgsave_in_progress", engine.checkpointing ? 1 : 0],
+    ["rdb_last_save_time", Math.floor(engine.lastCheckpointMs / 1000)],
+    ["rdb_last_bgsave_status", storeFails ? "err" : "ok"],
+    ["rdb_last_bgsave_time_sec", Math.floor(lastTookMs / 1000)],
+    ["rdb_current_bgsave_time_sec", -1],
+    ["rdb_saves", flushes],
+    ["rdb_last_cow_size", 0],
+    ["rdb_last_load_keys_expired", 0],
+    ["rdb_last_load_keys_loaded", 0],
+    ["aof_enabled", 1],
+    ["aof_rewrite_in_progress", 0],
+    ["aof_rewrite_scheduled", 0],
+    ["aof_last_rewrite_time_sec", -1],
+    ["aof_current_rewrite_time_sec", -1],
+    ["aof_last_bgrewrite_status", "ok"],
+    ["aof_rewrites", 0],
+    ["aof_rewrites_consecutive_failures", 0],
+    ["aof_last_write_status", logFails ? "err" : "ok"],
+    ["aof_last_cow_size", 0],
+    ["module_fork_in_progress", 0],
+    ["module_fork_last_cow_size", 0],
+    ["aof_current_size", log.bytes],
+    ["aof_base_size", 0],
+    ["applied_index", appliedIndex],
+    ["durable_index", durableIndex],
+    ["log_first_index", log.first],
+    ["log_last_index", log.last],
+    ["store_bytes", store.bytes],
+    ["store_dead_bytes", store.deadBytes],
+    ["store_segments", store.segments],
+  ];
+}
+
+function kilobytes(bytesPerSecond: number): string {
+  return (bytesPerSecond / 1024).toFixed(2);
+}
+
+function statsSection({ stats, engine, pubsub, rates, tracking }: ServerContext): Field[] {
+  const tracked = tracking.counts;
+  const counters = engine.counters();
+  return [
+    ["total_connections_received", stats.connections],
+    ["total_commands_processed", stats.commands],
+    ["instantaneous_ops_per_sec", rates.commands],
+    ["total_net_input_bytes", stats.inputBytes],
+    ["total_net_output_bytes", stats.outputBytes],
+    ["total_net_repl_input_bytes", 0],
+    ["total_net_repl_output_bytes", 0],
+    ["instantaneous_input_kbps", kilobytes(rates.inputBytes)],
+    ["instantaneous_output_kbps", kilobytes(rates.outputBytes)],
+    ["instantaneous_input_repl_kbps", "0.00"],
+    ["instantaneous_output_repl_kbps", "0.00"],
+    ["rejected_connections", stats.rejected],
+    ["sync_full", 0],
+    ["sync_partial_ok", 0],
+    ["sync_partial_err", 0],
+    ["expired_keys", counters.expiredKeys],
+    ["expired_stale_perc", counters.stalePercent.toFixed(2)],
+    ["expired_time_cap_reached_count", counters.expiryLimited],
+    ["expire_cycle_cpu_milliseconds", Math.floor(stats.expiryMs)],
+    ["evicted_keys", counters.evictedKeys],
+    ["evicted_clients", 0],
+    ["total_eviction_exceeded_time", 0],
+    ["current_eviction_exceeded_time", 0],
+    ["keyspace_hits", counters.keyspaceHits],
+    ["keyspace_misses", counters.keyspaceMisses],
+    ["pubsub_channels", pubsub.names("channels").length],
+    ["pubsub_patterns", pubsub.patternCount],
+    ["pubsubshard_channels", pubsub.names("shardChannels").length],
+    ["latest_fork_usec", 0],
+    ["total_forks", 0],
+    ["migrate_cached_sockets", 0],
+    ...absentFeatures,
+    ["tracking_total_keys", tracked.keys],
+    ["tracking_total_items", tracked.items],
+    ["tracking_total_prefixes", tracked.prefixes],
+    ["unexpected_error_replies", 0],
+    ["total_error_replies", stats.errors],
+    ["dump_payload_sanitizations", 0],
+    ["total_reads_processed", stats.reads],
+    ["total_writes_processed", stats.writes],
+    ["io_threaded_reads_processed", 0],
+    ["io_threaded_writes_processed", 0],
+    ["reply_buffer_shrinks", 0],
+    ["reply_buffer_expands", 0],
+    ["strongroom_damaged_records", counters.damagedRecords],
+  ];
+}
+
+/** Statistics of replicas and defragmentation. */
+const absentFeatures: readonly Field[] = [
+  ["slave_expires_tracked_keys", 0],
+  ["active_defrag_hits", 0],
+  ["active_defrag_misses", 0],
+  ["active_defrag_key_hits", 0],
+  ["active_defrag_key_misses", 0],
+  ["total_active_defrag_time", 0],
+  ["current_active_defrag_time", 0],
+];
+
+function cpuSection({ host }: ServerContext): Field[] {
+  const { cpuSystem, cpuUser, cpuSystemMain, cpuUserMain } = host.processStats();
+  return [
+    ["used_cpu_sys", cpuSystem.toFixed(6)],
+    ["used_cpu_user", cpuUser.toFixed(6)],
+    ["used_cpu_sys_children", "0.000000"],
+    ["used_cpu_user_children", "0.000000"],
+    ["used_cpu_sys_main_thread", cpuSystemMain.toFixed(6)],
+    ["used_cpu_user_main_thread", cpuUserMain.toFixed(6)],
+  ];
+}
+
+function commandStats({ name, stats }: TableEntry): Field[] {
+  const { calls, usec, rejected, failed } = stats;
+  if (calls + rejected === 0) return [];
+  const each = calls === 0 ? "0.00" : (usec / calls).toFixed(2);
+  const rest = `rejected_calls=${rejected},failed_calls=${failed}`;
+  return [[`cmdstat_${name}`, `calls=${calls},usec=${usec},usec_per_call=${each},${rest}`]];
+}
+
+function commandStatsSection({ table }: ServerContext): Field[] {
+  return table.all.flatMap(commandStats);
+}
+
+function errorStatsSection({ errorCounts }: ServerContext): Field[] {
+  return [...errorCounts].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
+}
+
+function latencyStatsSection({ table, latency }: ServerContext): Field[] {
+  return table.all.flatMap((entry): Field[] => {
+    const histogram = latency.histogramOf(entry);
+    if (histogram === null) return [];
+    const usec = (percent: number): string => (histogram.at(percent) / 1000).toFixed(3);
+    const shown = latency.percentiles.map((percent) => `p${percent}=${usec(percent)}`);
+    return [[`latency_percentiles_usec_${entry.name}`, shown.join(",")]];
+  });
+}
+
+function keyspaceSection({ engine }: ServerContext): Field[] {
+  return engine
+    .databases()
+    .filter(({ keys }) => keys > 0)
+    .map(({ db, keys, expires, lifetimeMs }) => [
+      `db${db}`,
+      `keys=${keys},expires=${expires},avg_ttl=${lifetimeMs}`,
+    ]);
+}
+
+/** In Redis's order. `extra` sections appear only by name or for ALL and EVERYTHING. */
+export const sections: readonly { name: string; extra?: true; fields: Section }[] = [
+  { name: "Server", fields: serverSection },
+  { name: "Clients", fields: clientsSection },
+  { name: "Memory", fields: memorySection },
+  { name: "Persistence", fields: persistenceSection },
+  { name: "Stats", fields: statsSection },
+  { name: "Replication", fields: replicationSection },
+  { name: "CPU", fields: cpuSection },
+  { name: "Modules", fields: () => [] },
+  { name: "Commandstats", extra: true, fields: commandStatsSection },
+  { name: "Errorstats", fields: errorStatsSection },
+  { name: "Latencystats", extra: true, fields: latencyStatsSection },
+  { name: "Cluster", fields: ({ cluster }) => [["cluster_enabled", cluster === null ? 0 : 1]] },
+  { name: "Keyspace", fields: keyspaceSection },
+];

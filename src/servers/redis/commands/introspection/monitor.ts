@@ -1,0 +1,23 @@
+/**
+ * MONITOR. +OK, then a line for every command of every client. A monitor cannot access keys until
+ * RESET.
+ * @module
+ */
+import { adminFlags, command } from "../define.ts";
+
+export const monitor = command({
+  name: "monitor",
+  arity: 1,
+  flags: adminFlags,
+  since: "1.0.0",
+  summary: "Listen for all requests received by the server in real time",
+  audited: () => null,
+  refusedInExec: "ERR MONITOR isn't allowed for DENY BLOCKING client",
+  run: ({ server, client, reply }) => {
+    // Redis does not reply to a repeated MONITOR.
+    if (client.session.monitor) return;
+    client.session.monitor = true;
+    server.monitors.add(client);
+    reply.ok();
+  },
+});

@@ -1,0 +1,19 @@
+/**
+ * BGREWRITEAOF. O(1). Starts a checkpoint. Afterwards the log can be truncated, which is the
+ * purpose of a rewrite.
+ * @module
+ */
+import { command } from "../define.ts";
+
+export const bgrewriteaof = command({
+  name: "bgrewriteaof",
+  arity: 1,
+  flags: ["admin", "noscript", "no_async_loading"],
+  since: "1.0.0",
+  summary: "Asynchronously rewrite the append-only file",
+  run: ({ server, reply }) => {
+    if (!server.engine.checkpointing)
+      server.engine.checkpoint().catch((error) => server.host.report(error));
+    reply.simple("Background append only file rewriting started");
+  },
+});

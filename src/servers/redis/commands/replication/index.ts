@@ -1,0 +1,21 @@
+/**
+ * The commands of Redis's replication.
+ * @module
+ */
+import type { ServerCommand } from "../../context.ts";
+import { failover } from "./failover.ts";
+import { replicaof, slaveof } from "./replicaof.ts";
+import { role } from "./role.ts";
+import { psync, replconf, sync } from "./sync.ts";
+import { wait } from "./wait.ts";
+
+export const replicationCommands: readonly ServerCommand[] = [
+  failover,
+  replicaof,
+  slaveof,
+  role,
+  psync,
+  replconf,
+  sync,
+  wait,
+];

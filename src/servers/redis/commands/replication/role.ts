@@ -1,0 +1,49 @@
+/**
+ * ROLE. O(N) nodes. At the leader: "master", the applied index as offset, and the other nodes. At a
+ * follower: "slave", the address of the leader, the state of the connection, the applied index.
+ * @module
+ */
+import type { Call } from "../../context.ts";
+import { type ClusterNode, nodesOf } from "../cluster/cluster/nodes-of.ts";
+import { command } from "../define.ts";
+
+function writeFollower({ reply, server }: Call, master: ClusterNode | undefined): void {
+  reply.array(5);
+  reply.bulkText("slave");
+  reply.bulkText(master?.host ?? "");
+  reply.integer(master?.port ?? 0);
+  reply.bulkText(master === undefined ? "connect" : "connected");
+  reply.integer(server.engine.status().appliedIndex);
+}
+
+function writeLeader({ reply, server }: Call, replicas: readonly ClusterNode[]): void {
+  reply.array(3);
+  reply.bulkText("master");
+  reply.integer(server.engine.status().appliedIndex);
+  reply.array(replicas.length);
+  for (const { host, port, offset } of replicas) {
+    reply.array(3);
+    reply.bulkText(host);
+    reply.bulkText(String(port));
+    reply.bulkText(String(offset));
+  }
+}
+
+export const role = command({
+  name: "role",
+  arity: 1,
+  flags: ["noscript", "loading", "stale", "fast"],
+  since: "2.8.12",
+  summary: "Return the role of the instance in the context of replication",
+  run: (call) => {
+    const { server } = call;
+    const nodes = nodesOf(server, server.cluster);
+    const master = nodes.find(({ isMaster }) => isMaster);
+    if (server.relays) writeFollower(call, master);
+    else
+      writeLeader(
+        call,
+        nodes.filter(({ isMaster, alive }) => !isMaster && alive),
+      );
+  },
+});

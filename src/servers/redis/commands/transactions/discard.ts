@@ -1,0 +1,24 @@
+/**
+ * DISCARD. O(N) queued commands. +OK. Discards the queued commands and the watched keys.
+ * @module
+ */
+import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { command } from "../define.ts";
+
+export const discard = command({
+  name: "discard",
+  arity: 1,
+  flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
+  group: "transactions",
+  since: "2.0.0",
+  summary: "Discard all commands issued after MULTI",
+  complexity: "O(N), when N is the number of queued commands",
+  when: "at-once",
+  run: ({ client, reply }) => {
+    if (client.session.transaction === null) throw new CommandError("ERR DISCARD without MULTI");
+    client.session.transaction = null;
+    client.session.watches = [];
+    client.refresh();
+    reply.ok();
+  },
+});

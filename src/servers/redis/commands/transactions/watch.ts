@@ -1,0 +1,46 @@
+/**
+ * WATCH key [key ...]. O(1) per key. +OK. EXEC then runs only if none of the keys has changed.
+ * @module
+ */
+import { CommandError } from "../../../../state/keyspace/errors.ts";
+import type { WatchToken } from "../../engine-api.ts";
+import { command } from "../define.ts";
+
+/** Maximum number of keys that one connection may watch. */
+const watchesMax = 100_000;
+/** Database and name of the watched keys. An entry is freed with its list of watches. */
+const names = new WeakMap<readonly WatchToken[], Set<string>>();
+
+function namesOf(watches: readonly WatchToken[]): Set<string> {
+  const found = names.get(watches) ?? new Set<string>();
+  if (found.size === 0) names.set(watches, found);
+  return found;
+}
+
+export const watch = command({
+  name: "watch",
+  keySpecs: [{ flags: "RO" }],
+  arity: -2,
+  flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
+  keys: { first: 1, last: -1, step: 1 },
+  group: "transactions",
+  since: "2.2.0",
+  summary: "Watch the given keys to determine execution of the MULTI/EXEC block",
+  complexity: "O(1) for every key.",
+  run: ({ server, client, args, reply }) => {
+    const { session } = client;
+    if (session.transaction !== null)
+      throw new CommandError("ERR WATCH inside MULTI is not allowed");
+    if (session.watches.length + args.count > watchesMax)
+      throw new CommandError("ERR too many watched keys");
+    const known = namesOf(session.watches);
+    for (let i = 0; i < args.count; i++) {
+      const key = args.bytes(i);
+      const name = `${session.db} ${key.toString("latin1")}`;
+      if (known.has(name)) continue;
+      session.watches.push(server.engine.watch(session.db, key));
+      known.add(name);
+    }
+    reply.ok();
+  },
+});

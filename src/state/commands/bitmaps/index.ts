@@ -1,0 +1,22 @@
+/**
+ * All commands of bitmaps, for the table of commands.
+ * @module
+ */
+import type { CommandSpec } from "../command.ts";
+import { bitcount } from "./bitcount.ts";
+import { bitfield } from "./bitfield.ts";
+import { bitfieldRo } from "./bitfield_ro.ts";
+import { bitop } from "./bitop.ts";
+import { bitpos } from "./bitpos.ts";
+import { getbit } from "./getbit.ts";
+import { setbit } from "./setbit.ts";
+
+export const bitmapCommands: readonly CommandSpec[] = [
+  bitcount,
+  bitfield,
+  bitfieldRo,
+  bitop,
+  bitpos,
+  getbit,
+  setbit,
+];

@@ -1,0 +1,63 @@
+/**
+ * All commands for keys of any type, for the table of commands.
+ * @module
+ */
+import type { CommandSpec } from "../command.ts";
+import { copy } from "./copy.ts";
+import { dbsize } from "./dbsize.ts";
+import { del } from "./del.ts";
+import { dump } from "./dump.ts";
+import { exists } from "./exists.ts";
+import { expire } from "./expire.ts";
+import { expireat } from "./expireat.ts";
+import { expiretime } from "./expiretime.ts";
+import { keys } from "./keys.ts";
+import { move } from "./move.ts";
+import { object } from "./object.ts";
+import { persist } from "./persist.ts";
+import { pexpire } from "./pexpire.ts";
+import { pexpireat } from "./pexpireat.ts";
+import { pexpiretime } from "./pexpiretime.ts";
+import { pttl } from "./pttl.ts";
+import { randomkey } from "./randomkey.ts";
+import { rename } from "./rename.ts";
+import { renamenx } from "./renamenx.ts";
+import { restore, restoreAsking } from "./restore.ts";
+import { scan } from "./scan.ts";
+import { sort } from "./sort.ts";
+import { sortRo } from "./sort_ro.ts";
+import { touch } from "./touch.ts";
+import { ttl } from "./ttl.ts";
+import { type } from "./type.ts";
+import { unlink } from "./unlink.ts";
+
+export const keyCommands: readonly CommandSpec[] = [
+  copy,
+  dbsize,
+  del,
+  dump,
+  exists,
+  expire,
+  expireat,
+  expiretime,
+  keys,
+  move,
+  object,
+  persist,
+  pexpire,
+  pexpireat,
+  pexpiretime,
+  pttl,
+  randomkey,
+  rename,
+  renamenx,
+  restore,
+  restoreAsking,
+  scan,
+  sort,
+  sortRo,
+  touch,
+  ttl,
+  type,
+  unlink,
+];
