@@ -10,7 +10,6 @@ import { planIncarnation } from "../control/planning.ts";
 import { nextStep, proposalOf } from "../control/start.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
 import type { Purpose } from "../formats/codec/wraps.ts";
-import { endOldWaits } from "../replica/old-waits.ts";
 import type { Replica } from "../replica/replica.ts";
 import { KeyRequests } from "./operation.ts";
 import { Rotation } from "./rotation.ts";
@@ -18,7 +17,7 @@ import { Rotation } from "./rotation.ts";
 /** @throws the reason if the registration is refused. This node must not write then. */
 export async function register(replica: Replica, encryption: Encryption): Promise<void> {
   const purposes = await registerWriter(replica, encryption, () => true);
-  await endOldWaits(replica);
+  await replica.endOldWaits();
   await rotateSoon(replica, purposes);
 }
 

@@ -3,9 +3,11 @@
  * entry by index and digest, and its reason stays in the history. A halted node proposes nothing,
  * so the skip is appended directly to the log. The node then reads up to it and continues, at once
  * if its memory is intact, otherwise after a restart. Hazard: the skipped entry's changes are lost.
- * So only an operator may skip. `skip-in-cluster.ts` does it for a log that several nodes share.
+ * So only an operator may skip. `skipInCluster` does it for a log that several nodes share.
  * @module
  */
+
+import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { payloadOf, proposeChange } from "../control/start.ts";
@@ -19,11 +21,11 @@ import {
   writeEntryHeader,
 } from "../formats/codec/log-entry.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
+import { markIncoming } from "../replica/api/data-directory.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import { endOldWaits } from "../replica/old-waits.ts";
 import type { Replica } from "../replica/replica.ts";
+import { appliedByMembers } from "./members.ts";
 import { doneBefore, type KeyRequests, requestBytesOf } from "./operation.ts";
-import { skipInCluster } from "./skip-in-cluster.ts";
 
 /**
  * KeyOperations.skip.
@@ -134,7 +136,37 @@ async function goOn(replica: Replica): Promise<void> {
   await applier.resume();
   proposer.restart();
   proposer.refuse(null);
-  const ended = endOldWaits(replica);
+  const ended = replica.endOldWaits();
   engine.progressed();
   await ended;
+}
+
+/**
+ * Lets a halted node of a cluster continue without the log entry at which it halted. If another
+ * node has applied the entry, only this node has a problem: it takes the data of that one, and no
+ * write is lost. If no node could apply it, the entry and all later ones are deleted. No client has
+ * a reply from them, because replies follow the application. Hazard: a node that does not run may
+ * have applied the entry and answered clients. So all nodes of the cluster must run.
+ * @param index - The entry at which this node halted.
+ * @param reason - For the log of this node.
+ * @throws KEY_SKIP_REFUSED, KEY_NODE_DOWN, PEER_UNREACHABLE, LOG_UNREACHABLE.
+ */
+async function skipInCluster(replica: Replica, index: number, reason: string): Promise<Applied> {
+  const { disk, options, alarm } = replica.node;
+  const { cluster } = replica;
+  assert(cluster !== null);
+  const isAhead = (applied: readonly number[]): boolean => applied.some((at) => at >= index);
+  if (isAhead(await appliedByMembers(replica, false))) {
+    markIncoming(disk, options.dataDir);
+    alarm("entry-skipped", `entry ${index}, by copying another node: ${reason}`);
+  } else {
+    if (
+      isAhead(await appliedByMembers(replica, true)) ||
+      !(await cluster.discard(index as LogIndex))
+    )
+      throw new StrongroomError("KEY_SKIP_REFUSED", "the log has changed: repeat the command");
+    alarm("entry-skipped", `entry ${index} and all later ones: ${reason}`);
+  }
+  await replica.reopen();
+  return { appliedIndex: index, changed: true };
 }

@@ -4,6 +4,7 @@
  * because an entry that is already in the log must be applied.
  * @module
  */
+import type { Clock } from "../base/ports.ts";
 import { absentOrdinal, type Watch } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
 import type { Args } from "../state/commands/args.ts";
@@ -13,7 +14,10 @@ import { loggedArgs } from "../state/commands/scripting/limits.ts";
 import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
 import type { Modified } from "../state/keyspace/api.ts";
 import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
+import type { ScriptRuntime } from "../state/lua/runtime.ts";
+import type { StateMachine } from "../state/machine/machine.ts";
 import { ScriptPermissions } from "../state/machine/script-permissions.ts";
+import type { ReplicatedLog } from "../storage/log/log.ts";
 import type { NodeStatus } from "./api/api.ts";
 import type {
   Client,
@@ -27,13 +31,22 @@ import type {
   WatchToken,
 } from "./api/engine-api.ts";
 import { commandChangeFor } from "./api/memory-budget.ts";
-import { CacheLimit } from "./cache-limit.ts";
+import type { ApplyLoop } from "./apply/apply-loop.ts";
 import { Histogram } from "./counters/histogram.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
-import { databaseInfo } from "./database-info.ts";
-import type { EngineDeps } from "./engine-deps.ts";
-import { admitTransaction, admitWrite, halted, readError } from "./prepare/admission.ts";
-import { WriteLoader } from "./prepare/write-loader.ts";
+import { type Flusher, fullShare } from "./flush/flusher.ts";
+import {
+  type AdmissionDeps,
+  admitTransaction,
+  admitWrite,
+  halted,
+  readError,
+} from "./prepare/admission.ts";
+import { WritePreloader } from "./prepare/preload.ts";
+import type { Proposer } from "./propose/proposer.ts";
+import type { ExpiryCycle } from "./read/active-expiry.ts";
+import type { NodeKeyCatalog } from "./read/key-catalog.ts";
+import type { MemoryLoader } from "./read/memory-loader.ts";
 import { ReadCommands } from "./read/read-commands.ts";
 import { runUnreplicated } from "./reply/batch-replies.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
@@ -49,6 +62,31 @@ const proposedBytesMax = 32 << 20;
 
 /** Measures one read in 256: measuring would cost as much as a short read itself. */
 const sampleMask = 255;
+
+/** Share of the limit up to which the set may grow within a command, and for pending writes. */
+const keptShare = 5 / 4;
+
+interface EngineDeps extends AdmissionDeps {
+  readonly machine: StateMachine;
+  readonly proposer: Proposer;
+  readonly applier: ApplyLoop;
+  readonly flusher: Flusher;
+  readonly log: ReplicatedLog;
+  readonly catalog: NodeKeyCatalog;
+  readonly memoryLoader: MemoryLoader;
+  readonly expiry: ExpiryCycle;
+  readonly clock: Clock;
+  /** Runs a function at the end of this tick of the event loop. */
+  readonly defer: (run: () => void) => void;
+  readonly settings: EngineSettings;
+  /** See `ClusterGroups.firstSlots`. */
+  readonly firstSlots: string | null;
+  readonly valueBytesMax: number;
+  readonly scripts: ScriptRuntime;
+  readonly probe: CommandProbe;
+  readonly status: () => NodeStatus;
+  readonly shutdown: () => Promise<void>;
+}
 
 interface Token extends WatchToken, Watch {}
 
@@ -73,8 +111,9 @@ export class GroupEngine implements Engine {
   private readonly contexts: CommandContext[] = [];
   /** For scripts that only read. */
   private readonly permissions: ScriptPermissions;
-  private readonly loader: WriteLoader;
-  private readonly cache: CacheLimit;
+  private readonly loader: WritePreloader;
+  /** The part of `--cache-bytes` for the resident set. */
+  private residentMax = 0;
   private clockMs = 0;
   private readonly turnOver = (): void => {
     this.clockMs = 0;
@@ -86,7 +125,7 @@ export class GroupEngine implements Engine {
 
   constructor(deps: EngineDeps) {
     this.deps = deps;
-    this.cache = new CacheLimit(deps);
+    this.updateLimit();
     this.settings = deps.settings;
     this.sharedSettings = new ReplicatedSettings(deps.machine.databases, deps.proposer);
     this.users = new ReplicatedUsers(deps.machine.databases.users, deps.proposer);
@@ -103,8 +142,8 @@ export class GroupEngine implements Engine {
     const inner = new ReadCommands(scripts, this.permissions, this.contexts, fuel);
     for (let n = 0; n < databases.databaseCount; n++)
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
-    this.loader = new WriteLoader(databases, this.contexts, proposer, waiting.queue, scripts);
-    this.loader.changeMax = commandChangeFor(deps.valueBytesMax);
+    this.loader = new WritePreloader(databases, this.contexts, proposer, waiting.queue, scripts);
+    this.loader.rehearsal.changes.bytesMax = commandChangeFor(deps.valueBytesMax);
   }
 
   write(
@@ -212,13 +251,30 @@ export class GroupEngine implements Engine {
   }
 
   /** Evicts clean entries that were not used recently until the resident set is below its limit. */
-  trim(): void {
-    this.loader.hasRoom = this.cache.trim();
+  private trim(): void {
+    const { machine, proposer, probe, clock } = this.deps;
+    const { resident, ids } = machine.databases;
+    const { residentMax } = this;
+    const { bytes } = resident;
+    this.loader.hasRoom = bytes <= residentMax;
+    if (bytes <= residentMax) return;
+    // Pending writes rely on pages in memory. Later ones do not, so this takes milliseconds.
+    if (proposer.keepsPages && bytes <= residentMax * keptShare) return;
+    const begin = probe.monitoring ? clock.monotonicMs() : 0;
+    resident.evict(residentMax, ids);
+    if (begin !== 0) probe.sink?.event("eviction-cycle", clock.monotonicMs() - begin);
+  }
+
+  private updateLimit(): void {
+    const { databases } = this.deps.machine;
+    this.residentMax = this.deps.flusher.residentMax;
+    databases.fullBytes = this.residentMax * fullShare;
+    databases.resident.pages.keptBytesMax = this.residentMax * keptShare;
   }
 
   /** Called after entries and flushes. Evicts, and ends the backpressure if possible. */
   progressed(): void {
-    this.cache.update();
+    this.updateLimit();
     this.trim();
     if (!this.awaited || this.overloaded()) return;
     this.awaited = false;
@@ -338,7 +394,15 @@ export class GroupEngine implements Engine {
   }
 
   databases(): DatabaseInfo[] {
-    return databaseInfo(this.deps.machine.databases, this.deps.expiry);
+    const { databases } = this.deps.machine;
+    const found: DatabaseInfo[] = [];
+    for (let db = 0; db < databases.databaseCount; db++) {
+      const keys = databases.directory.count(db);
+      const expires = databases.directory.expiring(db);
+      const lifetimeMs = expires === 0 ? 0 : this.deps.expiry.lifetimes.of(databases.ids[db]);
+      if (keys > 0) found.push({ db, keys, expires, lifetimeMs });
+    }
+    return found;
   }
 
   scripts(): ScriptStats {

@@ -20,21 +20,20 @@ import { StateMachine } from "../state/machine/machine.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import type { GroupLog } from "../storage/log/group-log.ts";
 import type { SegmentStore } from "../storage/store/segments/store.ts";
-import { markIncoming } from "./api/data-directory.ts";
+import { folders, markIncoming } from "./api/data-directory.ts";
 import { ApplyLoop, type ApplyObserver } from "./apply/apply-loop.ts";
 import { ControlExecutor } from "./apply/control-executor.ts";
 import { GroupEngine } from "./engine.ts";
-import type { DiskSpace } from "./flush/disk-space.ts";
+import { DiskSpace } from "./flush/disk-space.ts";
+import { fileSizesOf } from "./flush/file-sizes.ts";
 import { Flusher } from "./flush/flusher.ts";
 import { PageReclaimer } from "./flush/page-reclaimer.ts";
 import { GroupFlush } from "./group-flush.ts";
-import { keepTime } from "./keep-time.ts";
 import type { ClearingDeps } from "./keystate/purge.ts";
 import { RequestLog } from "./keystate/request-log.ts";
 import { RewriteJobs } from "./keystate/rewrites.ts";
 import type { StorageKeyProvider } from "./keystate/storage-keys.ts";
 import type { NodeContext } from "./node-context.ts";
-import { endOldWaits } from "./old-waits.ts";
 import { ClockGuard } from "./propose/clock-guard.ts";
 import type { LogSession } from "./propose/log-session.ts";
 import { Proposer } from "./propose/proposer.ts";
@@ -44,8 +43,20 @@ import { MemoryLoader } from "./read/memory-loader.ts";
 import { RecordLoader } from "./read/record-loader.ts";
 import { BatchReplies, refusalText } from "./reply/batch-replies.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
-import { saveSpace, watchSpace } from "./space.ts";
 import { statusOf } from "./status.ts";
+
+/** Longest time without a commit. */
+const idleMsMax = 1_800_000;
+/**
+ * While many keys expire, the next step follows after this pause, or after a longer one. Expiry
+ * takes at most a quarter of the time, as in Redis.
+ */
+const pauseMsMin = 10;
+const pauseFactor = 3;
+/** Share of dead records at which a segment is compacted while disk space is scarce. */
+const scarceDeadShareMin = 0.25;
+/** The same while writers wait for space or get errors. */
+const urgentDeadShareMin = 0.05;
 
 /** The opened files and keys of a group. */
 export type ReplicaDeps = Pick<
@@ -142,7 +153,7 @@ export class Replica implements ApplyObserver {
     });
     const bytesMax = (): number => this.flusher.residentMax;
     this.memoryLoader = new MemoryLoader({ databases, store, source, bytesMax });
-    this.space = watchSpace(this);
+    this.space = this.makeSpace();
     this.expiry = new ExpiryCycle(databases, store, source, this.proposer);
     this.engine = this.makeEngine();
     const timer = new CommandTimer({ probe, clock });
@@ -171,6 +182,26 @@ export class Replica implements ApplyObserver {
       session: { isOwn: (id) => this.following === null && id === session.session },
       store,
       log,
+    });
+  }
+
+  private makeSpace(): DiskSpace {
+    const { node, log, store, flusher, proposer } = this;
+    const { disk, options, clock, alarm } = node;
+    return new DiskSpace({
+      disk,
+      dataDir: options.dataDir,
+      reserve: `${options.dataDir}/${folders.reserve}`,
+      reserveBytes: fileSizesOf(disk, options).reserveBytes,
+      unflushedBytes: () => flusher.pinnedBytes + proposer.bytes,
+      reclaimableBytes: () => log.removableBytes,
+      preparedBytes: () => log.preparedBytes,
+      deadBytes: () => store.stats().deadBytes,
+      monotonicMs: () => clock.monotonicMs(),
+      changed: (shortage) => {
+        log.keepFreeFiles(shortage === "none");
+        if (shortage === "short") alarm("disk-full", new StrongroomError("NODE_DISK_FULL").message);
+      },
     });
   }
 
@@ -271,12 +302,23 @@ export class Replica implements ApplyObserver {
   takeOver(): Promise<void> {
     this.proposer.hold(true);
     this.proposer.refuse(null);
-    const ended = endOldWaits(this);
+    const ended = this.endOldWaits();
     // A failure is no problem: the next leader tries again.
     this.engine.slots.claim().catch(() => {});
     this.role.refusal = null;
     this.onRole();
     return ended;
+  }
+
+  /**
+   * Ends the waits of clients that are gone: of an earlier process of this node, of an earlier
+   * leader, or from before a halt. Call it before any write of a client is proposed, because a push
+   * would give its element to a client that nobody can answer.
+   * @throws StrongroomError if the log refuses the entry.
+   */
+  async endOldWaits(): Promise<void> {
+    const old = this.machine.waiting.queue.all();
+    if (old.length > 0) await this.engine.blocked.endOld(this.node.identity.fullNodeId, old);
   }
 
   /** Called once this node is registered as the leader. */
@@ -312,11 +354,49 @@ export class Replica implements ApplyObserver {
       this.rewrites.tick();
       store.warmer.tick(this.node.clock.monotonicMs());
       store.reader.trimBuffers();
-      saveSpace(this.space, store);
-      keepTime(this);
+      this.saveSpace();
+      this.keepTime();
     }
     // Clients that wait for room continue now, or get an error after a halt.
     this.engine.progressed();
+  }
+
+  /** Lets the store free space more eagerly while there is little. */
+  private saveSpace(): void {
+    const { space } = this;
+    const { compactor } = this.store;
+    space.check();
+    const { shortage, roomBytes, backpressure } = space;
+    const urgent = space.isShort || backpressure;
+    const deadShareMin = urgent ? urgentDeadShareMin : scarceDeadShareMin;
+    compactor.setShortage(shortage === "none" ? null : { deadShareMin, roomBytes, urgent });
+  }
+
+  /** Expires keys. An idle node also commits the time, for the clock check of its next start. */
+  private keepTime(): void {
+    const { machine, proposer, expiry, guard } = this;
+    // Expired keys that are already proposed would be found again at each tick.
+    if (proposer.refusing !== null || proposer.expiring > 0 || !guard.sound) return;
+    const now = Math.max(machine.timeMs, guard.nowMs());
+    if (!expiry.busy) this.expire(now);
+    const due = now - machine.timeMs >= idleMsMax;
+    if (machine.timeMs > 0 && due && proposer.bytes === 0) proposer.expire(0, []);
+  }
+
+  /** Runs steps of active expiry until few keys are found. */
+  private expire(nowMs: number): void {
+    const { expiry, guard, node, proposer } = this;
+    const begin = guard.monotonicMs();
+    // Keys that are already proposed would be found again.
+    if (proposer.expiring === 0) expiry.step(nowMs);
+    const ms = guard.monotonicMs() - begin;
+    node.probe.sink?.event("expire-cycle", ms);
+    if (!expiry.busy) return;
+    void node.scheduler.delay(Math.max(pauseMsMin, ms * pauseFactor)).then(() => {
+      const stopped = this.phase !== "serving" || proposer.refusing !== null || !guard.sound;
+      if (stopped) expiry.busy = false;
+      else this.expire(Math.max(this.machine.timeMs, guard.nowMs()));
+    });
   }
 
   /** For operations that remove old entries from the log. */

@@ -9,7 +9,6 @@ import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { QueuedCommand } from "../api/engine-api.ts";
 import type { DiskSpace } from "../flush/disk-space.ts";
-import { preloadErrorText } from "./preload.ts";
 
 const noSpace = new StrongroomError("NODE_DISK_FULL");
 
@@ -42,8 +41,10 @@ export function readError(error: unknown): unknown {
 
 /** The error reply for a write that was not proposed. */
 export function commandErrorOf(error: unknown, prefix: string): unknown {
-  const text = preloadErrorText(error);
-  return text === null ? error : new CommandError(prefix + text);
+  if (!(error instanceof StrongroomError)) return error;
+  if (error.code !== "STORE_RECORD_DAMAGED") return new CommandError(prefix + error.explain());
+  const place = error.message.slice(error.code.length + 3);
+  return new CommandError(prefix + new StrongroomError("NODE_RECORD_NEEDED", place).explain());
 }
 
 export function halted(error: StrongroomError): CommandError {

@@ -3,6 +3,7 @@
 // Method: random writes run on two keyspaces. One keeps everything in memory. The other loads the
 // needed records before each write, and has other damaged records each time. Time passes between
 // the check of a write and its application.
+
 import { expect, test } from "vitest";
 import { randomCommand } from "../../../test/differential/generator.ts";
 import { Choices } from "../../../test/differential/random.ts";
@@ -25,6 +26,7 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 import { WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import type { WaitingSpec } from "../../state/machine/waiting/waiter.ts";
+import { ChangeEstimate } from "../propose/change-estimate.ts";
 import { ReadCommands } from "../read/read-commands.ts";
 import { openScripts } from "../scripts.ts";
 import { WritePreloader } from "./preload.ts";
@@ -71,7 +73,8 @@ function contents({ keyspace }: ResidentSubject): string[] {
   return rows;
 }
 
-const noSwaps = { swapping: 0, writes: 0, written: 0, swaps() {}, keeps() {} };
+const changeEstimate = new ChangeEstimate();
+const noSwaps = { swapping: 0, writes: 0, written: 0, changeEstimate, swaps() {}, keeps() {} };
 
 class Replicas {
   readonly choices: Choices;
@@ -125,9 +128,9 @@ class Replicas {
     try {
       this.needed.load(spec, spec.parse(args), 0, args, this.nowMs);
     } catch (error) {
-      if (error instanceof CommandError) return true;
-      if (!(error instanceof StrongroomError)) throw error;
-      return false;
+      if (!(error instanceof CommandError)) throw error;
+      // Wrong arguments get the same reply on every replica.
+      return !error.message.startsWith("ERR [");
     }
     return true;
   }
@@ -142,13 +145,13 @@ test("preload: a push needs the destination of a client that waits in BLMOVE", (
   const queue = new WaitingQueue(keyspace);
   const needed = new WritePreloader(keyspace, contextsOf(subject), noSwaps, queue, openScripts());
   const args = Args.of("one", "element");
-  const load = (): void => needed.load(rpush as CommandSpec, rpush.parse(args), 0, args, 1);
+  const load = () => needed.load(rpush as CommandSpec, rpush.parse(args), 0, args, 1);
   load();
   const spec = blmove as WaitingSpec;
   const wait = { node: 1n, number: 1, index: 1, ordinal: 0, database: 0, spec };
   const move = Args.of("one", "two", "LEFT", "LEFT", "0");
   queue.add({ ...wait, args: move, parsed: spec.parse(move) });
-  expect(load).toThrow("STORE_RECORD_DAMAGED");
+  expect(load).toThrow("NODE_RECORD_NEEDED");
 });
 
 test("preload: an entry loads what the group of a waiting consumer needs", () => {

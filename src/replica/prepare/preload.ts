@@ -10,7 +10,7 @@
  * moderate size whose pages are all in memory.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError } from "../../base/errors.ts";
 import type { Watch } from "../../formats/codec/batch.ts";
 import type { Args } from "../../state/commands/args.ts";
 import {
@@ -34,6 +34,8 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 import type { Place, WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import type { QueuedCommand } from "../api/engine-api.ts";
+import { type ChangeEstimate, estimateChange } from "../propose/change-estimate.ts";
+import { commandErrorOf } from "./admission.ts";
 import { type LoadKeys, RehearsedCommands } from "./rehearsed-commands.ts";
 
 /** A write is applied within this time. The decision must stay valid as long. */
@@ -49,13 +51,15 @@ export interface PendingWrites extends Pending {
   keeps(): void;
   /** Number of unapplied batches that may contain a SWAPDB. */
   readonly swapping: number;
+  /** The estimate of the open batch. */
+  readonly changeEstimate: ChangeEstimate;
 }
 
 export class WritePreloader implements KeyPreload {
   private readonly databases: Databases;
   private readonly resident: ResidentSet;
   private readonly contexts: readonly CommandContext[];
-  private readonly swaps: PendingWrites;
+  private readonly pending: PendingWrites;
   private readonly waiting: WaitingQueue;
   /** Destinations of waiting clients that were looked up for the current write. */
   private readonly targets = new Set<string>();
@@ -68,7 +72,7 @@ export class WritePreloader implements KeyPreload {
   /** Entry of a collection that the current write uses, and whose pages may be on disk. Or 0. */
   private paged = 0;
   /** Estimated bytes of the pages that the last write or transaction will change. */
-  changedBytes = 0;
+  private changedBytes = 0;
   /** False while memory is full: pages will be evicted, so writes must not rely on them. */
   hasRoom = true;
   /** True if a pending SWAPDB may exchange databases. Keys are then looked up in all of them. */
@@ -77,16 +81,16 @@ export class WritePreloader implements KeyPreload {
   constructor(
     databases: Databases,
     contexts: readonly CommandContext[],
-    swaps: PendingWrites,
+    pending: PendingWrites,
     waiting: WaitingQueue,
     scripts: ScriptRuntime,
   ) {
     this.databases = databases;
     this.resident = databases.resident;
     this.contexts = contexts;
-    this.swaps = swaps;
+    this.pending = pending;
     this.waiting = waiting;
-    this.rehearsal = new RehearsalKeyspace(databases, swaps);
+    this.rehearsal = new RehearsalKeyspace(databases, pending);
     const permissions = new ScriptPermissions(databases);
     const loadKeys: LoadKeys = (spec, parsed, db, args) => {
       databases.collections.reset();
@@ -103,37 +107,52 @@ export class WritePreloader implements KeyPreload {
   }
 
   /**
-   * Loads the records for one write.
+   * Loads the records for one write, and adds its change to the estimate of the open batch.
    * @param parsed - The result of `spec.parse` for `args`.
    * @param nowMs - Time for reads.
-   * @throws StrongroomError if a needed record cannot be read. The write must not be proposed then.
+   * @returns whether more keys are in memory than before.
+   * @throws CommandError if a needed record cannot be read. The write must not be proposed then.
    */
-  load(spec: CommandSpec, parsed: unknown, db: number, args: Args, nowMs: number): void {
+  load(spec: CommandSpec, parsed: unknown, db: number, args: Args, nowMs: number): boolean {
+    const { entries } = this.resident;
+    const before = entries.count;
     this.begin(nowMs);
-    this.loadFor(spec, parsed, db, args);
+    try {
+      this.loadFor(spec, parsed, db, args);
+    } catch (error) {
+      throw this.refusal(error, "ERR ");
+    }
+    const { changeEstimate } = this.pending;
+    changeEstimate.bytes += this.changedBytes;
+    estimateChange(changeEstimate, this.databases, spec, db, args, parsed);
+    return entries.count > before;
   }
 
-  /** Loads the records for a transaction, also for its watched keys. */
+  /** The same for a transaction, also for its watched keys. @throws CommandError */
   loadMany(commands: readonly QueuedCommand[], watches: readonly Watch[], nowMs: number): void {
+    const writes = parseWrites(commands);
     this.begin(nowMs);
-    for (const { database, key } of watches) this.ask(database, key, 0, key.length);
-    for (const { spec, db, args } of commands) {
-      if (spec === null || !isWrite(spec)) continue;
-      let parsed: unknown;
-      try {
-        parsed = spec.parse(args);
-      } catch (error) {
-        // The command will reply with this error in its place.
-        if (error instanceof CommandError) continue;
-        throw error;
-      }
-      this.loadFor(spec, parsed, db, args);
+    try {
+      for (const { database, key } of watches) this.ask(database, key, 0, key.length);
+      for (const { spec, parsed, db, args } of writes) this.loadFor(spec, parsed, db, args);
+    } catch (error) {
+      throw this.refusal(error, "EXECABORT Transaction discarded because of: ");
     }
+    const { changeEstimate } = this.pending;
+    changeEstimate.bytes += this.changedBytes;
+    for (const { spec, parsed, db, args } of writes)
+      estimateChange(changeEstimate, this.databases, spec, db, args, parsed);
+  }
+
+  /** Forgets the renames of a refused write. @returns the error for its client. */
+  private refusal(error: unknown, prefix: string): unknown {
+    this.rehearsal.renamed.clear();
+    return commandErrorOf(error, prefix);
   }
 
   private begin(nowMs: number): void {
     this.nowMs = nowMs;
-    this.everywhere = this.swaps.swapping > 0;
+    this.everywhere = this.pending.swapping > 0;
     if (this.targets.size > 0) this.targets.clear();
     this.changedBytes = 0;
   }
@@ -154,7 +173,7 @@ export class WritePreloader implements KeyPreload {
       this.whole.inspect(this.paged);
     }
     if (spec !== (swapdb as CommandSpec)) return;
-    this.swaps.swaps();
+    this.pending.swaps();
     this.everywhere = true;
     // Any key that a client waits for may exist in the other database.
     for (const { database, key } of this.waiting.awaited()) this.ask(database, key, 0, key.length);
@@ -254,11 +273,6 @@ export class WritePreloader implements KeyPreload {
     if (from !== key) this.lookup(this.databases.ids[db], from as Buffer, 0, from.length);
   }
 
-  /** Call it when a write was refused. */
-  refused(): void {
-    this.rehearsal.renamed.clear();
-  }
-
   /** A write to this key may serve clients that wait in BLMOVE, which change another key. */
   private askTargets(db: number, buffer: Buffer, start: number, end: number): void {
     for (const target of this.waiting.targets(db, buffer, start, end)) {
@@ -274,7 +288,7 @@ export class WritePreloader implements KeyPreload {
     const id = resident.lookup(keyspace, buffer, start, end, this.nowMs);
     if (id === 0 || !hasPages(resident.entries, id)) return;
     const isWhole = this.hasRoom && resident.pages.isWhole(id);
-    if (isWhole && allPagesBytes(resident.entries, id) <= unrehearsedBytesMax) this.swaps.keeps();
+    if (isWhole && allPagesBytes(resident.entries, id) <= unrehearsedBytesMax) this.pending.keeps();
     else this.paged = id;
   }
 
@@ -288,11 +302,16 @@ export class WritePreloader implements KeyPreload {
   }
 }
 
-/** The error reply for a write that was not proposed. */
-export function preloadErrorText(error: unknown): string | null {
-  if (!isStrongroomError(error)) return null;
-  const cause = error as StrongroomError;
-  if (cause.code !== "STORE_RECORD_DAMAGED") return cause.explain();
-  const place = cause.message.slice(cause.code.length + 3);
-  return new StrongroomError("NODE_RECORD_NEEDED", place, { cause }).explain();
+/** The writes of a transaction whose arguments are valid. The others reply with an error. */
+function parseWrites(commands: readonly QueuedCommand[]) {
+  const writes: { spec: CommandSpec; parsed: unknown; db: number; args: Args }[] = [];
+  for (const { spec, db, args } of commands) {
+    if (spec === null || !isWrite(spec)) continue;
+    try {
+      writes.push({ spec, parsed: spec.parse(args), db, args });
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+    }
+  }
+  return writes;
 }

@@ -1,6 +1,7 @@
 // Goal: one command can read a collection that is larger than memory, and a write that would change
 // too many pages is refused before it is proposed. Ordinary writes are not refused.
 // Method: collections of some hundred pages, with limits that are smaller than these.
+
 import { expect, test } from "vitest";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
@@ -11,6 +12,7 @@ import { ResidentSubject } from "../../state/commands/testing/resident.ts";
 import { WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import { WritePreloader } from "../prepare/preload.ts";
 import { openScripts } from "../scripts.ts";
+import { ChangeEstimate } from "./change-estimate.ts";
 
 const count = 20_000;
 const members = Array.from({ length: count }, (_, n) => `member-number-${n}`);
@@ -53,13 +55,14 @@ class Large extends ResidentSubject {
   /** @returns the estimated change of a write. */
   prepare(bytesMax: number, line: string, more: string[] = []): number {
     const { keyspace } = this;
-    const pending = { swapping: 0, writes: 0, written: 0, swaps() {}, keeps() {} };
+    const changeEstimate = new ChangeEstimate();
+    const pending = { swapping: 0, writes: 0, written: 0, changeEstimate, swaps() {}, keeps() {} };
     const queue = new WaitingQueue(keyspace);
     const needed = new WritePreloader(keyspace, [this.context], pending, queue, openScripts());
     needed.rehearsal.changes.bytesMax = bytesMax;
     const [spec, args] = this.call(line, more);
     needed.load(spec, spec.parse(args), 0, args, keyspace.nowMs);
-    return needed.changedBytes;
+    return changeEstimate.bytes;
   }
 }
 

@@ -14,7 +14,6 @@ import type { AppendDone } from "../../storage/log/log.ts";
 import type { Client, QueuedCommand } from "../api/engine-api.ts";
 import { Histogram } from "../counters/histogram.ts";
 import type { ChangeEstimate } from "./change-estimate.ts";
-import { EntryTimes } from "./entry-times.ts";
 import {
   type AuditedWrite,
   BatchPool,
@@ -33,6 +32,8 @@ const sentBytesMax = 32 << 20;
 const growthMax = 128 << 20;
 /** A batch that comes back more often is answered with an error, because something is wrong. */
 const returnsMax = 8;
+/** Greatest logical part of a timestamp. */
+const logicalMax = 0xffff;
 
 export class Proposer {
   /** Bytes of batches that are not durable yet. */
@@ -76,7 +77,9 @@ export class Proposer {
   /** No-op batches, in order. They are proposed again first, once all batches are released. */
   private readonly toRetry: PendingBatch[] = [];
   private scheduled = false;
-  private readonly times = new EntryTimes();
+  /** Timestamp of the last batch: milliseconds and a logical counter. */
+  private lastMs = 0;
+  private lastLogical = 0;
   private nextSeq = 0;
   private readonly idleWaiters: (() => void)[] = [];
   private readonly turn = (): void => {
@@ -239,7 +242,7 @@ export class Proposer {
     try {
       if (control !== null)
         control.payload = control.build(batch.session, batch.seq, sealer.previous);
-      else this.times.stamp(batch.writer, Math.max(clock.nowMs(), machine.timeMs));
+      else this.stamp(batch, Math.max(clock.nowMs(), machine.timeMs));
       const entry = sealer.seal(batch, log);
       batch.sentMs = clock.monotonicMs();
       log.append(entry, this.appended);
@@ -249,6 +252,18 @@ export class Proposer {
       this.unsealed = { batch, error: error as Error };
       this.failUnsealed();
     }
+  }
+
+  /** Writes a timestamp that is greater than the one before, and not earlier than `nowMs`. */
+  private stamp({ writer }: PendingBatch, nowMs: number): void {
+    const now = Math.max(nowMs, this.lastMs);
+    this.lastLogical = now === this.lastMs ? this.lastLogical + 1 : 0;
+    this.lastMs = now;
+    if (this.lastLogical > logicalMax) {
+      this.lastMs++;
+      this.lastLogical = 0;
+    }
+    writer.seal(this.lastMs, this.lastLogical);
   }
 
   private failUnsealed(): void {

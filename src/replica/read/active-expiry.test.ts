@@ -1,4 +1,5 @@
-// Goal: active expiry keeps up with the keys that expire.
+// Goal: active expiry keeps up with the keys that expire, and measures their lifetimes.
+
 import { expect, test } from "vitest";
 import { openTestNode, testClient, until } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
@@ -6,6 +7,7 @@ import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
+import { Lifetimes } from "./active-expiry.ts";
 
 /** As in production, because the harness flushes after every few commands. */
 const usual = {
@@ -35,4 +37,21 @@ test("expiry: 100,000 keys that expire at once are deleted within seconds", asyn
   expect(performance.now() - begin).toBeLessThan(8000);
   expect(engine.databases()).toEqual([]);
   await node.close();
+});
+
+test("lifetimes: the average follows the visited keys", () => {
+  const lifetimes = new Lifetimes();
+  expect(lifetimes.of(1)).toBe(0);
+  for (const ms of [1000, 2000, 6000]) lifetimes.add(1, ms);
+  lifetimes.add(2, 500);
+  expect([lifetimes.of(1), lifetimes.of(2)]).toEqual([3000, 500]);
+  for (let n = 0; n < 100_000; n++) lifetimes.add(1, 50);
+  expect(lifetimes.of(1)).toBe(50);
+});
+
+test("lifetimes: dropped keyspaces are forgotten", () => {
+  const lifetimes = new Lifetimes();
+  for (let keyspace = 1; keyspace <= 20; keyspace++) lifetimes.add(keyspace, 1000);
+  lifetimes.keep(Uint32Array.of(19, 20));
+  expect([1, 18, 19, 20].map((keyspace) => lifetimes.of(keyspace))).toEqual([0, 0, 1000, 1000]);
 });

@@ -9,7 +9,6 @@ import { isStrongroomError } from "../../base/errors.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import type { Store } from "../../storage/store/store.ts";
-import { Lifetimes } from "./lifetimes.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
 /** Entries and index slots checked in one step. */
@@ -23,6 +22,8 @@ const storeKeysMax = 1000;
 const manyKeys = 50;
 /** Weight of the newest step in `stalePercent`, as in Redis. */
 const newShare = 0.05;
+/** A key visited so many visits ago no longer counts much in the average lifetime. */
+const visitsMax = 4096;
 
 /** Proposes to delete those of the keys that have expired. */
 export interface ExpiryProposer {
@@ -140,4 +141,32 @@ function add(
   const keys = found.get(keyspace) ?? [];
   if (keys.length === 0) found.set(keyspace, keys);
   keys.push(Buffer.from(buffer.subarray(start, end)));
+}
+
+/** Moving averages of the time that is left for the visited keys, for INFO keyspace. */
+export class Lifetimes {
+  /** By keyspace id. */
+  private readonly averages = new Map<number, { ms: number; visits: number }>();
+
+  add(keyspace: number, leftMs: number): void {
+    let average = this.averages.get(keyspace);
+    if (average === undefined) {
+      average = { ms: 0, visits: 0 };
+      this.averages.set(keyspace, average);
+    }
+    average.visits = Math.min(average.visits + 1, visitsMax);
+    average.ms += (leftMs - average.ms) / average.visits;
+  }
+
+  /** Whole milliseconds; 0 if no key was visited. */
+  of(keyspace: number): number {
+    return Math.round(this.averages.get(keyspace)?.ms ?? 0);
+  }
+
+  /** Forgets the keyspaces that no database uses any more. */
+  keep(live: Uint32Array): void {
+    if (this.averages.size <= live.length) return;
+    for (const keyspace of this.averages.keys())
+      if (!live.includes(keyspace)) this.averages.delete(keyspace);
+  }
 }

@@ -3,6 +3,8 @@
  * write before the next command runs, so that its reads see exactly that state.
  * @module
  */
+
+import { type AuditEvent, failureIn } from "../../audit/event.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { BatchDecoder } from "../../formats/codec/batch.ts";
 import type { Reply } from "../../resp/reply.ts";
@@ -15,7 +17,6 @@ import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 import type { Client, Engine, QueuedCommand } from "../api/engine-api.ts";
 import type { AuditedWrite, PendingBatch, PendingTransaction } from "../propose/pending-batch.ts";
-import { auditedAt, isAudited, recordOf, withAuditedOutcome } from "./audited.ts";
 import type { BlockedClients } from "./blocked-clients.ts";
 import type { CommandTimer } from "./command-timer.ts";
 import type { KeyEventQueue } from "./key-events.ts";
@@ -282,4 +283,40 @@ export function runUnreplicated(
     reply.error(error.message);
     client?.failed?.(command.spec, error.message);
   }
+}
+
+type Candidate = Pick<QueuedCommand, "spec" | "db">;
+
+/** True for writes that delete or swap whole databases. The audit log records their outcome. */
+function isAudited(write: Candidate): write is AuditedWrite {
+  return write.spec?.audited !== undefined;
+}
+
+/** @param error - Text of the error reply; null if the write succeeded. */
+function recordOf({ spec, db }: AuditedWrite, error: string | null): AuditEvent {
+  const detail = spec.audited === "database" ? { detail: { db } } : {};
+  return { event: "command", what: spec.name, ...failureIn(error), ...detail };
+}
+
+/** Passes the outcome to `client.audited`. It is known only when the write is applied. */
+function withAuditedOutcome(client: Client, write: AuditedWrite, reply: Reply): Reply {
+  return {
+    ...discardReply,
+    ok: () => {
+      client.audited?.(recordOf(write, null));
+      reply.ok();
+    },
+    error: (text) => {
+      client.audited?.(recordOf(write, text));
+      reply.error(text);
+    },
+  };
+}
+
+/** The audited writes at one place of a batch. A transaction may contain several. */
+function auditedAt(batch: PendingBatch, ordinal: number): AuditedWrite[] {
+  const single = batch.audited.get(ordinal);
+  if (single !== undefined) return [single];
+  const commands: readonly Candidate[] = batch.transactions.get(ordinal)?.commands ?? [];
+  return commands.filter(isAudited);
 }
