@@ -227,14 +227,17 @@ export class Strongroom extends Database {
     }
   }
 
-  /** Flushes and closes the node. Acknowledged writes are durable even without this call. */
+  /**
+   * Runs the earlier calls, then flushes and closes the node. Acknowledged writes are durable even
+   * without this call.
+   */
   close(): Promise<void> {
-    this.#session.close();
     this.#closing ??= this.#closeAll();
     return this.#closing;
   }
 
   async #closeAll(): Promise<void> {
+    await this.#session.close();
     this.#auditLog?.note({ event: "node", what: "stop", ...caller });
     try {
       await this.#node.close();

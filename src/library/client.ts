@@ -7,10 +7,9 @@ import type { Audit, AuditEvent } from "../audit/event.ts";
 import { type ErrorCode, errorTable, StrongroomError } from "../base/errors.ts";
 import { Queue } from "../base/queue.ts";
 import type { StrongroomNode } from "../node/open.ts";
-import type { Client, QueuedCommand } from "../replica/api/engine-api.ts";
-import { writeAlone } from "../replica/api/lone-client.ts";
+import type { Client } from "../replica/api/engine-api.ts";
 import { type Value as RawValue, ReplyError, ValueReply } from "../resp/values.ts";
-import { UserDirectory } from "../servers/redis/users.ts";
+import { UserDirectory } from "../state/acl/directory.ts";
 import { refusalOf } from "../state/acl/refusal.ts";
 import { Args } from "../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../state/commands/command.ts";
@@ -33,15 +32,10 @@ function bytesOf(argument: Argument): Buffer {
 }
 
 interface Call {
-  readonly db: number;
-  readonly args: Args;
-  /** See `Engine.write`. */
-  readonly user: string | null;
-  /** Null: a transaction. */
-  readonly spec: CommandSpec | null;
-  readonly queued: readonly QueuedCommand[];
+  /** Starts the call. @returns false if it has to wait for earlier calls or for the engine. */
+  start(call: Call): boolean;
   resolve(value: RawValue): void;
-  reject(error: Error): void;
+  reject(error: unknown): void;
 }
 
 interface Prepared {
@@ -54,8 +48,13 @@ interface Prepared {
 /** Names and rules of users have one character per byte. */
 const latin1 = (text: string): string => Buffer.from(text, "utf8").toString("latin1");
 
-function throwReply(error: unknown): never {
-  throw error instanceof CommandError ? errorOf(new ReplyError(error.message)) : error;
+function thrown(error: unknown): unknown {
+  return error instanceof CommandError ? errorOf(new ReplyError(error.message)) : error;
+}
+
+function settle(call: Call, value: RawValue): void {
+  if (value instanceof ReplyError) call.reject(errorOf(value));
+  else call.resolve(value);
 }
 
 const noUser = "NOPERM this user does not exist any more";
@@ -69,11 +68,12 @@ function errorOf(reply: ReplyError): Error {
 
 /**
  * The client of an embedded node. Commands run in the order of the calls: writes are pipelined, and
- * a read waits for the writes before it.
+ * a read waits for the writes before it. A blocking command delays later reads only until it waits.
  */
 export class LibraryClient implements Client {
   readonly reply = new ValueReply();
-  closed = false;
+  /** Calls that were made before `close` still get their replies. */
+  readonly closed = false;
   private readonly node: StrongroomNode;
   private readonly audit: Audit;
   /** Identifies this process in the audit log. */
@@ -81,6 +81,12 @@ export class LibraryClient implements Client {
   private readonly users: UserDirectory;
   private readonly waiting = new Queue<Call>();
   private readonly inFlight = new Queue<Call>();
+  /** Submitted blocking commands that have no reply and do not wait yet. */
+  private readonly blocking = new Set<Call>();
+  /** True while a user changes. Later calls wait, because their permissions may depend on it. */
+  private isChangingUser = false;
+  private isPumping = false;
+  private isClosing = false;
 
   constructor(node: StrongroomNode, audit: Audit, caller: Pick<AuditEvent, "who" | "from">) {
     this.node = node;
@@ -90,23 +96,31 @@ export class LibraryClient implements Client {
     node.engine.onReady = () => this.pump();
   }
 
-  setUser(name: string, rules: readonly string[]): Promise<void> {
-    return this.users.set(latin1(name), rules.map(latin1)).catch(throwReply);
+  async setUser(name: string, rules: readonly string[]): Promise<void> {
+    await this.changeUser(() => this.users.set(latin1(name), rules.map(latin1)).then(() => null));
   }
 
   async deleteUser(name: string): Promise<boolean> {
-    return (await this.users.delete([latin1(name)]).catch(throwReply)) === 1;
+    return (await this.changeUser(() => this.users.delete([latin1(name)]))) === 1;
+  }
+
+  private changeUser(change: () => Promise<RawValue>): Promise<RawValue> {
+    return this.enqueue((call) => {
+      this.isChangingUser = true;
+      void change()
+        .then(call.resolve, (error) => call.reject(thrown(error)))
+        .then(() => {
+          this.isChangingUser = false;
+          this.pump();
+        });
+      return true;
+    });
   }
 
   /** @param user - Null: everything is allowed. */
   call(user: string | null, db: number, words: readonly Argument[]): Promise<RawValue> {
-    const { spec, args, user: limited } = this.prepared(user, words);
-    const waiting = spec.blocking?.isMeant(args) === true ? spec.blocking.spec : spec;
-    if (waiting.waits !== undefined)
-      return writeAlone(this.node.engine, waiting, db, args).catch((error) => {
-        throw error instanceof ReplyError ? errorOf(error) : error;
-      });
-    return this.enqueue({ db, args, spec, user: limited, queued: [] });
+    const command = prepared(words);
+    return this.enqueue((call) => this.run(call, db, this.permitted(user, command)));
   }
 
   transaction(
@@ -114,13 +128,19 @@ export class LibraryClient implements Client {
     db: number,
     commands: readonly (readonly Argument[])[],
   ): Promise<RawValue> {
-    const queued = commands.map((words) => ({ ...this.prepared(user, words), db, local: null }));
-    return this.enqueue({ db, args: Args.of(), spec: null, user: null, queued });
+    const { engine } = this.node;
+    const all = commands.map(prepared);
+    const writes = all.some(({ spec }) => isWrite(spec));
+    return this.enqueue((call) => {
+      if (writes ? engine.busy : !this.idle) return false;
+      const queued = all.map((each) => ({ ...this.permitted(user, each), db, local: null }));
+      this.submit(call, () => engine.exec(this, queued, []));
+      return true;
+    });
   }
 
   /** @throws ReplyError also for a command that the user may not run. */
-  private prepared(user: string | null, words: readonly Argument[]): Prepared {
-    const found = prepared(words);
+  private permitted(user: string | null, found: Prepared): Prepared {
     if (user === null) return found;
     const rules = this.users.get(latin1(user));
     const refusal = rules === undefined ? noUser : refusalOf(rules, found.spec, found.args);
@@ -128,56 +148,82 @@ export class LibraryClient implements Client {
     return rules?.unrestricted ? found : { ...found, user: latin1(user) };
   }
 
-  private enqueue(call: Omit<Call, "resolve" | "reject">): Promise<RawValue> {
+  private enqueue(start: Call["start"]): Promise<RawValue> {
+    if (this.isClosing) return Promise.reject(new StrongroomError("NODE_STOPPING"));
     return new Promise((resolve, reject) => {
-      this.waiting.push({ ...call, resolve, reject });
+      this.waiting.push({ start, resolve, reject });
       this.pump();
     });
   }
 
+  /** True if all submitted commands were applied. */
+  private get idle(): boolean {
+    return this.inFlight.length + this.blocking.size === 0;
+  }
+
+  /** Starts calls in order until one has to wait. A call may complete while it is started. */
   private pump(): void {
+    if (this.isPumping) return;
+    this.isPumping = true;
     for (let next = this.waiting.first; next !== undefined; next = this.waiting.first) {
-      const changes = !this.closed && this.changes(next);
-      if (this.closed) next.reject(new StrongroomError("NODE_STOPPING"));
-      else if (changes ? this.node.engine.busy : this.inFlight.length > 0) return;
+      try {
+        if (this.isChangingUser || !next.start(next)) break;
+      } catch (error) {
+        next.reject(thrown(error));
+      }
       this.waiting.shift();
-      // The engine completes every transaction in order, also one that only reads.
-      if (!this.closed) this.perform(next, changes || next.spec === null);
     }
+    this.isPumping = false;
   }
 
-  private changes({ spec, db, args, queued }: Call): boolean {
-    if (spec === null || !isWrite(spec)) return queued.some((command) => isWrite(command.spec));
-    return this.inFlight.length > 0 || !this.node.engine.changesNothing(spec, db, args);
-  }
-
-  private perform(call: Call, settles: boolean): void {
+  private run(call: Call, db: number, { spec: named, args, user }: Prepared): boolean {
     const { engine } = this.node;
-    const { spec, db, args, user } = call;
+    const spec = named.blocking?.isMeant(args) === true ? named.blocking.spec : named;
+    const blocks = spec.waits !== undefined;
+    if (blocks || (isWrite(spec) && !(this.idle && engine.changesNothing(spec, db, args)))) {
+      if (engine.busy) return false;
+      if (blocks) this.block(call, spec, db, args);
+      else this.submit(call, () => engine.write(this, spec, db, args, user));
+      return true;
+    }
+    if (!this.idle) return false;
+    const reply = new ValueReply();
+    engine.read(spec, db, args, reply, this, user);
+    settle(call, reply.take());
+    return true;
+  }
+
+  private submit(call: Call, send: () => void): void {
+    this.inFlight.push(call);
     try {
-      if (settles) this.inFlight.push(call);
-      if (spec === null) engine.exec(this, call.queued, []);
-      else if (settles) engine.write(this, spec, db, args, user);
-      else engine.read(spec, db, args, this.reply, this, user);
-      if (!settles) this.answer(call);
+      send();
     } catch (error) {
-      if (settles) this.inFlight.pop();
-      const replied = error instanceof CommandError ? new ReplyError(error.message) : null;
-      call.reject(replied === null ? (error as Error) : errorOf(replied));
+      this.inFlight.pop();
+      throw error;
     }
   }
 
-  private answer(call: Call): void {
-    const value = this.reply.take();
-    if (value instanceof ReplyError) call.reject(errorOf(value));
-    else call.resolve(value);
+  /** A blocking command has a client of its own, because its reply may follow later replies. */
+  private block(call: Call, spec: CommandSpec, db: number, args: Args): void {
+    const reply = new ValueReply();
+    const parked = (): void => {
+      // The engine is inside a command, so no read may run now.
+      if (this.blocking.delete(call)) queueMicrotask(() => this.pump());
+    };
+    const completed = (): void => {
+      settle(call, reply.take());
+      parked();
+    };
+    const client = { reply, closed: false, hasDeferredReads: true, completed, parked };
+    this.node.engine.write({ ...client, readReady() {} }, spec, db, args);
+    this.blocking.add(call);
   }
 
   /** The reply object holds one reply at a time. */
   readonly hasDeferredReads = true;
 
   completed(): void {
-    this.answer(this.inFlight.shift() as Call);
+    settle(this.inFlight.shift() as Call, this.reply.take());
     this.pump();
   }
 
@@ -189,9 +235,16 @@ export class LibraryClient implements Client {
     this.audit.note({ ...record, ...this.caller });
   }
 
-  close(): void {
-    this.closed = true;
-    this.pump();
+  /**
+   * Refuses later calls. Resolves when each earlier call has its reply, or waits for an element.
+   */
+  async close(): Promise<void> {
+    const drained = this.enqueue((call) => {
+      if (this.idle) call.resolve(null);
+      return this.idle;
+    });
+    this.isClosing = true;
+    await drained;
   }
 }
 

@@ -12,6 +12,7 @@
  */
 import type { AuditEvent } from "../../audit/event.ts";
 import type { Reply } from "../../resp/reply.ts";
+import type { SharedUsers } from "../../state/acl/directory.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ScriptCounts } from "../../state/commands/scripting/stored-scripts.ts";
@@ -163,19 +164,6 @@ export interface SharedSettings {
    * @throws CommandError if the node does not accept writes.
    */
   set(changes: ReadonlyMap<string, string>): Promise<void>;
-}
-
-/** The rules of the ACL users, which all replicas share. */
-export interface SharedUsers {
-  readonly all: ReadonlyMap<string, string>;
-  /**
-   * Changes users. Resolves when the change is durable and applied, or with false if nothing
-   * changed, because one of the users had other rules.
-   * @throws CommandError if the node does not accept writes.
-   */
-  change(changes: readonly RowChange[]): Promise<boolean>;
-  /** Called with the user's name while a change is applied. It must not call the engine. */
-  onChange: (name: string) => void;
 }
 
 /**

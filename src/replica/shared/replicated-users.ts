@@ -3,9 +3,10 @@
  * it is applied.
  * @module
  */
+
+import type { SharedUsers } from "../../state/acl/directory.ts";
 import { userRules } from "../../state/commands/server/user-rules.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
-import type { SharedUsers } from "../api/engine-api.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 

@@ -8,6 +8,7 @@ import type { AuditDetail } from "../../audit/event.ts";
 import type { RespLimits } from "../../resp/limits.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { ChannelUse, CommandAccess } from "../../state/acl/access.ts";
+import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { User } from "../../state/acl/user.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec, KeyRange, KeySpec } from "../../state/commands/command.ts";
@@ -18,7 +19,6 @@ import type { Engine, QueuedCommand, WaitEnd, WatchToken } from "./engine-api.ts
 import type { Host } from "./host.ts";
 import type { Latency } from "./latency.ts";
 import type { OutputLimits } from "./output-limits.ts";
-import type { UserDirectory } from "./users.ts";
 
 /** A transaction between MULTI and EXEC. */
 export interface Transaction {

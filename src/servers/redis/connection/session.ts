@@ -2,8 +2,9 @@
  * The initial state of a connection. RESET restores it.
  * @module
  */
+
+import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Session, Transaction } from "../context.ts";
-import type { UserDirectory } from "../users.ts";
 
 export function newSession(users: UserDirectory): Session {
   return {

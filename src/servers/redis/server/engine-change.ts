@@ -3,10 +3,11 @@
  * engine when it has taken the data of another node. The clients stay connected.
  * @module
  */
+
+import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { Engine, LatencySink } from "../engine-api.ts";
 import type { ClientTracking } from "../tracking.ts";
-import type { UserDirectory } from "../users.ts";
 import { holdClients } from "./hold-clients.ts";
 import { observeScripts } from "./pubsub.ts";
 

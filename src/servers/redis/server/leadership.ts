@@ -2,12 +2,13 @@
  * Adapts the connections of clients when this node begins or ceases to lead the cluster.
  * @module
  */
+
+import type { UserDirectory } from "../../../state/acl/directory.ts";
 import { User } from "../../../state/acl/user.ts";
 import { type ClusterAccess, countFollowers, type RelayedSession } from "../cluster-api.ts";
 import type { Connection } from "../connection/connection.ts";
 import type { Transport } from "../connection-api.ts";
 import type { TrackingTable } from "../context.ts";
-import type { UserDirectory } from "../users.ts";
 
 /** The parts of the server that depend on the leader. */
 interface LedServer {

@@ -3,11 +3,12 @@
  * and those that are subscribed to a channel which is forbidden now.
  * @module
  */
+
+import { defaultName } from "../../../state/acl/directory.ts";
 import { User } from "../../../state/acl/user.ts";
 import { recheckWait } from "../connection/permissions.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, Session } from "../context.ts";
-import { defaultName } from "../users.ts";
 
 /** Called while the change is applied, so connections are closed later. */
 export function applyUserChange(server: ConnectionServer, name: string): void {

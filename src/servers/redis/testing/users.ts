@@ -2,8 +2,9 @@
  * For tests: the shared users of a node, in memory.
  * @module
  */
+
+import type { SharedUsers } from "../../../state/acl/directory.ts";
 import type { RowChange } from "../../../state/keyspace/stored-rows.ts";
-import type { SharedUsers } from "../engine-api.ts";
 
 export class FakeUsers implements SharedUsers {
   readonly all = new Map<string, string>();

@@ -3,12 +3,13 @@
  * their digests in constant time, and are not stored themselves.
  * @module
  */
+
+import { defaultName } from "../../../../state/acl/directory.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { describe } from "../../client-info.ts";
 import type { Call } from "../../context.ts";
 import { nameWords } from "../../monitor/name-words.ts";
-import { defaultName } from "../../users.ts";
 import { command, entryFlags } from "../define.ts";
 
 const noPassword =

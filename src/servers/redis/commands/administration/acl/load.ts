@@ -4,10 +4,11 @@
  * password.
  * @module
  */
+
+import { defaultName } from "../../../../../state/acl/directory.ts";
 import type { User } from "../../../../../state/acl/user.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { parseFile } from "../../../acl-file.ts";
-import { defaultName } from "../../../users.ts";
 import { adminFlags, command } from "../../define.ts";
 import { fileOf, withFile } from "./save.ts";
 

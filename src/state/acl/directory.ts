@@ -3,18 +3,34 @@
  * it replaces the passwords of the user "default" until a rule changes that user.
  * @module
  */
-import { isBlank } from "../../state/acl/selector-rules.ts";
-import { mergeSelectors, User, type UserOptions, withDigest } from "../../state/acl/user.ts";
-import { CommandError } from "../../state/keyspace/errors.ts";
-import type { RowChange } from "../../state/keyspace/stored-rows.ts";
-import type { SharedUsers } from "./engine-api.ts";
-import type { Host } from "./host.ts";
+
+import { CommandError } from "../keyspace/errors.ts";
+import type { RowChange } from "../keyspace/stored-rows.ts";
+import { isBlank } from "./selector-rules.ts";
+import { mergeSelectors, User, type UserOptions, withDigest } from "./user.ts";
 
 export const defaultName = "default";
 const defaultRules = "on nopass ~* &* +@all";
 const usersMax = 10_000;
 /** Attempts to change a user that others change at the same time. */
 const attemptsMax = 100;
+
+/** The rules of the ACL users, which all replicas share. */
+export interface SharedUsers {
+  readonly all: ReadonlyMap<string, string>;
+  /**
+   * Changes users. Resolves when the change is durable and applied, or with false if nothing
+   * changed, because one of the users had other rules.
+   * @throws CommandError if the node does not accept writes.
+   */
+  change(changes: readonly RowChange[]): Promise<boolean>;
+  /** Called with the user's name while a change is applied. It must not call the engine. */
+  onChange: (name: string) => void;
+}
+
+interface Hasher {
+  readonly sha256: (data: Uint8Array) => Buffer;
+}
 
 /** Compares in a time that depends only on the lengths. */
 function isEqual(one: string, other: string): boolean {
@@ -26,14 +42,14 @@ function isEqual(one: string, other: string): boolean {
 export class UserDirectory {
   readonly options: { openChannels: boolean } & UserOptions = { openChannels: false };
   private shared: SharedUsers;
-  private readonly host: Pick<Host, "sha256">;
+  private readonly host: Hasher;
   private readonly users = new Map<string, User>();
   /** Digest of `requirepass` ("": no password); null if the stored passwords count. */
   private required: string | null = null;
   /** Called with the name of a user whose rules have changed, or who was deleted. */
   onChange: (name: string) => void = () => {};
 
-  constructor(shared: SharedUsers, host: Pick<Host, "sha256">) {
+  constructor(shared: SharedUsers, host: Hasher) {
     this.shared = shared;
     this.host = host;
     for (const name of shared.all.keys()) this.read(name);

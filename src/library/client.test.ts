@@ -1,0 +1,57 @@
+// Goal: calls take effect in the order in which they were made, also if nobody awaits them.
+import { expect, test } from "vitest";
+import { noAudit } from "../audit/event.ts";
+import { Strongroom } from "../index.ts";
+import { openTestNode } from "../node/testing/harness.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { LibraryClient } from "./client.ts";
+
+async function opened() {
+  const { node } = await openTestNode(new MemoryDisk());
+  const client = new LibraryClient(node, noAudit, { who: "test", from: "library" });
+  const db = new Strongroom(node, client, null);
+  const run = (lines: string) =>
+    Promise.all(lines.split(";").map((line) => db.execute(...(line.split(" ") as [string]))));
+  return { db, run };
+}
+
+test.each([
+  ["RPUSH q a;LLEN q;LPUSH q first;BLPOP q 1", ["q", "first"]],
+  ["BLPOP q 0;BLPOP q 0;LLEN q;RPUSH q a b c;BLPOP q 0;LLEN q", 0],
+  ["XADD s 1-1 f v;XLEN s;DEL s;XREAD BLOCK 1 STREAMS s 0", null],
+])("order: %s", async (lines, last) => {
+  const { db, run } = await opened();
+  expect((await run(lines)).at(-1)).toEqual(last);
+  await db.close();
+});
+
+test("order: a read follows a blocking command that finds an element", async () => {
+  const { db, run } = await opened();
+  await run("RPUSH q a");
+  expect(await run("BLPOP q 0;LLEN q")).toEqual([["q", "a"], 0]);
+  await db.close();
+});
+
+test("order: a change of a user applies to the next call", async () => {
+  const { db } = await opened();
+  const get = () => db.as("ann").execute("GET", "k");
+  const calls = [db.setUser("ann", "~*", "+get"), get(), db.deleteUser("ann"), get()];
+  const outcomes = (await Promise.allSettled(calls)).map(({ status }) => status);
+  expect(outcomes).toEqual(["fulfilled", "fulfilled", "fulfilled", "rejected"]);
+  await db.close();
+});
+
+test("order: close follows the earlier calls", async () => {
+  const { db, run } = await opened();
+  const [replies] = await Promise.all([run("SET k 1;GET k;INCR k"), db.close()]);
+  expect(replies).toEqual(["OK", "1", 2]);
+});
+
+test("order: many transactions that only read can wait for one write", async () => {
+  const { db, run } = await opened();
+  const written = run("SET k v");
+  const reads = Array.from({ length: 20_000 }, () => db.transaction([["GET", "k"]]));
+  await written;
+  expect(new Set((await Promise.all(reads)).flat())).toEqual(new Set(["v"]));
+  await db.close();
+}, 5000);
