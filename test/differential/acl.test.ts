@@ -1,13 +1,15 @@
 // Goal: ACL rules mean the same as in redis-server 7.0.15: which are valid, how ACL LIST shows
 // them, and what they allow. Refused commands have the same errors.
 // Method: documented examples, and random rules and commands, on both servers.
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
-import { categories, listedCommands } from "../../src/state/acl/catalog.ts";
+import { listedCommands } from "../../src/state/acl/catalog.ts";
+import { categories } from "../../src/state/commands/command.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
 import { randomCommand } from "./generator.ts";
+import { later } from "./known.ts";
 import { Choices } from "./random.ts";
 import { redisOfTests } from "./redis.ts";
 
@@ -50,8 +52,12 @@ class Pair {
   }
 }
 
-/** Newer than Redis 7.0. */
-const later = ["client|setinfo", "client|no-touch"];
+// ACL LIST chooses categories by their sizes, so only the commands of Redis 7.0 may count.
+vi.mock("../../src/state/acl/catalog.ts", async (original) => {
+  const real = await original<typeof import("../../src/state/acl/catalog.ts")>();
+  const isKnown = (id: number): boolean => !later.includes(real.listedCommands[id].name);
+  return { ...real, idsIn: (category: string) => real.idsIn(category)?.filter(isKnown) };
+});
 
 /** Redis lists the rules of single commands in an order that changes with each start. */
 function sorted(reply: Buffer | undefined): string {

@@ -4,10 +4,9 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
-import { serverCommands } from "../../src/servers/redis/commands/index.ts";
-import { makeTable } from "../../src/servers/redis/server/command-table.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
+import { later, table } from "./known.ts";
 import { redisOfTests } from "./redis.ts";
 import { readTree, type Tree } from "./wire.ts";
 
@@ -26,9 +25,7 @@ afterAll(async () => {
   await listening?.close();
 });
 
-const { entries } = makeTable(commands, serverCommands);
-/** Commands that are newer than Redis 7.0. */
-const later = ["client|setinfo", "client|no-touch"];
+const entries = table.entries.filter(({ name }) => !later.includes(name));
 const containers = entries.filter(({ subcommands }) => subcommands !== null);
 const alone = entries.flatMap((entry) =>
   entry.subcommands === null ? [entry] : [...entry.subcommands.values()],
@@ -44,11 +41,52 @@ function items(tree: Tree | undefined): Tree[] {
   return tree.items;
 }
 
+/** Fields that hold sentences. Ours have other words, or are absent. */
+const prose = ["$summary", "$complexity", "$history", "$replaced_by", "$notes"];
+
+/** A reply without the fields of `prose`. */
+function facts(tree: Tree): Tree {
+  if (typeof tree === "string") return tree;
+  const isProse = (at: number): boolean => prose.includes(String(tree.items[at - (at % 2)]));
+  return { ...tree, items: tree.items.filter((_, at) => !isProse(at)).map(facts) };
+}
+
+/** All texts in a reply that have at least three words, without case and punctuation. */
+function sentences(tree: Tree): string[] {
+  if (typeof tree !== "string") return tree.items.flatMap(sentences);
+  // The syntax of a subcommand begins with its name in capitals.
+  if (/^\+[A-Z-]{2,}( |$)/.test(tree)) return [];
+  const words = tree.toLowerCase().match(/[a-z]+/g) ?? [];
+  return words.length < 3 || !tree.includes(" ") || tree.startsWith("$O(") ? [] : [words.join(" ")];
+}
+
+test("introspection: `since` says which commands Redis 7.0 has", async () => {
+  const [expected, found] = (await both("COMMAND", "LIST")).map((reply) =>
+    items(readTree(reply)).map((name) => String(name).slice(1)),
+  );
+  expect(found.filter((name) => !later.includes(name)).sort()).toEqual(expected.sort());
+});
+
+test("introspection: no sentence of COMMAND DOCS or HELP is one of Redis", async () => {
+  const helps = [...containers.map(({ name }) => name), "debug"].map((name) => [name, "HELP"]);
+  const theirs = new Set<string>();
+  const own: string[] = [];
+  for (const words of [["COMMAND", "DOCS"], ["COMMAND"], ...helps]) {
+    const [expected, found] = (await both(...words)).map((reply) =>
+      reply.toString().startsWith("-") ? [] : sentences(readTree(reply)),
+    );
+    for (const sentence of expected) theirs.add(sentence);
+    own.push(...found);
+  }
+  expect(Math.min(theirs.size, own.length)).toBeGreaterThan(400);
+  expect(own.filter((sentence) => theirs.has(sentence))).toEqual([]);
+});
+
 test.each(["2", "3"])("introspection: COMMAND INFO of every command, RESP%s", async (protocol) => {
   await both("HELLO", protocol);
   for (const name of names) {
     const [expected, found] = await both("COMMAND", "INFO", name);
-    expect(found.toString(), name).toBe(expected.toString());
+    expect(facts(readTree(found)), name).toEqual(facts(readTree(expected)));
   }
   for (const { name } of containers) {
     const [expected, found] = (await both("COMMAND", "INFO", name)).map((reply) => {
@@ -62,17 +100,11 @@ test.each(["2", "3"])("introspection: COMMAND INFO of every command, RESP%s", as
   }
 });
 
-/** Fields of COMMAND DOCS that describe this server rather than the command. */
-const described = ["$summary", "$complexity"];
-
 test.each(["2", "3"])("introspection: COMMAND DOCS of every command, RESP%s", async (protocol) => {
   await both("HELLO", protocol);
   for (const name of names) {
-    const [expected, found] = (await both("COMMAND", "DOCS", name)).map((reply) => {
-      const fields = items(items(readTree(reply))[1]);
-      return fields.filter((_, i) => !described.includes(String(fields[i - (i % 2)])));
-    });
-    expect(found, name).toEqual(expected);
+    const [expected, found] = await both("COMMAND", "DOCS", name);
+    expect(facts(readTree(found)), name).toEqual(facts(readTree(expected)));
   }
 });
 

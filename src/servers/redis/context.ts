@@ -11,7 +11,7 @@ import type { ChannelUse, CommandAccess } from "../../state/acl/access.ts";
 import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { User } from "../../state/acl/user.ts";
 import type { Args } from "../../state/commands/args.ts";
-import type { CommandSpec, KeyRange, KeySpec } from "../../state/commands/command.ts";
+import type { CommandDocs, CommandSpec, KeyRange, KeySpec } from "../../state/commands/command.ts";
 import type { AclFile } from "./acl-file.ts";
 import type { AclLog } from "./acl-log.ts";
 import type { ClusterAccess, TrackedReads } from "./cluster-api.ts";
@@ -144,7 +144,7 @@ export interface Call {
 }
 
 /** A command that concerns a connection or the server. */
-export interface ServerCommand {
+export interface ServerCommand extends CommandDocs {
   /** Lower case. For a subcommand, only its own part. */
   readonly name: string;
   /** As in Redis. For a subcommand, the container counts, too. */
@@ -157,12 +157,6 @@ export interface ServerCommand {
   findKeys?(args: Args): number[];
   /** Channels among the arguments, which ACL rules may forbid. */
   readonly channels?: ChannelUse;
-  readonly tips?: readonly string[];
-  /** Group in Redis ("connection", "server", "transactions", "pubsub"). */
-  readonly group: string;
-  readonly since: string;
-  readonly summary: string;
-  readonly complexity: string;
   /**
    * `at-once`: independent of data and of pending writes. Runs when it is parsed; its reply is sent
    * in order. `in-order`: runs after all earlier commands have replied.

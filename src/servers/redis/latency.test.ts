@@ -37,10 +37,10 @@ test("latency: keeps the longest sample per second, and at most 160 per event", 
 test("latency: every LATENCY subcommand reports a slow command", () => {
   const client = new FakeServer().connect();
   expect(client.call("latency latest", "latency history command")).toBe("*0\r\n*0\r\n");
-  expect(client.call("latency doctor")).toContain("Latency monitoring is disabled");
+  expect(client.call("latency doctor")).toContain("records no spikes");
   expect(client.call("debug sleep 0.3", "latency latest")).toBe("+OK\r\n*0\r\n");
   client.call("config set latency-monitor-threshold 100");
-  expect(client.call("latency doctor")).toContain("no latency spike was observed");
+  expect(client.call("latency doctor")).toContain("No event has reached");
   client.call("debug sleep 0.3", "debug sleep 0.2", "debug sleep 0.01");
   client.server.host.advance(2000);
   client.call("debug sleep 0.1", "get a");
@@ -52,9 +52,9 @@ test("latency: every LATENCY subcommand reports a slow command", () => {
     `*1\r\n*4\r\n$7\r\ncommand\r\n${last}:100\r\n:300\r\n`,
   );
   const report = client.call("latency doctor");
-  expect(report).toContain("1. command: 2 latency spikes (average 200ms, mean deviation 100ms,");
-  expect(report).toContain("Worst all time event 300ms.");
-  expect(report).toContain("Check your Slow Log");
+  expect(report).toContain("1. command: 2 spikes, one every 1.00 s, of 200 ms on average");
+  expect(report).toContain("(deviation 100 ms). The highest so far took 300 ms.");
+  expect(report).toContain("SLOWLOG GET");
   expect(client.call("latency graph command")).toContain(
     `command - high 300 ms, low 100 ms (all time high 300 ms)\n${"-".repeat(80)}\n# \n| \n| \n|_\n`,
   );

@@ -11,7 +11,7 @@ import { runCommand } from "../commands/dispatch.ts";
 import { commandNamed, withoutContainer } from "../commands/table.ts";
 import { OracleKeyspace } from "../commands/testing/oracle.ts";
 import type { Keyspace } from "../keyspace/api.ts";
-import { needOf, reads, writes } from "./access.ts";
+import { CommandAccess, needOf, reads, writes } from "./access.ts";
 import { KeyPattern } from "./patterns.ts";
 import { accessOf } from "./refusal.ts";
 import { User } from "./user.ts";
@@ -132,4 +132,10 @@ test("access: the destination of SORT is checked behind keys with the names of o
     const spec = commandNamed("sort") as CommandSpec;
     expect(userOf(["list", option]).denial(accessOf(spec), args), option).not.toBeNull();
   }
+});
+
+test("access: a command without ACL categories is refused to a restricted user", () => {
+  const user = User.parse("u", "on ~* &* +@all -get");
+  const denial = user?.denial(new CommandAccess("unlisted", false, {}), Args.of());
+  expect(denial?.reason).toBe("command");
 });

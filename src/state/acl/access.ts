@@ -11,7 +11,7 @@ import type {
   KeySpec,
   KeywordKeys,
 } from "../commands/command.ts";
-import { listedCommand } from "./catalog.ts";
+import { findListed } from "./catalog.ts";
 
 /** Channels in the arguments of a command: the first one, all of them, or patterns of channels. */
 export type ChannelUse = "first" | "all" | "patterns";
@@ -57,7 +57,7 @@ export function needOf(flags: string): number {
 }
 
 export class CommandAccess {
-  /** Position in `listedCommands`. */
+  /** Position in `listedCommands`. -1: not listed, so only unrestricted users may run it. */
   readonly id: number;
   readonly name: string;
   readonly keys: KeyRange;
@@ -72,7 +72,7 @@ export class CommandAccess {
   /** @param name - Full name in lower case, "object|encoding". */
   constructor(name: string, isWrite: boolean, rules: AccessRules) {
     this.name = name;
-    this.id = listedCommand(name).id;
+    this.id = findListed(name)?.id ?? -1;
     this.rules = rules;
     this.words = name.split("|").length;
     this.keys = rules.keys ?? noKeys;

@@ -1,41 +1,10 @@
 /**
- * All commands of Redis 7.0 with their ACL categories (categories.json, which
- * scripts/command-docs.ts writes). Rules may name commands that this server does not have, so that
- * the ACL file of a Redis server can be imported.
+ * Numbers all commands that ACL rules can name, and finds them by name and by category.
  * @module
  */
-import { assert } from "../../base/assert.ts";
-import table from "./categories.json" with { type: "json" };
-
-export const categories = [
-  "keyspace",
-  "read",
-  "write",
-  "set",
-  "sortedset",
-  "list",
-  "hash",
-  "string",
-  "bitmap",
-  "hyperloglog",
-  "geo",
-  "stream",
-  "pubsub",
-  "admin",
-  "fast",
-  "slow",
-  "blocking",
-  "dangerous",
-  "connection",
-  "transaction",
-  "scripting",
-] as const;
-
-/** Commands that are newer than Redis 7.0. */
-const newer: Readonly<Record<string, string>> = {
-  "client|no-touch": "slow connection",
-  "client|setinfo": "slow connection",
-};
+import { categoriesOf, serverCategories } from "../commands/categories.ts";
+import { categories } from "../commands/command.ts";
+import { commands } from "../commands/table.ts";
 
 export interface ListedCommand {
   /** Position in `listedCommands`. Never stored, because it changes with new commands. */
@@ -48,16 +17,19 @@ export interface ListedCommand {
 }
 
 /** All commands in the order of their names. */
-export const listedCommands: readonly ListedCommand[] = listed({ ...table, ...newer });
+export const listedCommands: readonly ListedCommand[] = listed();
 
 const byName = new Map(listedCommands.map((command) => [command.name, command]));
 
-function listed(all: Readonly<Record<string, string>>): ListedCommand[] {
-  const names = Object.keys(all).sort();
+function listed(): ListedCommand[] {
+  const all = new Map(serverCategories);
+  for (const spec of commands.flatMap((each) => [each, ...(each.subcommands ?? [])]))
+    all.set(spec.name, categoriesOf(spec));
+  const names = [...all.keys()].sort();
   return names.map((name, id) => ({
     id,
     name,
-    categories: all[name].split(" "),
+    categories: all.get(name) ?? [],
     subcommands: names.flatMap((other, n) => (other.startsWith(`${name}|`) ? [n] : [])),
   }));
 }
@@ -65,13 +37,6 @@ function listed(all: Readonly<Record<string, string>>): ListedCommand[] {
 /** @param name - In any case. */
 export function findListed(name: string): ListedCommand | undefined {
   return byName.get(name.toLowerCase());
-}
-
-/** @param name - Full name of a command of this server, in lower case. */
-export function listedCommand(name: string): ListedCommand {
-  const found = byName.get(name);
-  assert(found !== undefined, "a command without ACL categories");
-  return found;
 }
 
 /** Commands of a category, by id; undefined if the category does not exist. */

@@ -3,7 +3,8 @@
  * does: first the categories that fit best, then the commands that still differ.
  * @module
  */
-import { categories, idsIn, type ListedCommand, listedCommands } from "./catalog.ts";
+import { categories } from "../commands/command.ts";
+import { idsIn, type ListedCommand, listedCommands } from "./catalog.ts";
 import type { Selector } from "./selector.ts";
 
 export interface SelectorText {

@@ -39,7 +39,7 @@ export class Selector {
 
   /** Null if the command may run with these arguments. */
   denial(access: CommandAccess, args: Args): Denial | null {
-    if (this.commands[access.id] === 0 && !this.allowsFirst(access.id, args)) return deniedCommand;
+    if (this.commands[access.id] !== 1 && !this.allowsFirst(access.id, args)) return deniedCommand;
     if (!this.allKeys) {
       const at = this.deniedKey(access, args);
       if (at >= 0) return { reason: "key", at };

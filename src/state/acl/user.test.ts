@@ -3,8 +3,9 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Args } from "../commands/args.ts";
 import type { CommandSpec } from "../commands/command.ts";
+import { categories } from "../commands/command.ts";
 import { commandNamed, withoutContainer } from "../commands/table.ts";
-import { categories, listedCommands } from "./catalog.ts";
+import { listedCommands } from "./catalog.ts";
 import { denialOf } from "./refusal.ts";
 import { mergeSelectors, User, withDigest } from "./user.ts";
 

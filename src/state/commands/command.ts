@@ -28,6 +28,39 @@ export type CommandFlag =
   | "no_mandatory_keys"
   | "allow_busy";
 
+/** The ACL categories, in the order in which replies name them. */
+export const categories = [
+  ...["keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap"],
+  ...["hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous"],
+  ...["connection", "transaction", "scripting"],
+] as const;
+export type Category = (typeof categories)[number];
+
+export type Group =
+  | ("string" | "bitmap" | "hash" | "list" | "set" | "sorted-set" | "geo" | "stream")
+  | ("hyperloglog" | "generic" | "scripting")
+  | ("connection" | "transactions" | "pubsub" | "cluster" | "server");
+
+/** Describes a command in COMMAND, in HELP and in docs/commands.md. */
+export interface CommandDocs {
+  /** "generic" stands for keys of any type. */
+  readonly group: Group;
+  /** The first version of Redis with the command. Absent: Redis does not have it. */
+  readonly since?: string;
+  /** One short line in our own words, without a full stop. */
+  readonly summary: string;
+  /** The cost in this server. N is the number of elements in the collection. */
+  readonly complexity?: string;
+  /** In the notation of syntax.ts, such as "key@0 field*". redis-cli makes its hints from it. */
+  readonly arguments?: string;
+  /** The version of Redis that advises against the command, and the command to use instead. */
+  readonly deprecated?: { readonly since: string; readonly use: string };
+  /** Meant for servers and tests, not for applications. */
+  readonly isSystem?: true;
+  /** Command tips for clients and proxies, as in Redis. */
+  readonly tips?: readonly string[];
+}
+
 /** As in Redis's command table. `last` < 0 counts from the end; `first` 0 means no keys. */
 export interface KeyRange {
   readonly first: number;
@@ -57,7 +90,6 @@ export interface KeywordKeys {
 export interface KeySpec {
   /** Flags in Redis's format, such as "RW access update". */
   readonly flags: string;
-  readonly notes?: string;
   /** Absent: all keys of the command. Null: the positions depend on the other arguments. */
   readonly keys?: KeyRange | CountedKeys | KeywordKeys | null;
 }
@@ -163,7 +195,7 @@ export interface BlockingVariant {
   isMeant(args: Args): boolean;
 }
 
-export interface CommandSpec<Parsed = unknown> {
+export interface CommandSpec<Parsed = unknown> extends CommandDocs {
   /** In lower case. */
   readonly name: string;
   /** Permanent u16 that identifies the command in log entries. Never reused. 0: not a write. */
@@ -196,13 +228,8 @@ export interface CommandSpec<Parsed = unknown> {
   readonly isLocal?: true;
   /** False: reading a key with this command does not count as an access (OBJECT IDLETIME). */
   readonly touches?: false;
-  /** Command tips for clients and proxies, as in Redis. */
-  readonly tips?: readonly string[];
-  /** Group in Redis ("string", "generic", "bitmap", "server", …), for COMMAND DOCS and ACL CAT. */
-  readonly group: string;
-  readonly since: string;
-  readonly summary: string;
-  readonly complexity: string;
+  /** ACL categories in place of the one of `group`. Those that follow from `flags` are added. */
+  readonly categories?: readonly Category[];
   /**
    * Checks the arguments. The result contains views of them, and the next `parse` of the same
    * command may reuse it. Run it at once. Checks that Redis makes only after looking up the key

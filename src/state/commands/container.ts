@@ -2,10 +2,12 @@
  * Builds containers such as XGROUP and SCRIPT, which find and run their subcommands.
  * @module
  */
+import type { Reply } from "../../resp/reply.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { Args } from "./args.ts";
 import { type CommandSpec, defineCommand } from "./command.ts";
 import { arityFits, wrongArity } from "./errors.ts";
+import { usageOf } from "./syntax.ts";
 
 /** A subcommand with arguments that it does not know. @param container - In lower case. */
 export const subcommandSyntax = (container: string, subcommand: string): CommandError =>
@@ -29,31 +31,56 @@ export interface ContainerCall {
   readonly inner: unknown;
 }
 
-/** The name in lower case, the group, and the first version of Redis with this container. */
-export type Container = Pick<CommandSpec, "name" | "group" | "since">;
+/** A subcommand as HELP shows it. `name` may begin with the container's name and "|". */
+type HelpRow = Pick<CommandSpec, "name" | "summary" | "arguments">;
 
+export const helpSummary = "Lists the subcommands with their arguments";
+
+/** Writes the reply of HELP: a title, then the syntax and the summary of each subcommand. */
+export function writeHelp(reply: Reply, container: string, rows: readonly HelpRow[]): void {
+  reply.array(1 + 2 * rows.length);
+  reply.simple(`${container.toUpperCase()} <subcommand> [argument ...], with one of these:`);
+  for (const row of rows) {
+    reply.simple(usageOf(row.name.replace(`${container}|`, ""), row.arguments));
+    reply.simple(`    ${row.summary}.`);
+  }
+}
+
+interface Container extends Pick<CommandSpec, "name" | "group" | "summary"> {
+  readonly since?: string;
+  /** The first version of Redis with HELP, if it came later than the container. */
+  readonly helpSince?: string;
+}
+
+/** Defines a container of these subcommands and HELP. */
 export function defineContainer(
-  { name, group, since }: Container,
-  summary: string,
-  subcommands: readonly CommandSpec[],
+  { helpSince, ...container }: Container,
+  others: readonly CommandSpec[],
 ): CommandSpec<ContainerCall> {
+  const { name } = container;
+  const common = { ...container, code: 0, keys: { first: 0, last: 0, step: 0 } };
+  const help = defineCommand<null>({
+    ...common,
+    ...(helpSince === undefined ? {} : { since: helpSince }),
+    name: `${name}|help`,
+    arity: 2,
+    flags: ["loading", "stale"],
+    summary: helpSummary,
+    complexity: "O(1)",
+    parse: () => null,
+    run: (_context, _parsed, reply) => writeHelp(reply, name, subcommands),
+  });
+  const subcommands: readonly CommandSpec[] = [...others, help];
   const find = (args: Args): CommandSpec => {
     const found = subcommandOf({ name, subcommands }, args);
     if (found !== undefined) return found;
     const given = args.beginningInC(0);
-    const help = `${name.toUpperCase()} HELP`;
-    throw new CommandError(`ERR unknown subcommand '${given}'. Try ${help}.`);
+    throw new CommandError(`ERR unknown subcommand '${given}'. Try ${name.toUpperCase()} HELP.`);
   };
   return defineCommand<ContainerCall>({
-    name,
-    code: 0,
+    ...common,
     arity: -2,
     flags: [],
-    keys: { first: 0, last: 0, step: 0 },
-    group,
-    since,
-    summary,
-    complexity: "Depends on subcommand.",
     subcommands,
     parse(args) {
       const subcommand = find(args);
@@ -64,30 +91,5 @@ export function defineContainer(
       return { subcommand, inner: subcommand.parse(inner) };
     },
     run: (context, { subcommand, inner }, reply) => subcommand.run(context, inner, reply),
-  });
-}
-
-/** The subcommand HELP. */
-export function defineHelp(
-  { name, group, since }: Container,
-  lines: readonly string[],
-): CommandSpec<null> {
-  const usage = "<subcommand> [<arg> [value] [opt] ...]. Subcommands are:";
-  const all = [`${name.toUpperCase()} ${usage}`, ...lines, "HELP", "    Prints this help."];
-  return defineCommand<null>({
-    name: `${name}|help`,
-    code: 0,
-    arity: 2,
-    flags: ["loading", "stale"],
-    keys: { first: 0, last: 0, step: 0 },
-    group,
-    since,
-    summary: "Show helpful text about the different subcommands",
-    complexity: "O(1)",
-    parse: () => null,
-    run(_context, _parsed, reply) {
-      reply.array(all.length);
-      for (const line of all) reply.simple(line);
-    },
   });
 }

@@ -4,6 +4,7 @@
  * @module
  */
 import { commands } from "../../../src/state/commands/table.ts";
+import { isInRedis70 } from "../../../src/state/commands/testing/redis-version.ts";
 import type { Words } from "./words.ts";
 
 /**
@@ -15,7 +16,7 @@ const others = new RegExp(
     "p?expire|p?setex|getex|set|restore)$",
 );
 
-const specs = commands.filter(({ name }) => !others.test(name));
+const specs = commands.filter(isInRedis70).filter(({ name }) => !others.test(name));
 
 /** Options of all commands. */
 const options = `NX XX GT LT CH INCR GET EX PX KEEPTTL PERSIST WITHSCORES WITHVALUES LIMIT COUNT
@@ -43,7 +44,7 @@ export function anyCommand(w: Words): (string | Buffer)[] {
   const key = w.choices.once(2) ? w.key() : w.keyOf(w.choices.of(["hash", "list", "set", "zset"]));
   const rest = w.choices.list(w.choices.below(7), argument);
   if (subcommands !== undefined) {
-    const subcommand = w.choices.of(subcommands).name.slice(name.length + 1);
+    const subcommand = w.choices.of(subcommands.filter(isInRedis70)).name.slice(name.length + 1);
     return [name, subcommand, key, ...rest];
   }
   // Redis would repeat random elements until its memory is full.

@@ -1,7 +1,7 @@
 /**
  * BITCOUNT key [start end [BYTE | BIT]]
  *
- * Reply: the number of set bits in the string or in the range. Complexity: O(bytes).
+ * Reply: the number of set bits in the string or in the range.
  * https://redis.io/docs/latest/commands/bitcount/
  * @module
  */
@@ -45,8 +45,9 @@ export const bitcount = defineCommand<KeyAndArgs>({
   keys: { first: 1, last: 1, step: 1 },
   group: "bitmap",
   since: "2.6.0",
-  summary: "Count set bits in a string",
-  complexity: "O(N)",
+  summary: "Counts the 1 bits of a string or of a range in it",
+  complexity: "O(bytes of the range)",
+  arguments: "key@0 index?{start:integer end:integer index_unit^7.0.0?{byte=|bit=}}",
   parse: keyAndArgs,
   run({ db }, { key, args }, reply) {
     const value = db.getString(key);

@@ -3,7 +3,7 @@
  * SET encoding offset value | INCRBY encoding offset increment ...]
  *
  * Reply: an array with one element per GET, SET (the old value) and INCRBY (the new value); nil for
- * an operation that OVERFLOW FAIL prevented. Complexity: O(operations).
+ * an operation that OVERFLOW FAIL prevented.
  * https://redis.io/docs/latest/commands/bitfield/
  * @module
  */
@@ -21,13 +21,17 @@ export const bitfield = defineCommand<Operations>({
   keySpecs: [
     {
       flags: "RW access update variable_flags",
-      notes: "This command allows both access and modification of the key",
     },
   ],
   group: "bitmap",
   since: "3.2.0",
-  summary: "Perform arbitrary bitfield integer operations on strings",
-  complexity: "O(1) for each subcommand specified",
+  summary: "Reads, writes and increments integers at bit offsets",
+  complexity: "O(operations + length of the string)",
+  arguments:
+    "key@0 operation?*{encoding_offset=GET{encoding offset:integer}|" +
+    "write{wrap_sat_fail=OVERFLOW?{wrap=|sat=|fail=} " +
+    "write_operation{encoding_offset_value=SET{encoding offset:integer value:integer}|" +
+    "encoding_offset_increment=INCRBY{encoding offset:integer increment:integer}}}}",
   keyFlags(args) {
     // As in Redis, an incomplete or unknown operation counts as a write.
     for (let i = 1; i < args.count; ) {

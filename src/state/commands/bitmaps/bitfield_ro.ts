@@ -1,7 +1,7 @@
 /**
  * BITFIELD_RO key [GET encoding offset [GET encoding offset ...]]
  *
- * Reply: an array of the fields' values. Complexity: O(operations).
+ * Reply: an array of the fields' values.
  * https://redis.io/docs/latest/commands/bitfield_ro/
  * @module
  */
@@ -19,9 +19,9 @@ export const bitfieldRo = defineCommand<Operations>({
   keys: { first: 1, last: 1, step: 1 },
   group: "bitmap",
   since: "6.0.0",
-  summary:
-    "Perform arbitrary bitfield integer operations on strings. Read-only variant of " + "BITFIELD",
-  complexity: "O(1) for each subcommand specified",
+  summary: "Reads integers at bit offsets",
+  complexity: "O(1) per operation",
+  arguments: "key@0 encoding_offset=GET?*+{encoding offset:integer}",
   parse(args) {
     const operations = parseOperations(args);
     if (operations.bytesNeeded > 0)

@@ -2,7 +2,7 @@
  * BITOP AND | OR | XOR | NOT destkey key [key ...]
  *
  * Reply: the length of the result, which is that of the longest source. Shorter sources and absent
- * keys are extended with zero bytes. An empty result deletes the destination. Complexity: O(bytes).
+ * keys are extended with zero bytes. An empty result deletes the destination.
  * https://redis.io/docs/latest/commands/bitop/
  * @module
  */
@@ -68,8 +68,9 @@ export const bitop = defineCommand<Parsed>({
   ],
   group: "bitmap",
   since: "2.6.0",
-  summary: "Perform bitwise operations between strings",
-  complexity: "O(N)",
+  summary: "Stores the AND, OR, XOR or NOT of strings",
+  complexity: "O(bytes of all sources)",
+  arguments: "operation destkey@0 key@1*",
   parse(args) {
     const operation = operations.find((name) => args.is(0, name));
     if (operation === undefined) throw syntaxError();

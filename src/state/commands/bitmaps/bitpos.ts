@@ -2,7 +2,7 @@
  * BITPOS key bit [start [end [BYTE | BIT]]]
  *
  * Reply: the position of the first bit with the value `bit`, or -1. Without an explicit end the
- * string counts as continued by zero bits. Complexity: O(bytes).
+ * string counts as continued by zero bits.
  * https://redis.io/docs/latest/commands/bitpos/
  * @module
  */
@@ -48,8 +48,10 @@ export const bitpos = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "bitmap",
   since: "2.8.7",
-  summary: "Find first bit set or clear in a string",
-  complexity: "O(N)",
+  summary: "Finds the position of the first 0 or 1 bit",
+  complexity: "O(bytes of the range)",
+  arguments:
+    "key@0 bit:integer index?{start:integer end_index?{end:integer index_unit^7.0.0?{byte=|bit=}}}",
   parse(args) {
     const bit = args.long(1);
     if (bit !== 0 && bit !== 1) throw new CommandError("ERR The bit argument must be 1 or 0.");

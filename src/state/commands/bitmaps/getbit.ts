@@ -1,7 +1,7 @@
 /**
  * GETBIT key offset
  *
- * Reply: the value of the bit; 0 beyond the end of the string. Complexity: O(1).
+ * Reply: the value of the bit; 0 beyond the end of the string.
  * https://redis.io/docs/latest/commands/getbit/
  * @module
  */
@@ -21,8 +21,9 @@ export const getbit = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "bitmap",
   since: "2.2.0",
-  summary: "Returns the bit value at offset in the string value stored at key",
+  summary: "Reads one bit of a string",
   complexity: "O(1)",
+  arguments: "key@0 offset:integer",
   parse: (args) => ({ offset: bitOffset(args, 1), key: args.bytes(0) }),
   run({ db }, { key, offset }, reply) {
     const byte = db.getString(key)?.[byteOf(offset)] ?? 0;

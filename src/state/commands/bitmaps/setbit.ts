@@ -2,7 +2,6 @@
  * SETBIT key offset value
  *
  * Reply: the previous value of the bit. The string is extended with zero bytes if necessary.
- * Complexity: O(1).
  * https://redis.io/docs/latest/commands/setbit/
  * @module
  */
@@ -26,8 +25,9 @@ export const setbit = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "bitmap",
   since: "2.2.0",
-  summary: "Sets or clears the bit at offset in the string value stored at key",
-  complexity: "O(1)",
+  summary: "Writes one bit of a string and replies with the old bit",
+  complexity: "O(length of the string)",
+  arguments: "key@0 offset:integer value:integer",
   parse(args) {
     const offset = bitOffset(args, 1);
     const bit = args.long(2, notABit);

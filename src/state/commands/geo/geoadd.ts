@@ -2,7 +2,7 @@
  * GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]
  *
  * Adds members to a sorted set. Their scores represent their positions. Reply: the number of new
- * members; with CH of new and changed ones. Complexity: O(log N) per member.
+ * members; with CH of new and changed ones.
  * https://redis.io/docs/latest/commands/geoadd/
  * @module
  */
@@ -41,9 +41,11 @@ export const geoadd = defineCommand<Addition>({
   keySpecs: [{ flags: "RW update" }],
   group: "geo",
   since: "3.2.0",
-  summary:
-    "Add one or more geospatial items in the geospatial index represented using a sorted set",
-  complexity: "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
+  summary: "Writes places to a sorted set, with their coordinates as scores",
+  complexity: "O(log N) per member",
+  arguments:
+    "key@0 condition^6.2.0?{nx=|xx=} change=CH^6.2.0? " +
+    "longitude_latitude_member*{longitude:double latitude:double member}",
   parse,
   run: ({ db }, addition, reply) => addition.run(db, reply),
 });

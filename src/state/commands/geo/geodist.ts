@@ -1,8 +1,8 @@
 /**
  * GEODIST key member1 member2 [M | KM | FT | MI]
  *
- * Reply: the distance with four digits after the point, or nil if a member is absent. Complexity:
- * O(log N). https://redis.io/docs/latest/commands/geodist/
+ * Reply: the distance with four digits after the point, or nil if a member is absent.
+ * https://redis.io/docs/latest/commands/geodist/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -28,8 +28,9 @@ export const geodist = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "3.2.0",
-  summary: "Returns the distance between two members of a geospatial index",
-  complexity: "O(log(N))",
+  summary: "Measures how far apart two places are",
+  complexity: "O(log N)",
+  arguments: "key@0 member1 member2 unit?{m=|km=|ft=|mi=}",
   parse(args) {
     if (args.count > 4) throw syntaxError();
     const unit = args.count === 4 ? unitAt(args, 3) : 1;

@@ -2,7 +2,7 @@
  * GEOHASH key [member [member ...]]
  *
  * Reply: an array with the geohash of each member (11 characters, as on geohash.org), or nil if
- * there is no such member. Complexity: O(log N) per member.
+ * there is no such member.
  * https://redis.io/docs/latest/commands/geohash/
  * @module
  */
@@ -33,10 +33,9 @@ export const geohash = defineCommand<KeyAndMembers>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "3.2.0",
-  summary: "Returns members of a geospatial index as standard geohash strings",
-  complexity:
-    "O(log(N)) for each member requested, where N is the number of elements in the sorted " +
-    "set.",
+  summary: "Encodes the coordinates of places as geohashes",
+  complexity: "O(log N) per member",
+  arguments: "key@0 member*",
   parse: keyAndMembers,
   run({ db }, { key, members }, reply) {
     const elements = db.sortedSet(key);

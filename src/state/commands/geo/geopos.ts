@@ -2,7 +2,8 @@
  * GEOPOS key [member [member ...]]
  *
  * Reply: an array with the longitude and latitude of each member, or nil if there is no such
- * member. Complexity: O(log N) per member. https://redis.io/docs/latest/commands/geopos/
+ * member.
+ * https://redis.io/docs/latest/commands/geopos/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -18,8 +19,9 @@ export const geopos = defineCommand<KeyAndMembers>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "3.2.0",
-  summary: "Returns longitude and latitude of members of a geospatial index",
-  complexity: "O(N) where N is the number of members requested.",
+  summary: "Reads the coordinates of places",
+  complexity: "O(log N) per member",
+  arguments: "key@0 member*",
   parse: keyAndMembers,
   run({ db }, { key, members }, reply) {
     const elements = db.sortedSet(key);

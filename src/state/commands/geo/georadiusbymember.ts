@@ -4,8 +4,7 @@
  *   [STORE key | STOREDIST key]
  *
  * Reply: an array of members, nearest first with ASC or COUNT. The WITH options add distance, score
- * and position to each member. With STORE: like GEOSEARCHSTORE. Complexity: O(N + log M) for N
- * members in the searched cells, M in the sorted set.
+ * and position to each member. With STORE: like GEOSEARCHSTORE.
  * https://redis.io/docs/latest/commands/georadiusbymember/
  * @module
  */
@@ -29,12 +28,12 @@ export const georadiusbymember = defineCommand<SearchCall>({
   ],
   group: "geo",
   since: "3.2.0",
-  summary:
-    "Query a sorted set representing a geospatial index to fetch members matching a given " +
-    "maximum distance from a member",
-  complexity:
-    "O(N+log(M)) where N is the number of elements inside the bounding box of the circular " +
-    "area delimited by center and radius and M is the number of items inside the index.",
+  summary: "Finds the places around another place, and can store them",
+  complexity: "O(log N + members of the searched cells)",
+  arguments:
+    "key@0 member radius:double unit{m=|km=|ft=|mi=} withcoord=? withdist=? withhash=? " +
+    "count?{count:integer= any=?} order?{asc=|desc=} key@1=STORE? key@2=STOREDIST?",
+  deprecated: { since: "6.2.0", use: "GEOSEARCH" },
   parse: (args) => parseSearch(args, grammar),
   preload: (context, call, needs) =>
     preloadSearch(context, call, grammar, "GEORADIUSBYMEMBER", needs),

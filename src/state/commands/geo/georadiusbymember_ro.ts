@@ -3,8 +3,8 @@
  *   [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]
  *
  * Reply: an array of members, nearest first with ASC or COUNT. The WITH options add distance, score
- * and position to each member. Complexity: O(N + log M) for N members in the searched cells, M in
- * the sorted set. https://redis.io/docs/latest/commands/georadiusbymember_ro/
+ * and position to each member.
+ * https://redis.io/docs/latest/commands/georadiusbymember_ro/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -21,10 +21,12 @@ export const georadiusbymemberRo = defineCommand<SearchCall>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "3.2.10",
-  summary: "A read-only variant for GEORADIUSBYMEMBER",
-  complexity:
-    "O(N+log(M)) where N is the number of elements inside the bounding box of the circular " +
-    "area delimited by center and radius and M is the number of items inside the index.",
+  summary: "Finds the places around another place",
+  complexity: "O(log N + members of the searched cells)",
+  arguments:
+    "key@0 member radius:double unit{m=|km=|ft=|mi=} withcoord=? withdist=? withhash=? " +
+    "count?{count:integer= any=?} order?{asc=|desc=}",
+  deprecated: { since: "6.2.0", use: "GEOSEARCH" },
   parse: (args) => parseSearch(args, grammar),
   run: (context, call, reply) => runSearch(context, call, grammar, "GEORADIUSBYMEMBER_RO", reply),
 });

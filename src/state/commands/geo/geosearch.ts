@@ -5,8 +5,8 @@
  *   [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]
  *
  * Reply: an array of members, nearest first with ASC or COUNT. The WITH options add distance, score
- * and position to each member. Complexity: O(N + log M) for N members in the searched cells, M in
- * the sorted set. https://redis.io/docs/latest/commands/geosearch/
+ * and position to each member.
+ * https://redis.io/docs/latest/commands/geosearch/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -23,12 +23,13 @@ export const geosearch = defineCommand<SearchCall>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "6.2.0",
-  summary:
-    "Query a sorted set representing a geospatial index to fetch members inside an area of a " +
-    "box or a circle.",
-  complexity:
-    "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area " +
-    "around the shape provided as the filter and M is the number of items inside the shape",
+  summary: "Finds the places within a circle or a rectangle",
+  complexity: "O(log N + members of the searched cells)",
+  arguments:
+    "key@0 from{member:string=FROMMEMBER|longitude_latitude=FROMLONLAT{longitude:double " +
+    "latitude:double}} by{circle{radius:double=BYRADIUS unit{m=|km=|ft=|mi=}}|" +
+    "box{width:double=BYBOX height:double unit{m=|km=|ft=|mi=}}} order?{asc=|desc=} " +
+    "count?{count:integer= any=?} withcoord=? withdist=? withhash=?",
   parse: (args) => parseSearch(args, grammar),
   run: (context, call, reply) => runSearch(context, call, grammar, "GEOSEARCH", reply),
 });

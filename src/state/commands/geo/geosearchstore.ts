@@ -5,8 +5,7 @@
  *   [ASC | DESC] [COUNT count [ANY]] [STOREDIST]
  *
  * Stores the result of GEOSEARCH in the destination, with positions or (STOREDIST) distances as
- * scores. Reply: the number of members. An empty result deletes the destination. Complexity: O(N +
- * log M) for N members in the searched cells, M in the sorted set.
+ * scores. Reply: the number of members. An empty result deletes the destination.
  * https://redis.io/docs/latest/commands/geosearchstore/
  * @module
  */
@@ -29,12 +28,14 @@ export const geosearchstore = defineCommand<SearchCall>({
   ],
   group: "geo",
   since: "6.2.0",
-  summary:
-    "Query a sorted set representing a geospatial index to fetch members inside an area of a " +
-    "box or a circle, and store the result in another key.",
-  complexity:
-    "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area " +
-    "around the shape provided as the filter and M is the number of items inside the shape",
+  summary: "Writes the result of GEOSEARCH to a key",
+  complexity: "O(log N) per member of the searched cells",
+  arguments:
+    "destination@0 source@1 from{member:string=FROMMEMBER|" +
+    "longitude_latitude=FROMLONLAT{longitude:double latitude:double}} " +
+    "by{circle{radius:double=BYRADIUS unit{m=|km=|ft=|mi=}}|box{width:double=BYBOX " +
+    "height:double unit{m=|km=|ft=|mi=}}} order?{asc=|desc=} count?{count:integer= any=?} " +
+    "storedist=?",
   parse: (args) => parseSearch(args, grammar),
   preload: (context, call, needs) => preloadSearch(context, call, grammar, "GEOSEARCHSTORE", needs),
   run: (context, call, reply) => runSearch(context, call, grammar, "GEOSEARCHSTORE", reply),

@@ -2,7 +2,7 @@
  * HDEL key field [field ...]
  *
  * Reply: the number of deleted fields. The key disappears with its last field.
- * Complexity: O(fields). https://redis.io/docs/latest/commands/hdel/
+ * https://redis.io/docs/latest/commands/hdel/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -18,8 +18,9 @@ export const hdel = defineCommand<Fields>({
   frees: true,
   group: "hash",
   since: "2.0.0",
-  summary: "Delete one or more hash fields",
-  complexity: "O(N) where N is the number of fields to be removed.",
+  summary: "Takes fields out of a hash",
+  complexity: "O(log N) per field",
+  arguments: "key@0 field*",
   parse: (args) => ({ key: args.bytes(0), args }),
   run({ db }, { key, args }, reply) {
     const hash = db.hash(key);

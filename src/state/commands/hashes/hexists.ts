@@ -1,7 +1,7 @@
 /**
  * HEXISTS key field
  *
- * Reply: 1 if the field exists, otherwise 0. Complexity: O(1).
+ * Reply: 1 if the field exists, otherwise 0.
  * https://redis.io/docs/latest/commands/hexists/
  * @module
  */
@@ -17,8 +17,9 @@ export const hexists = defineCommand<Field>({
   keySpecs: [{ flags: "RO" }],
   group: "hash",
   since: "2.0.0",
-  summary: "Determine if a hash field exists",
-  complexity: "O(1)",
+  summary: "Checks whether a hash has a field",
+  complexity: "O(log N)",
+  arguments: "key@0 field",
   parse: parseField,
   run({ db }, { key, field }, reply) {
     reply.integer(db.hash(key).valueLength(field) >= 0 ? 1 : 0);

@@ -1,7 +1,7 @@
 /**
  * HGET key field
  *
- * Reply: the value, or nil if the field or the key is absent. Complexity: O(1).
+ * Reply: the value, or nil if the field or the key is absent.
  * https://redis.io/docs/latest/commands/hget/
  * @module
  */
@@ -16,8 +16,9 @@ export const hget = defineCommand<Field>({
   keys: { first: 1, last: 1, step: 1 },
   group: "hash",
   since: "2.0.0",
-  summary: "Get the value of a hash field",
-  complexity: "O(1)",
+  summary: "Reads one field of a hash",
+  complexity: "O(log N)",
+  arguments: "key@0 field",
   parse: parseField,
   run({ db }, { key, field }, reply) {
     const value = db.hash(key).get(field);

@@ -1,7 +1,7 @@
 /**
  * HGETALL key
  *
- * Reply: a map of all fields and their values. Complexity: O(fields).
+ * Reply: a map of all fields and their values.
  * https://redis.io/docs/latest/commands/hgetall/
  * @module
  */
@@ -17,8 +17,9 @@ export const hgetall = defineCommand<Buffer>({
   tips: ["nondeterministic_output_order"],
   group: "hash",
   since: "2.0.0",
-  summary: "Get all the fields and values in a hash",
-  complexity: "O(N) where N is the size of the hash.",
+  summary: "Reads a whole hash",
+  complexity: "O(N)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const hash = db.hash(key);

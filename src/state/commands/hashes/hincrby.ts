@@ -1,7 +1,7 @@
 /**
  * HINCRBY key field increment
  *
- * Reply: the new number. An absent field counts as 0. Complexity: O(1).
+ * Reply: the new number. An absent field counts as 0.
  * https://redis.io/docs/latest/commands/hincrby/
  * @module
  */
@@ -22,8 +22,9 @@ export const hincrby = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "hash",
   since: "2.0.0",
-  summary: "Increment the integer value of a hash field by the given number",
-  complexity: "O(1)",
+  summary: "Adds an amount to the integer in a field",
+  complexity: "O(log N)",
+  arguments: "key@0 field increment:integer",
   parse: (args) => ({ key: args.bytes(0), field: args.bytes(1), by: addend(args, 2) }),
   run({ db }, { key, field, by }, reply) {
     const hash = db.hash(key);

@@ -2,7 +2,7 @@
  * HINCRBYFLOAT key field increment
  *
  * Reply: the new number as text, in the format of INCRBYFLOAT. An absent field counts as 0.
- * Complexity: O(1). https://redis.io/docs/latest/commands/hincrbyfloat/
+ * https://redis.io/docs/latest/commands/hincrbyfloat/
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
@@ -30,8 +30,9 @@ export const hincrbyfloat = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "hash",
   since: "2.6.0",
-  summary: "Increment the float value of a hash field by the given amount",
-  complexity: "O(1)",
+  summary: "Adds a decimal amount to the number in a field",
+  complexity: "O(log N)",
+  arguments: "key@0 field increment:double",
   parse(args) {
     const by = longDoubleIn(args.bytes(2));
     if (by === null) throw notAFloat();

@@ -1,7 +1,7 @@
 /**
  * HKEYS key
  *
- * Reply: an array of all fields. Complexity: O(fields).
+ * Reply: an array of all fields.
  * https://redis.io/docs/latest/commands/hkeys/
  * @module
  */
@@ -17,8 +17,9 @@ export const hkeys = defineCommand<Buffer>({
   tips: ["nondeterministic_output_order"],
   group: "hash",
   since: "2.0.0",
-  summary: "Get all the fields in a hash",
-  complexity: "O(N) where N is the size of the hash.",
+  summary: "Lists the field names of a hash",
+  complexity: "O(N)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const hash = db.hash(key);

@@ -1,7 +1,7 @@
 /**
  * HLEN key
  *
- * Reply: the number of fields; 0 if the key is absent. Complexity: O(1).
+ * Reply: the number of fields; 0 if the key is absent.
  * https://redis.io/docs/latest/commands/hlen/
  * @module
  */
@@ -16,8 +16,9 @@ export const hlen = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "hash",
   since: "2.0.0",
-  summary: "Get the number of fields in a hash",
+  summary: "Counts the fields of a hash",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => reply.integer(db.hash(key).length),
 });

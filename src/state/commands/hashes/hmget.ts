@@ -1,7 +1,7 @@
 /**
  * HMGET key field [field ...]
  *
- * Reply: an array of the values; nil for fields that are absent. Complexity: O(fields).
+ * Reply: an array of the values; nil for fields that are absent.
  * https://redis.io/docs/latest/commands/hmget/
  * @module
  */
@@ -16,8 +16,9 @@ export const hmget = defineCommand<Fields>({
   keys: { first: 1, last: 1, step: 1 },
   group: "hash",
   since: "2.0.0",
-  summary: "Get the values of all the given hash fields",
-  complexity: "O(N) where N is the number of fields being requested.",
+  summary: "Reads several fields of a hash",
+  complexity: "O(log N) per field",
+  arguments: "key@0 field*",
   parse: (args) => ({ key: args.bytes(0), args }),
   run({ db }, { key, args }, reply) {
     const hash = db.hash(key);

@@ -1,7 +1,7 @@
 /**
  * HMSET key field value [field value ...]
  *
- * Reply: OK. Otherwise like HSET. Complexity: O(fields).
+ * Reply: OK. Otherwise like HSET.
  * https://redis.io/docs/latest/commands/hmset/
  * @module
  */
@@ -17,8 +17,10 @@ export const hmset = defineCommand<Fields>({
   keySpecs: [{ flags: "RW update" }],
   group: "hash",
   since: "2.0.0",
-  summary: "Set multiple hash fields to multiple values",
-  complexity: "O(N) where N is the number of fields being set.",
+  summary: "Works like HSET, but replies OK",
+  complexity: "O(log N) per field",
+  arguments: "key@0 field_value*{field value}",
+  deprecated: { since: "4.0.0", use: "HSET" },
   parse: (args) => parseFields(args, "hmset"),
   run({ db }, fields, reply) {
     setFields(db, fields);

@@ -3,7 +3,7 @@
  *
  * Reply: a random field, or nil if the key is absent. With a positive count: an array of different
  * fields. With a negative one: an array of exactly -count fields, with repetitions. WITHVALUES adds
- * the values, in RESP3 as an array of pairs. Complexity: O(count).
+ * the values, in RESP3 as an array of pairs.
  * https://redis.io/docs/latest/commands/hrandfield/
  * @module
  */
@@ -38,8 +38,9 @@ export const hrandfield = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "hash",
   since: "6.2.0",
-  summary: "Get one or multiple random fields from a hash",
-  complexity: "O(N) where N is the number of fields returned",
+  summary: "Picks fields of a hash at random",
+  complexity: "O(log N) per field",
+  arguments: "key@0 options?{count:integer withvalues=?}",
   parse,
   run({ keyspace, db }, { key, count, withValues }, reply) {
     const hash = db.hash(key);

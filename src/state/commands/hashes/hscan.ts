@@ -2,7 +2,7 @@
  * HSCAN key cursor [MATCH pattern] [COUNT count]
  *
  * Reply: the next cursor ("0": complete) and an array of fields and values. A field that exists
- * from the first call to the last is returned at least once. Complexity: O(COUNT) per call.
+ * from the first call to the last is returned at least once.
  * https://redis.io/docs/latest/commands/hscan/
  * @module
  */
@@ -26,10 +26,9 @@ export const hscan = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "hash",
   since: "2.8.0",
-  summary: "Incrementally iterate hash fields and associated values",
-  complexity:
-    "O(1) for every call. O(N) for a complete iteration, including enough command calls for " +
-    "the cursor to return back to 0. N is the number of elements inside the collection..",
+  summary: "Reads a hash, a part per call",
+  complexity: "O(log N + COUNT) per call",
+  arguments: "key@0 cursor:integer pattern:pattern=MATCH? count:integer=?",
   parse: (args) => ({ key: args.bytes(0), cursor: scanCursor(args, 1), args }),
   run({ db }, { key, cursor, args }, reply) {
     const hash = db.hash(key);

@@ -2,7 +2,7 @@
  * HSET key field value [field value ...]
  *
  * Reply: the number of new fields. The last value of a repeated field counts.
- * Complexity: O(fields). https://redis.io/docs/latest/commands/hset/
+ * https://redis.io/docs/latest/commands/hset/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -17,10 +17,9 @@ export const hset = defineCommand<Fields>({
   keySpecs: [{ flags: "RW update" }],
   group: "hash",
   since: "2.0.0",
-  summary: "Set the string value of a hash field",
-  complexity:
-    "O(1) for each field/value pair added, so O(N) to add N field/value pairs when the " +
-    "command is called with multiple field/value pairs.",
+  summary: "Writes fields of a hash and counts the new ones",
+  complexity: "O(log N) per field",
+  arguments: "key@0 field_value*{field value}",
   parse: (args) => parseFields(args, "hset"),
   run: ({ db }, fields, reply) => reply.integer(setFields(db, fields)),
 });

@@ -1,7 +1,7 @@
 /**
  * HSETNX key field value
  *
- * Reply: 1 if the field is new; 0 if it exists, and then nothing changes. Complexity: O(1).
+ * Reply: 1 if the field is new; 0 if it exists, and then nothing changes.
  * https://redis.io/docs/latest/commands/hsetnx/
  * @module
  */
@@ -22,8 +22,9 @@ export const hsetnx = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW insert" }],
   group: "hash",
   since: "2.0.0",
-  summary: "Set the value of a hash field, only if the field does not exist",
-  complexity: "O(1)",
+  summary: "Writes a field of a hash unless the field exists",
+  complexity: "O(log N)",
+  arguments: "key@0 field value",
   parse: (args) => ({ key: args.bytes(0), field: args.bytes(1), value: args.bytes(2) }),
   run({ db }, { key, field, value }, reply) {
     const hash = db.hash(key);

@@ -2,7 +2,7 @@
  * HSTRLEN key field
  *
  * Reply: the length of the field's value in bytes; 0 if the field or the key is absent.
- * Complexity: O(1). https://redis.io/docs/latest/commands/hstrlen/
+ * https://redis.io/docs/latest/commands/hstrlen/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -17,8 +17,9 @@ export const hstrlen = defineCommand<Field>({
   keySpecs: [{ flags: "RO" }],
   group: "hash",
   since: "3.2.0",
-  summary: "Get the length of the value of a hash field",
-  complexity: "O(1)",
+  summary: "Counts the bytes in the value of a field",
+  complexity: "O(log N)",
+  arguments: "key@0 field",
   parse: parseField,
   run({ db }, { key, field }, reply) {
     reply.integer(Math.max(0, db.hash(key).valueLength(field)));

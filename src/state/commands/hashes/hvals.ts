@@ -1,7 +1,7 @@
 /**
  * HVALS key
  *
- * Reply: an array of all values. Complexity: O(fields).
+ * Reply: an array of all values.
  * https://redis.io/docs/latest/commands/hvals/
  * @module
  */
@@ -17,8 +17,9 @@ export const hvals = defineCommand<Buffer>({
   tips: ["nondeterministic_output_order"],
   group: "hash",
   since: "2.0.0",
-  summary: "Get all the values in a hash",
-  complexity: "O(N) where N is the size of the hash.",
+  summary: "Lists the values of a hash",
+  complexity: "O(N)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const hash = db.hash(key);

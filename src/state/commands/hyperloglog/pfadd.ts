@@ -1,7 +1,7 @@
 /**
  * PFADD key [element ...]
  *
- * Reply: 1 if a register changed or the key was created, else 0. Complexity: O(1) per element.
+ * Reply: 1 if a register changed or the key was created, else 0.
  * https://redis.io/docs/latest/commands/pfadd/
  * @module
  */
@@ -21,8 +21,9 @@ export const pfadd = defineCommand<Args>({
   keySpecs: [{ flags: "RW insert" }],
   group: "hyperloglog",
   since: "2.8.9",
-  summary: "Adds the specified elements to the specified HyperLogLog.",
-  complexity: "O(1) to add every element.",
+  summary: "Records elements in a HyperLogLog",
+  complexity: "O(1) per element",
+  arguments: "key@0 element?*",
   parse: (args) => args,
   run({ keyspace, db }, args, reply) {
     const key = args.bytes(0);

@@ -2,8 +2,7 @@
  * PFCOUNT key [key ...]
  *
  * Reply: the estimated number of different elements in all keys together. With one key, the result
- * is cached in the value, which is a write. Complexity: O(1) if it is cached, else O(N) with 16,384
- * steps per key.
+ * is cached in the value, which is a write.
  * https://redis.io/docs/latest/commands/pfcount/
  * @module
  */
@@ -35,18 +34,13 @@ export const pfcount = defineCommand<readonly Buffer[]>({
   keySpecs: [
     {
       flags: "RW access",
-      notes:
-        "RW because it may change the internal representation of the key, and propagate " +
-        "to replicas",
     },
   ],
   group: "hyperloglog",
   since: "2.8.9",
-  summary:
-    "Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).",
-  complexity:
-    "O(1) with a very small average constant time when called with a single key. O(N) with N " +
-    "being the number of keys, and much bigger constant times, when called with multiple keys.",
+  summary: "Estimates how many different elements HyperLogLogs have recorded",
+  complexity: "O(registers) per key, or O(1) with a cached result",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   changesNothing({ db }, keys) {
     if (keys.length > 1) return true;

@@ -3,7 +3,7 @@
  *
  * GETREG replies with the 16,384 registers, DECODE with the runs of the sparse encoding, and
  * ENCODING with its name. TODENSE and GETREG change the value to the dense encoding. The reply of
- * TODENSE tells whether it changed. Complexity: O(1) for ENCODING, else O(N) with 16,384 steps.
+ * TODENSE tells whether it changed.
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
@@ -48,8 +48,10 @@ export const pfdebug = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW access" }],
   group: "hyperloglog",
   since: "2.8.9",
-  summary: "Internal commands for debugging HyperLogLog values",
-  complexity: "N/A",
+  summary: "Shows or converts the encoding of a HyperLogLog",
+  complexity: "O(registers)",
+  arguments: "subcommand key@0",
+  isSystem: true,
   parse: (args) => ({ subcommand: args.text(0), key: args.bytes(1) }),
   run(context, { subcommand, key }, reply) {
     const value = hyperLogLogAt(context.db, key);

@@ -2,7 +2,7 @@
  * PFMERGE destkey [sourcekey ...]
  *
  * Reply: OK. Each register of the destination gets the greatest value that it has in any key. The
- * destination keeps its expiry. Complexity: O(N) with 16,384 steps per key.
+ * destination keeps its expiry.
  * https://redis.io/docs/latest/commands/pfmerge/
  * @module
  */
@@ -41,8 +41,9 @@ export const pfmerge = defineCommand<readonly Buffer[]>({
   ],
   group: "hyperloglog",
   since: "2.8.9",
-  summary: "Merge N different HyperLogLogs into a single one.",
-  complexity: "O(N) to merge N HyperLogLogs, but with high constant times.",
+  summary: "Combines HyperLogLogs into one key",
+  complexity: "O(registers) per key",
+  arguments: "destkey@0 sourcekey@1*",
   parse: (args) => keysFrom(args, 0),
   run({ keyspace, db }, keys, reply) {
     const [target] = keys as [Buffer];

@@ -72,8 +72,9 @@ export const pfselftest = defineCommand<null>({
   keys: { first: 0, last: 0, step: 0 },
   group: "hyperloglog",
   since: "2.8.9",
-  summary: "An internal command for testing HyperLogLog values",
-  complexity: "N/A",
+  summary: "Checks the HyperLogLog code with generated elements",
+  complexity: "O(generated elements)",
+  isSystem: true,
   parse: () => null,
   run({ keyspace }, _, reply) {
     keyspace.work += elementsMax * raisingWork;

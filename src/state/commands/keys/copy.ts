@@ -2,7 +2,8 @@
  * COPY source destination [DB destination-db] [REPLACE]
  *
  * Reply: 1 if copied, including the expiry; 0 if the source is absent, or if the destination exists
- * and REPLACE is missing. Complexity: O(size). https://redis.io/docs/latest/commands/copy/
+ * and REPLACE is missing.
+ * https://redis.io/docs/latest/commands/copy/
  * @module
  */
 import { equalBytes } from "../../../base/bytes.ts";
@@ -33,10 +34,9 @@ export const copy = defineCommand<Parsed>({
   ],
   group: "generic",
   since: "6.2.0",
-  summary: "Copy a key",
-  complexity:
-    "O(N) worst case for collections, where N is the number of nested items. O(1) for " +
-    "string values.",
+  summary: "Duplicates a value and its expiry under another key",
+  complexity: "O(size of the value)",
+  arguments: "source@0 destination@1 destination-db:integer=DB? replace=?",
   parse(args) {
     let target = -1;
     let replace = false;

@@ -1,7 +1,7 @@
 /**
  * DBSIZE
  *
- * Reply: the number of keys in the database. Complexity: O(1).
+ * Reply: the number of keys in the database.
  * https://redis.io/docs/latest/commands/dbsize/
  * @module
  */
@@ -16,7 +16,8 @@ export const dbsize = defineCommand<null>({
   tips: ["request_policy:all_shards", "response_policy:agg_sum"],
   group: "server",
   since: "1.0.0",
-  summary: "Return the number of keys in the selected database",
+  categories: ["keyspace"],
+  summary: "Counts the keys of this database",
   complexity: "O(1)",
   parse: () => null,
   run({ db, keyspace }, _, reply) {

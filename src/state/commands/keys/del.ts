@@ -1,7 +1,7 @@
 /**
  * DEL key [key ...]
  *
- * Reply: the number of deleted keys. Complexity: O(keys).
+ * Reply: the number of deleted keys.
  * https://redis.io/docs/latest/commands/del/
  * @module
  */
@@ -20,12 +20,9 @@ export const del = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard", "response_policy:agg_sum"],
   group: "generic",
   since: "1.0.0",
-  summary: "Delete a key",
-  complexity:
-    "O(N) where N is the number of keys that will be removed. When a key to remove holds " +
-    "a value other than a string, the individual complexity for this key is O(M) where M " +
-    "is the number of elements in the list, set, sorted set or hash. Removing a single " +
-    "key that holds a string value is O(1).",
+  summary: "Deletes keys of any type",
+  complexity: "O(1) per key",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   preload({ db }, keys, needs) {
     eachKey(db, keys, (key) => needs.deletes(db, key));

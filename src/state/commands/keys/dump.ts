@@ -1,7 +1,7 @@
 /**
  * DUMP key
  *
- * Reply: the value in Redis's serialization (RDB 10 with a checksum), or nil. Complexity: O(size).
+ * Reply: the value in Redis's serialization (RDB 10 with a checksum), or nil.
  * https://redis.io/docs/latest/commands/dump/
  * @module
  */
@@ -18,11 +18,9 @@ export const dump = defineCommand<Buffer>({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "2.6.0",
-  summary: "Return a serialized version of the value stored at the specified key.",
-  complexity:
-    "O(1) to access the key and additional O(N*M) to serialize it, where N is the number " +
-    "of Redis objects composing the value and M their average size. For small string " +
-    "values the time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
+  summary: "Encodes a value as a payload for RESTORE",
+  complexity: "O(size of the value)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db, keyspace }, key, reply) {
     const type = db.typeOf(key);

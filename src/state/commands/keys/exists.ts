@@ -1,7 +1,7 @@
 /**
  * EXISTS key [key ...]
  *
- * Reply: the number of existing keys. A repeated key counts each time. Complexity: O(keys).
+ * Reply: the number of existing keys. A repeated key counts each time.
  * https://redis.io/docs/latest/commands/exists/
  * @module
  */
@@ -18,8 +18,9 @@ export const exists = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard", "response_policy:agg_sum"],
   group: "generic",
   since: "1.0.0",
-  summary: "Determine if a key exists",
-  complexity: "O(N) where N is the number of keys to check.",
+  summary: "Counts how many of the named keys exist",
+  complexity: "O(1) per key",
+  arguments: "key@0*",
   touches: false,
   parse: (args) => keysFrom(args, 0),
   run({ db }, keys, reply) {

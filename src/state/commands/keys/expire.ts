@@ -2,7 +2,7 @@
  * EXPIRE key seconds [NX | XX | GT | LT]
  *
  * Reply: 1 if the expiry was set, 0 if the key is absent or the condition is false. A time in the
- * past deletes the key. Complexity: O(1).
+ * past deletes the key.
  * https://redis.io/docs/latest/commands/expire/
  * @module
  */
@@ -19,8 +19,9 @@ export const expire = defineCommand<Expiring>({
   keySpecs: [{ flags: "RW update" }],
   group: "generic",
   since: "1.0.0",
-  summary: "Set a key's time to live in seconds",
+  summary: "Lets a key expire after some seconds",
   complexity: "O(1)",
+  arguments: "key@0 seconds:integer condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,
   run: (context, parsed, reply) => runExpiring(context, parsed, reply, unitEx, "expire"),
 });

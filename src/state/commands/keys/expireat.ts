@@ -2,7 +2,7 @@
  * EXPIREAT key unix-time-seconds [NX | XX | GT | LT]
  *
  * Reply: 1 if the expiry was set, 0 if the key is absent or the condition is false. A time in the
- * past deletes the key. Complexity: O(1).
+ * past deletes the key.
  * https://redis.io/docs/latest/commands/expireat/
  * @module
  */
@@ -19,8 +19,9 @@ export const expireat = defineCommand<Expiring>({
   keySpecs: [{ flags: "RW update" }],
   group: "generic",
   since: "1.2.0",
-  summary: "Set the expiration for a key as a UNIX timestamp",
+  summary: "Lets a key expire at a Unix time in seconds",
   complexity: "O(1)",
+  arguments: "key@0 unix-time-seconds:unix-time condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,
   run: (context, parsed, reply) => runExpiring(context, parsed, reply, unitExat, "expireat"),
 });

@@ -2,7 +2,7 @@
  * KEYS pattern
  *
  * Reply: an array of all keys that match the glob pattern, in no particular order.
- * Complexity: O(keys of the database). https://redis.io/docs/latest/commands/keys/
+ * https://redis.io/docs/latest/commands/keys/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -19,10 +19,10 @@ export const keys = defineCommand<Buffer>({
   tips: ["request_policy:all_shards", "nondeterministic_output_order"],
   group: "generic",
   since: "1.0.0",
-  summary: "Find all keys matching the given pattern",
-  complexity:
-    "O(N) with N being the number of keys in the database, under the assumption that the " +
-    "key names in the database and the given pattern have limited length.",
+  categories: ["keyspace", "dangerous"],
+  summary: "Lists the keys whose names fit a glob pattern",
+  complexity: "O(keys of the database)",
+  arguments: "pattern:pattern",
   parse: (args) => args.bytes(0),
   run({ db, keyspace }, pattern, reply) {
     const found: Buffer[] = [];

@@ -1,8 +1,7 @@
 /**
  * MOVE key db
  *
- * Reply: 1 if moved, including the expiry; 0 if the key is absent here or exists there. Complexity:
- * O(1).
+ * Reply: 1 if moved, including the expiry; 0 if the key is absent here or exists there.
  * https://redis.io/docs/latest/commands/move/
  * @module
  */
@@ -24,8 +23,9 @@ export const move = defineCommand<Parsed>({
   changes: "copies",
   group: "generic",
   since: "1.0.0",
-  summary: "Move a key to another database",
+  summary: "Transfers a key and its expiry to another database",
   complexity: "O(1)",
+  arguments: "key@0 db:integer",
   parse: (args) => ({ key: args.bytes(0), target: databaseAt(args, 1) }),
   preload({ db, keyspace }, { key, target }, needs) {
     needs.read(db, key);

@@ -1,7 +1,7 @@
 /**
  * PERSIST key
  *
- * Reply: 1 if an expiry was removed, 0 if there was none or the key is absent. Complexity: O(1).
+ * Reply: 1 if an expiry was removed, 0 if there was none or the key is absent.
  * https://redis.io/docs/latest/commands/persist/
  * @module
  */
@@ -16,8 +16,9 @@ export const persist = defineCommand<Buffer>({
   keySpecs: [{ flags: "RW update" }],
   group: "generic",
   since: "2.2.0",
-  summary: "Remove the expiration from a key",
+  summary: "Lets a key live without an expiry",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const expires = db.expireAt(key) > 0;

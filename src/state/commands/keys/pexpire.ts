@@ -2,7 +2,7 @@
  * PEXPIRE key milliseconds [NX | XX | GT | LT]
  *
  * Reply: 1 if the expiry was set, 0 if the key is absent or the condition is false. A time in the
- * past deletes the key. Complexity: O(1).
+ * past deletes the key.
  * https://redis.io/docs/latest/commands/pexpire/
  * @module
  */
@@ -19,8 +19,9 @@ export const pexpire = defineCommand<Expiring>({
   keySpecs: [{ flags: "RW update" }],
   group: "generic",
   since: "2.6.0",
-  summary: "Set a key's time to live in milliseconds",
+  summary: "Lets a key expire after some milliseconds",
   complexity: "O(1)",
+  arguments: "key@0 milliseconds:integer condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,
   run: (context, parsed, reply) => runExpiring(context, parsed, reply, unitPx, "pexpire"),
 });

@@ -2,7 +2,7 @@
  * PEXPIREAT key unix-time-milliseconds [NX | XX | GT | LT]
  *
  * Reply: 1 if the expiry was set, 0 if the key is absent or the condition is false. A time in the
- * past deletes the key. Complexity: O(1).
+ * past deletes the key.
  * https://redis.io/docs/latest/commands/pexpireat/
  * @module
  */
@@ -19,8 +19,9 @@ export const pexpireat = defineCommand<Expiring>({
   keySpecs: [{ flags: "RW update" }],
   group: "generic",
   since: "2.6.0",
-  summary: "Set the expiration for a key as a UNIX timestamp specified in milliseconds",
+  summary: "Lets a key expire at a Unix time in milliseconds",
   complexity: "O(1)",
+  arguments: "key@0 unix-time-milliseconds:unix-time condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,
   run: (context, parsed, reply) => runExpiring(context, parsed, reply, unitPxat, "pexpireat"),
 });

@@ -2,7 +2,7 @@
  * PEXPIRETIME key
  *
  * Reply: the expiry in milliseconds since 1970; -1 without expiry, -2 if there is no such key.
- * Complexity: O(1). https://redis.io/docs/latest/commands/pexpiretime/
+ * https://redis.io/docs/latest/commands/pexpiretime/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -17,8 +17,9 @@ export const pexpiretime = defineCommand<Buffer>({
   keys: { first: 1, last: 1, step: 1 },
   group: "generic",
   since: "7.0.0",
-  summary: "Get the expiration Unix timestamp for a key in milliseconds",
+  summary: "Shows when a key expires, in Unix milliseconds",
   complexity: "O(1)",
+  arguments: "key@0",
   touches: false,
   parse: (args) => args.bytes(0),
   run: (context, key, reply) => runLifetime(context, key, reply, unitPxat),

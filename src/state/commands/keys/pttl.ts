@@ -2,7 +2,7 @@
  * PTTL key
  *
  * Reply: milliseconds left; -1 without expiry, -2 if there is no such key.
- * Complexity: O(1). https://redis.io/docs/latest/commands/pttl/
+ * https://redis.io/docs/latest/commands/pttl/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -18,8 +18,9 @@ export const pttl = defineCommand<Buffer>({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "2.6.0",
-  summary: "Get the time to live for a key in milliseconds",
+  summary: "Shows how many milliseconds a key has left",
   complexity: "O(1)",
+  arguments: "key@0",
   touches: false,
   parse: (args) => args.bytes(0),
   run: (context, key, reply) => runLifetime(context, key, reply, unitPx),

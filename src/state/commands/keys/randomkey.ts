@@ -1,7 +1,7 @@
 /**
  * RANDOMKEY
  *
- * Reply: a random key of the database, or nil if the database is empty. Complexity: O(1).
+ * Reply: a random key of the database, or nil if the database is empty.
  * https://redis.io/docs/latest/commands/randomkey/
  * @module
  */
@@ -16,7 +16,7 @@ export const randomkey = defineCommand<null>({
   tips: ["request_policy:all_shards", "nondeterministic_output"],
   group: "generic",
   since: "1.0.0",
-  summary: "Return a random key from the keyspace",
+  summary: "Picks a key of this database at random",
   complexity: "O(1)",
   parse: () => null,
   run({ db, keyspace }, _, reply) {

@@ -1,7 +1,7 @@
 /**
  * RENAME key newkey
  *
- * Reply: OK. Moves value and expiry to `newkey` and replaces its value. Complexity: O(1).
+ * Reply: OK. Moves value and expiry to `newkey` and replaces its value.
  * https://redis.io/docs/latest/commands/rename/
  * @module
  */
@@ -27,8 +27,9 @@ export const rename = defineCommand<Parsed>({
   ],
   group: "generic",
   since: "1.0.0",
-  summary: "Rename a key",
+  summary: "Gives a key another name, and replaces any key of that name",
   complexity: "O(1)",
+  arguments: "key@0 newkey@1",
   parse: (args) => ({ from: args.bytes(0), to: args.bytes(1) }),
   preload({ db }, { from }, needs) {
     needs.read(db, from);

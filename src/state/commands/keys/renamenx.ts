@@ -1,7 +1,7 @@
 /**
  * RENAMENX key newkey
  *
- * Reply: 1 if renamed, 0 if `newkey` exists. Complexity: O(1).
+ * Reply: 1 if renamed, 0 if `newkey` exists.
  * https://redis.io/docs/latest/commands/renamenx/
  * @module
  */
@@ -26,8 +26,9 @@ export const renamenx = defineCommand<Parsed>({
   ],
   group: "generic",
   since: "1.0.0",
-  summary: "Rename a key, only if the new key does not exist",
+  summary: "Gives a key another name unless that name is taken",
   complexity: "O(1)",
+  arguments: "key@0 newkey@1",
   parse: (args) => ({ from: args.bytes(0), to: args.bytes(1) }),
   run({ db }, { from, to }, reply) {
     if (!db.exists(from)) throw noSuchKey();

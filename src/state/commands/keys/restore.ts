@@ -2,7 +2,7 @@
  * RESTORE key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]
  *
  * Reply: OK. Creates a key from a DUMP payload. The ttl is in milliseconds, 0 for none.
- * IDLETIME and FREQ count on this node. Complexity: O(size).
+ * IDLETIME and FREQ count on this node.
  * https://redis.io/docs/latest/commands/restore/
  * @module
  */
@@ -81,13 +81,12 @@ export const restore = defineCommand<Parsed>({
   keySpecs: [{ flags: "OW update" }],
   group: "generic",
   since: "2.6.0",
-  summary: "Create a key using the provided serialized value, previously obtained using DUMP.",
-  complexity:
-    "O(1) to create the new key and additional O(N*M) to reconstruct the serialized " +
-    "value, where N is the number of Redis objects composing the value and M their " +
-    "average size. For small string values the time complexity is thus O(1)+O(1*M) where " +
-    "M is small, so simply O(1). However for sorted set values the complexity is " +
-    "O(N*M*log(N)) because inserting values into sorted sets is O(log(N)).",
+  categories: ["keyspace", "dangerous"],
+  summary: "Decodes a payload of DUMP into a key",
+  complexity: "O(size of the payload)",
+  arguments:
+    "key@0 ttl:integer serialized-value replace=^3.0.0? absttl=^5.0.0? " +
+    "seconds:integer=IDLETIME^5.0.0? frequency:integer=FREQ^5.0.0?",
   parse,
   preload({ db }, { key, replace }, needs) {
     // A time in the past deletes the key.
@@ -105,5 +104,6 @@ export const restoreAsking = defineCommand<Parsed>({
   flags: ["write", "denyoom", "asking"],
   group: "server",
   since: "3.0.0",
-  summary: "An internal command for migrating keys in a cluster",
+  summary: "Works like RESTORE, for the MIGRATE of a Redis Cluster",
+  isSystem: true,
 });

@@ -2,7 +2,7 @@
  * SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]
  *
  * Reply: the next cursor ("0": complete) and an array of keys. A key that exists from the first
- * call to the last is returned at least once. Complexity: O(COUNT) per call.
+ * call to the last is returned at least once.
  * https://redis.io/docs/latest/commands/scan/
  * @module
  */
@@ -23,11 +23,9 @@ export const scan = defineCommand<Parsed>({
   tips: ["nondeterministic_output", "request_policy:special"],
   group: "generic",
   since: "2.8.0",
-  summary: "Incrementally iterate the keys space",
-  complexity:
-    "O(1) for every call. O(N) for a complete iteration, including enough command calls " +
-    "for the cursor to return back to 0. N is the number of elements inside the " +
-    "collection.",
+  summary: "Lists the keys of this database, a part per call",
+  complexity: "O(COUNT) per call",
+  arguments: "cursor:integer pattern:pattern=MATCH? count:integer=? type:string=^6.0.0?",
   touches: false,
   parse: (args) => ({ cursor: scanCursor(args, 0), options: scanOptions(args, 1, true) }),
   run({ db, keyspace }, { cursor, options }, reply) {

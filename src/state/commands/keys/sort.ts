@@ -4,7 +4,8 @@
  *
  * Reply: the sorted elements of a list, set or sorted set, or with GET the values that the patterns
  * name. STORE writes them to a list and replies with their number. An empty result deletes the
- * destination. Complexity: O(N * log(N)). https://redis.io/docs/latest/commands/sort/
+ * destination.
+ * https://redis.io/docs/latest/commands/sort/
  * @module
  */
 import type { Reply } from "../../../resp/reply.ts";
@@ -56,10 +57,12 @@ export const sort = defineCommand<SortCall>({
   changes: "copies",
   group: "generic",
   since: "1.0.0",
-  summary: "Sort the elements in a list, set or sorted set",
-  complexity:
-    "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the " +
-    "number of returned elements. When the elements are not sorted, complexity is O(N).",
+  categories: ["set", "sortedset", "list", "dangerous"],
+  summary: "Orders the elements of a collection, and can store the result",
+  complexity: "O(N log N)",
+  arguments:
+    "key@0 pattern:pattern@1=BY? offset_count=LIMIT?{offset:integer count:integer} " +
+    "pattern:pattern@1=GET?*+ order?{asc=|desc=} sorting=ALPHA? destination@2=STORE?",
   parse: (args) => parseSort(args, false),
   findKeys: sortKeys,
   readsOtherKeys: patternOption,

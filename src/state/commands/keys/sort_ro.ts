@@ -1,12 +1,12 @@
 /**
  * SORT_RO key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA]
  *
- * Reply: as for SORT without STORE. Complexity: O(N * log(N)).
+ * Reply: as for SORT without STORE.
  * https://redis.io/docs/latest/commands/sort_ro/
  * @module
  */
 import { defineCommand } from "../command.ts";
-import { sort, writeValues } from "./sort.ts";
+import { writeValues } from "./sort.ts";
 import { parseSort, patternKeys, patternOption, type SortCall } from "./sorting/options.ts";
 import { sortedValues } from "./sorting/result.ts";
 
@@ -19,8 +19,12 @@ export const sortRo = defineCommand<SortCall>({
   keySpecs: [{ flags: "RO access" }, patternKeys],
   group: "generic",
   since: "7.0.0",
-  summary: "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
-  complexity: sort.complexity,
+  categories: ["set", "sortedset", "list", "dangerous"],
+  summary: "Works like SORT without STORE",
+  complexity: "O(N log N)",
+  arguments:
+    "key@0 pattern:pattern@1=BY? offset_count=LIMIT?{offset:integer count:integer} " +
+    "pattern:pattern@1=GET?*+ order?{asc=|desc=} sorting=ALPHA?",
   parse: (args) => parseSort(args, true),
   findKeys: () => [0],
   readsOtherKeys: patternOption,

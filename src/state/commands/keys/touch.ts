@@ -1,7 +1,7 @@
 /**
  * TOUCH key [key ...]
  *
- * Reply: the number of existing keys. Updates their last access on this node. Complexity: O(keys).
+ * Reply: the number of existing keys. Updates their last access on this node.
  * https://redis.io/docs/latest/commands/touch/
  * @module
  */
@@ -18,9 +18,9 @@ export const touch = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard", "response_policy:agg_sum"],
   group: "generic",
   since: "3.2.1",
-  summary:
-    "Alters the last access time of a key(s). Returns the number of existing keys " + "specified.",
-  complexity: "O(N) where N is the number of keys that will be touched.",
+  summary: "Marks keys as just used on this node",
+  complexity: "O(1) per key",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   run({ db }, keys, reply) {
     let touched = 0;

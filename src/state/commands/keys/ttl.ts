@@ -2,7 +2,7 @@
  * TTL key
  *
  * Reply: seconds left; -1 without expiry, -2 if there is no such key.
- * Complexity: O(1). https://redis.io/docs/latest/commands/ttl/
+ * https://redis.io/docs/latest/commands/ttl/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -18,8 +18,9 @@ export const ttl = defineCommand<Buffer>({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "1.0.0",
-  summary: "Get the time to live for a key in seconds",
+  summary: "Shows how many seconds a key has left",
   complexity: "O(1)",
+  arguments: "key@0",
   touches: false,
   parse: (args) => args.bytes(0),
   run: (context, key, reply) => runLifetime(context, key, reply, unitEx),

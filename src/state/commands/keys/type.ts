@@ -1,7 +1,7 @@
 /**
  * TYPE key
  *
- * Reply: a status line: string, list, hash, set, zset, stream, or none. Complexity: O(1).
+ * Reply: a status line: string, list, hash, set, zset, stream, or none.
  * https://redis.io/docs/latest/commands/type/
  * @module
  */
@@ -16,8 +16,9 @@ export const type = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "generic",
   since: "1.0.0",
-  summary: "Determine the type stored at key",
+  summary: "Names the data type of a key",
   complexity: "O(1)",
+  arguments: "key@0",
   touches: false,
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {

@@ -1,7 +1,7 @@
 /**
  * UNLINK key [key ...]
  *
- * Reply: the number of deleted keys. Complexity: O(keys).
+ * Reply: the number of deleted keys.
  * https://redis.io/docs/latest/commands/unlink/
  * @module
  */
@@ -20,13 +20,9 @@ export const unlink = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard", "response_policy:agg_sum"],
   group: "generic",
   since: "4.0.0",
-  summary:
-    "Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non " +
-    "blocking.",
-  complexity:
-    "O(1) for each key removed regardless of its size. Then the command does O(N) work " +
-    "in a different thread in order to reclaim memory, where N is the number of " +
-    "allocations the deleted objects where composed of.",
+  summary: "Works like DEL",
+  complexity: "O(1) per key",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   preload({ db }, keys, needs) {
     eachKey(db, keys, (key) => needs.deletes(db, key));

@@ -2,7 +2,8 @@
  * BLMOVE source destination LEFT | RIGHT LEFT | RIGHT timeout
  *
  * LMOVE that waits up to `timeout` seconds for an element. Reply: the element; a nil array after
- * the timeout. Complexity: O(1). https://redis.io/docs/latest/commands/blmove/
+ * the timeout.
+ * https://redis.io/docs/latest/commands/blmove/
  * @module
  */
 import { defineBlocking, timeoutAt } from "../blocking.ts";
@@ -21,10 +22,9 @@ export const blmove = defineBlocking<BlockingMove>({
   ],
   group: "list",
   since: "6.2.0",
-  summary:
-    "Pop an element from a list, push it to another list and return it; " +
-    "or block until one is available",
-  complexity: "O(1)",
+  summary: "Works like LMOVE, but waits while the source is empty",
+  complexity: "O(log N)",
+  arguments: "source@0 destination@1 wherefrom{left=|right=} whereto{left=|right=} timeout:double",
   parse: (args) => ({
     source: args.bytes(0),
     target: args.bytes(1),

@@ -1,8 +1,8 @@
 /**
  * BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count]
  *
- * LMPOP that waits up to `timeout` seconds for a list. Reply: as LMPOP. Complexity:
- * O(keys + count). https://redis.io/docs/latest/commands/blmpop/
+ * LMPOP that waits up to `timeout` seconds for a list. Reply: as LMPOP.
+ * https://redis.io/docs/latest/commands/blmpop/
  * @module
  */
 import { type Blocking, defineBlocking, timeoutAt, timeoutMs } from "../blocking.ts";
@@ -18,9 +18,9 @@ export const blmpop = defineBlocking<MultiPop & Blocking>({
   frees: true,
   group: "list",
   since: "7.0.0",
-  summary: "Pop elements from a list, or block until one is available",
-  complexity:
-    "O(N+M) where N is the number of provided keys and M is the number of elements returned.",
+  summary: "Works like LMPOP, but waits while all lists are empty",
+  complexity: "O(keys), and O(log N) per element",
+  arguments: "timeout:double numkeys:integer key@0* where{left=|right=} count:integer=?",
   parse: (args) => ({ ...parseMultiPop(args, 1), timeoutMs: timeoutAt(args, 0) }),
   waits: {
     type: "list",

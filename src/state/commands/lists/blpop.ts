@@ -2,8 +2,7 @@
  * BLPOP key [key ...] timeout
  *
  * Removes the first element of the first list that exists, or waits up to `timeout` seconds for
- * one. Reply: an array of the key and the element; a nil array after the timeout. Complexity:
- * O(keys).
+ * one. Reply: an array of the key and the element; a nil array after the timeout.
  * https://redis.io/docs/latest/commands/blpop/
  * @module
  */
@@ -20,8 +19,9 @@ export const blpop = defineBlocking<BlockingPop>({
   frees: true,
   group: "list",
   since: "2.0.0",
-  summary: "Remove and get the first element in a list, or block until one is available",
-  complexity: "O(N) where N is the number of provided keys.",
+  summary: "Takes the head of one of several lists, or waits for one",
+  complexity: "O(keys + log N)",
+  arguments: "key@0* timeout:double",
   parse: parseBlockingPop,
   waits: waitsForElement("left"),
 });

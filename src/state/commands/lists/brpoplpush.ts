@@ -1,7 +1,7 @@
 /**
  * BRPOPLPUSH source destination timeout
  *
- * BLMOVE source destination RIGHT LEFT timeout. Complexity: O(1).
+ * BLMOVE source destination RIGHT LEFT timeout.
  * https://redis.io/docs/latest/commands/brpoplpush/
  * @module
  */
@@ -20,10 +20,10 @@ export const brpoplpush = defineBlocking<BlockingMove>({
   ],
   group: "list",
   since: "2.2.0",
-  summary:
-    "Pop an element from a list, push it to another list and return it; " +
-    "or block until one is available",
-  complexity: "O(1)",
+  summary: "Works like BLMOVE with RIGHT LEFT",
+  complexity: "O(log N)",
+  arguments: "source@0 destination@1 timeout:double",
+  deprecated: { since: "6.2.0", use: "BLMOVE" },
   parse: (args) => ({
     source: args.bytes(0),
     target: args.bytes(1),

@@ -2,7 +2,7 @@
  * LINDEX key index
  *
  * Reply: the element, or nil if there is none. A negative index counts from the end.
- * Complexity: O(log(length)). https://redis.io/docs/latest/commands/lindex/
+ * https://redis.io/docs/latest/commands/lindex/
  * @module
  */
 import type { Args } from "../args.ts";
@@ -23,10 +23,9 @@ export const lindex = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "list",
   since: "1.0.0",
-  summary: "Get an element from a list by its index",
-  complexity:
-    "O(N) where N is the number of elements to traverse to get to the element at index. This " +
-    "makes asking for the first or the last element of the list O(1).",
+  summary: "Reads the element at a position of a list",
+  complexity: "O(log N)",
+  arguments: "key@0 index:integer",
   parse: (args) => ({ key: args.bytes(0), args }),
   run({ db }, { key, args }, reply) {
     const list = db.list(key);

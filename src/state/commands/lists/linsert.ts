@@ -2,7 +2,7 @@
  * LINSERT key BEFORE | AFTER pivot element
  *
  * Reply: the new length; -1 if no element equals the pivot; 0 if the key is absent.
- * Complexity: O(elements before the pivot). https://redis.io/docs/latest/commands/linsert/
+ * https://redis.io/docs/latest/commands/linsert/
  * @module
  */
 import type { Args } from "../args.ts";
@@ -32,11 +32,9 @@ export const linsert = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW insert" }],
   group: "list",
   since: "2.2.0",
-  summary: "Insert an element before or after another element in a list",
-  complexity:
-    "O(N) where N is the number of elements to traverse before seeing the value pivot. This " +
-    "means that inserting somewhere on the left end on the list (head) can be considered O(1) " +
-    "and inserting somewhere on the right end (tail) is O(N).",
+  summary: "Adds an element next to the first one that equals a pivot",
+  complexity: "O(N)",
+  arguments: "key@0 where{before=|after=} pivot element",
   parse,
   run({ db }, { key, after, pivot, element }, reply) {
     const list = db.list(key);

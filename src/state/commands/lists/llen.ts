@@ -1,7 +1,7 @@
 /**
  * LLEN key
  *
- * Reply: the number of elements; 0 if the key is absent. Complexity: O(1).
+ * Reply: the number of elements; 0 if the key is absent.
  * https://redis.io/docs/latest/commands/llen/
  * @module
  */
@@ -16,8 +16,9 @@ export const llen = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "list",
   since: "1.0.0",
-  summary: "Get the length of a list",
+  summary: "Counts the elements of a list",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => reply.integer(db.list(key).length),
 });

@@ -2,7 +2,7 @@
  * LMOVE source destination LEFT | RIGHT LEFT | RIGHT
  *
  * Removes an element from one end of the source and adds it to an end of the destination, which may
- * be the same list. Reply: the element, or nil if the source is absent. Complexity: O(1).
+ * be the same list. Reply: the element, or nil if the source is absent.
  * https://redis.io/docs/latest/commands/lmove/
  * @module
  */
@@ -22,8 +22,9 @@ export const lmove = defineCommand<Move>({
   ],
   group: "list",
   since: "6.2.0",
-  summary: "Pop an element from a list, push it to another list and return it",
-  complexity: "O(1)",
+  summary: "Moves an element from an end of a list to an end of a list",
+  complexity: "O(log N)",
+  arguments: "source@0 destination@1 wherefrom{left=|right=} whereto{left=|right=}",
   parse: (args) => ({
     source: args.bytes(0),
     target: args.bytes(1),

@@ -2,7 +2,7 @@
  * LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]
  *
  * Removes up to `count` elements from the first list that exists. Reply: an array of its key and an
- * array of the elements; a nil array if no list exists. Complexity: O(keys + count).
+ * array of the elements; a nil array if no list exists.
  * https://redis.io/docs/latest/commands/lmpop/
  * @module
  */
@@ -19,9 +19,9 @@ export const lmpop = defineCommand<MultiPop>({
   frees: true,
   group: "list",
   since: "7.0.0",
-  summary: "Pop elements from a list",
-  complexity:
-    "O(N+M) where N is the number of provided keys and M is the number of elements returned.",
+  summary: "Takes elements from the first of several lists that has any",
+  complexity: "O(keys), and O(log N) per element",
+  arguments: "numkeys:integer key@0* where{left=|right=} count:integer=?",
   parse: (args) => parseMultiPop(args, 0),
   preload({ db }, { keys }, needs) {
     for (const key of keys) needs.read(db, key);

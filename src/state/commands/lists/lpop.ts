@@ -2,7 +2,7 @@
  * LPOP key [count]
  *
  * Reply: the removed first element, or nil if the key is absent. With a count: an array of up to
- * `count` elements, or a nil array. Complexity: O(count).
+ * `count` elements, or a nil array.
  * https://redis.io/docs/latest/commands/lpop/
  * @module
  */
@@ -19,8 +19,9 @@ export const lpop = defineCommand<Pop>({
   frees: true,
   group: "list",
   since: "1.0.0",
-  summary: "Remove and get the first elements in a list",
-  complexity: "O(N) where N is the number of elements returned",
+  summary: "Takes elements from the head of a list",
+  complexity: "O(log N) per element",
+  arguments: "key@0 count:integer^6.2.0?",
   parse: (args) => parsePop(args, "lpop"),
   run: ({ db }, pop, reply) => runPop(db, pop, "left", reply),
 });

@@ -3,7 +3,7 @@
  *
  * Reply: the position of the first equal element, or nil. RANK 2 starts at the second match, and a
  * negative rank searches from the end. With COUNT: an array of up to `count` positions, or of all
- * for 0. MAXLEN limits the number of elements to compare. Complexity: O(length).
+ * for 0. MAXLEN limits the number of elements to compare.
  * https://redis.io/docs/latest/commands/lpos/
  * @module
  */
@@ -63,11 +63,9 @@ export const lpos = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "list",
   since: "6.0.6",
-  summary: "Return the index of matching elements on a list",
-  complexity:
-    "O(N) where N is the number of elements in the list, for the average case. When searching " +
-    "for elements near the head or the tail of the list, or when the MAXLEN option is " +
-    "provided, the command may run in constant time.",
+  summary: "Finds the positions of a value in a list",
+  complexity: "O(N)",
+  arguments: "key@0 element rank:integer=? num-matches:integer=COUNT? len:integer=MAXLEN?",
   parse: (args) => ({ key: args.bytes(0), element: args.bytes(1), options: optionsOf(args) }),
   run({ db }, { key, element, options }, reply) {
     const { rank, count, visitsMax } = options;

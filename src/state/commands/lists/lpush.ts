@@ -1,7 +1,7 @@
 /**
  * LPUSH key element [element ...]
  *
- * Reply: the new length. The last element becomes the first of the list. Complexity: O(elements).
+ * Reply: the new length. The last element becomes the first of the list.
  * https://redis.io/docs/latest/commands/lpush/
  * @module
  */
@@ -17,10 +17,9 @@ export const lpush = defineCommand<Elements>({
   keySpecs: [{ flags: "RW insert" }],
   group: "list",
   since: "1.0.0",
-  summary: "Prepend one or multiple elements to a list",
-  complexity:
-    "O(1) for each element added, so O(N) to add N elements when the command is called with " +
-    "multiple arguments.",
+  summary: "Adds elements at the head of a list",
+  complexity: "O(log N) per element",
+  arguments: "key@0 element*",
   parse: parseElements,
   run: ({ db }, elements, reply) => push(db, elements, "left", reply),
 });

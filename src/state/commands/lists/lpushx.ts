@@ -2,7 +2,7 @@
  * LPUSHX key element [element ...]
  *
  * Reply: the new length; 0 if the key is absent, and then nothing changes.
- * Complexity: O(elements). https://redis.io/docs/latest/commands/lpushx/
+ * https://redis.io/docs/latest/commands/lpushx/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -17,10 +17,9 @@ export const lpushx = defineCommand<Elements>({
   keySpecs: [{ flags: "RW insert" }],
   group: "list",
   since: "2.2.0",
-  summary: "Prepend an element to a list, only if the list exists",
-  complexity:
-    "O(1) for each element added, so O(N) to add N elements when the command is called with " +
-    "multiple arguments.",
+  summary: "Works like LPUSH, but never creates the list",
+  complexity: "O(log N) per element",
+  arguments: "key@0 element*",
   parse: parseElements,
   run: ({ db }, elements, reply) => pushIfPresent(db, elements, "left", reply),
 });

@@ -2,7 +2,7 @@
  * LRANGE key start stop
  *
  * Reply: an array of the elements from start to stop, both included. Negative positions count from
- * the end. Complexity: O(log(length) + elements of the reply).
+ * the end.
  * https://redis.io/docs/latest/commands/lrange/
  * @module
  */
@@ -18,11 +18,9 @@ export const lrange = defineCommand<ListRange>({
   keys: { first: 1, last: 1, step: 1 },
   group: "list",
   since: "1.0.0",
-  summary: "Get a range of elements from a list",
-  complexity:
-    "O(S+N) where S is the distance of start offset from HEAD for small lists, from nearest " +
-    "end (HEAD or TAIL) for large lists; and N is the number of elements in the specified " +
-    "range.",
+  summary: "Reads the elements of a list between two positions",
+  complexity: "O(log N + elements of the reply)",
+  arguments: "key@0 start:integer stop:integer",
   parse: parseRange,
   run({ db }, range, reply) {
     const list = db.list(range.key);

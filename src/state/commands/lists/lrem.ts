@@ -2,7 +2,7 @@
  * LREM key count element
  *
  * Removes the first `count` elements that equal `element`, with a negative count the last ones, and
- * with 0 all of them. Reply: the number of removed elements. Complexity: O(length).
+ * with 0 all of them. Reply: the number of removed elements.
  * https://redis.io/docs/latest/commands/lrem/
  * @module
  */
@@ -26,8 +26,9 @@ export const lrem = defineCommand<Parsed>({
   frees: true,
   group: "list",
   since: "1.0.0",
-  summary: "Remove elements from a list",
-  complexity: "O(N+M) where N is the length of the list and M is the number of elements removed.",
+  summary: "Deletes the elements of a list that equal a value",
+  complexity: "O(N)",
+  arguments: "key@0 count:integer element",
   parse: (args) => ({ key: args.bytes(0), count: args.long(1), element: args.bytes(2) }),
   run({ db }, { key, count, element }, reply) {
     const list = db.list(key);

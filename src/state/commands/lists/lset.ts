@@ -1,7 +1,7 @@
 /**
  * LSET key index element
  *
- * Reply: OK. A negative index counts from the end. Complexity: O(log(length)).
+ * Reply: OK. A negative index counts from the end.
  * https://redis.io/docs/latest/commands/lset/
  * @module
  */
@@ -25,10 +25,9 @@ export const lset = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW update" }],
   group: "list",
   since: "1.0.0",
-  summary: "Set the value of an element in a list by its index",
-  complexity:
-    "O(N) where N is the length of the list. Setting either the first or the last element of " +
-    "the list is O(1).",
+  summary: "Replaces the element at a position of a list",
+  complexity: "O(log N)",
+  arguments: "key@0 index:integer element",
   parse: (args) => ({ key: args.bytes(0), args }),
   run({ db }, { key, args }, reply) {
     const list = db.list(key);

@@ -2,7 +2,7 @@
  * LTRIM key start stop
  *
  * Removes all elements outside the range from start to stop, both included. Reply: OK.
- * Complexity: O(removed elements). https://redis.io/docs/latest/commands/ltrim/
+ * https://redis.io/docs/latest/commands/ltrim/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -19,8 +19,9 @@ export const ltrim = defineCommand<ListRange>({
   frees: true,
   group: "list",
   since: "1.0.0",
-  summary: "Trim a list to the specified range",
-  complexity: "O(N) where N is the number of elements to be removed by the operation.",
+  summary: "Keeps only the elements of a list between two positions",
+  complexity: "O(log N + removed elements)",
+  arguments: "key@0 start:integer stop:integer",
   parse: parseRange,
   run({ db }, range, reply) {
     const list = db.list(range.key);

@@ -1,7 +1,7 @@
 /**
  * RPOPLPUSH source destination
  *
- * LMOVE source destination RIGHT LEFT. Complexity: O(1).
+ * LMOVE source destination RIGHT LEFT.
  * https://redis.io/docs/latest/commands/rpoplpush/
  * @module
  */
@@ -20,8 +20,10 @@ export const rpoplpush = defineCommand<Move>({
   ],
   group: "list",
   since: "1.2.0",
-  summary: "Remove the last element in a list, prepend it to another list and return it",
-  complexity: "O(1)",
+  summary: "Works like LMOVE with RIGHT LEFT",
+  complexity: "O(log N)",
+  arguments: "source@0 destination@1",
+  deprecated: { since: "6.2.0", use: "LMOVE" },
   parse: (args) => ({
     source: args.bytes(0),
     target: args.bytes(1),

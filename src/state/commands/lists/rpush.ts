@@ -1,7 +1,8 @@
 /**
  * RPUSH key element [element ...]
  *
- * Reply: the new length. Complexity: O(elements). https://redis.io/docs/latest/commands/rpush/
+ * Reply: the new length.
+ * https://redis.io/docs/latest/commands/rpush/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,10 +17,9 @@ export const rpush = defineCommand<Elements>({
   keySpecs: [{ flags: "RW insert" }],
   group: "list",
   since: "1.0.0",
-  summary: "Append one or multiple elements to a list",
-  complexity:
-    "O(1) for each element added, so O(N) to add N elements when the command is called with " +
-    "multiple arguments.",
+  summary: "Adds elements at the tail of a list",
+  complexity: "O(log N) per element",
+  arguments: "key@0 element*",
   parse: parseElements,
   run: ({ db }, elements, reply) => push(db, elements, "right", reply),
 });

@@ -15,7 +15,7 @@ export const scriptParts = {
   arity: -3,
   keys: { first: 0, last: 0, step: 0 },
   group: "scripting",
-  complexity: "Depends on the script that is executed.",
+  complexity: "That of the script",
   parse: (args: Args): ScriptCommand => {
     const values = new ScriptValues(args, 1);
     return { script: args.bytes(0), values };

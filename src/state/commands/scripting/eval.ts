@@ -1,7 +1,7 @@
 /**
  * EVAL script numkeys [key ...] [arg ...]
  *
- * Runs a Lua script. Reply: its result. Complexity: that of the script.
+ * Runs a Lua script. Reply: its result.
  * https://redis.io/docs/latest/commands/eval/
  * @module
  */
@@ -16,9 +16,10 @@ export const evalCommand = defineCommand<ScriptCommand>({
   name: "eval",
   code: 0x0c01,
   flags: scriptFlags,
-  keySpecs: scriptKeys("RW", true),
+  keySpecs: scriptKeys("RW"),
   since: "2.6.0",
-  summary: "Execute a Lua script server side",
+  summary: "Runs Lua source code atomically",
+  arguments: "script numkeys:integer key@0?* arg?*",
   runsScripts: true,
   /** A new script must be stored. */
   changesNothing: (context, { script }) =>

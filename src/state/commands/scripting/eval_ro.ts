@@ -1,8 +1,8 @@
 /**
  * EVAL_RO script numkeys [key ...] [arg ...]
  *
- * Runs a Lua script that only reads. It needs no log entry. Reply: its result. Complexity: that of
- * the script. https://redis.io/docs/latest/commands/eval_ro/
+ * Runs a Lua script that only reads. It needs no log entry. Reply: its result.
+ * https://redis.io/docs/latest/commands/eval_ro/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -15,8 +15,9 @@ export const evalRo = defineCommand<ScriptCommand>({
   name: "eval_ro",
   code: 0,
   flags: ["readonly", ...scriptFlags],
-  keySpecs: scriptKeys("RO", true),
+  keySpecs: scriptKeys("RO"),
   since: "7.0.0",
-  summary: "Execute a read-only Lua script server side",
+  summary: "Works like EVAL, but refuses writes",
+  arguments: "script numkeys:integer key@0?* arg?*",
   run: evaluate,
 });

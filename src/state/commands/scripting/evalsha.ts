@@ -1,8 +1,8 @@
 /**
  * EVALSHA sha1 numkeys [key ...] [arg ...]
  *
- * Runs a script that SCRIPT LOAD or EVAL has stored. Reply: its result. Complexity: that of the
- * script. https://redis.io/docs/latest/commands/evalsha/
+ * Runs a script that SCRIPT LOAD or EVAL has stored. Reply: its result.
+ * https://redis.io/docs/latest/commands/evalsha/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -17,9 +17,10 @@ export const evalsha = defineCommand<ScriptCommand>({
   name: "evalsha",
   code: 0x0c02,
   flags: scriptFlags,
-  keySpecs: scriptKeys("RW", false),
+  keySpecs: scriptKeys("RW"),
   since: "2.6.0",
-  summary: "Execute a Lua script server side",
+  summary: "Runs a stored script, named by its SHA-1",
+  arguments: "sha1 numkeys:integer key@0?* arg?*",
   runsScripts: true,
   changesNothing({ keyspace }, { script }) {
     const source = findScript(keyspace, script.toString("latin1").toLowerCase());

@@ -1,8 +1,8 @@
 /**
  * EVALSHA_RO sha1 numkeys [key ...] [arg ...]
  *
- * Runs a stored script that only reads. It needs no log entry. Reply: its result. Complexity: that
- * of the script. https://redis.io/docs/latest/commands/evalsha_ro/
+ * Runs a stored script that only reads. It needs no log entry. Reply: its result.
+ * https://redis.io/docs/latest/commands/evalsha_ro/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,8 +16,9 @@ export const evalshaRo = defineCommand<ScriptCommand>({
   name: "evalsha_ro",
   code: 0,
   flags: ["readonly", ...scriptFlags],
-  keySpecs: scriptKeys("RO", false),
+  keySpecs: scriptKeys("RO"),
   since: "7.0.0",
-  summary: "Execute a read-only Lua script server side",
+  summary: "Works like EVALSHA, but refuses writes",
+  arguments: "sha1 numkeys:integer key@0?* arg?*",
   run: evaluateStored,
 });

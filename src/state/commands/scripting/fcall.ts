@@ -2,7 +2,8 @@
  * FCALL function numkeys [key ...] [arg ...]
  *
  * Runs a function of a library. A function with the flag "no-writes" needs no log entry. Reply: its
- * result. Complexity: that of the function. https://redis.io/docs/latest/commands/fcall/
+ * result.
+ * https://redis.io/docs/latest/commands/fcall/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,8 +17,10 @@ export const fcall = defineCommand<FunctionCall>({
   name: "fcall",
   code: 0x0c05,
   flags: scriptFlags,
-  keySpecs: scriptKeys("RW", true),
-  summary: "Invoke a function",
+  keySpecs: scriptKeys("RW"),
+  summary: "Runs a function of a stored library",
+  complexity: "That of the function",
+  arguments: "function numkeys:integer key@0?* arg?*",
   runsScripts: true,
   changesNothing: ({ keyspace }, { name }) =>
     findFunction(keyspace, name.toString("latin1"))?.isReadOnly === true,

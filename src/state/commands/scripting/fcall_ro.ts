@@ -1,8 +1,8 @@
 /**
  * FCALL_RO function numkeys [key ...] [arg ...]
  *
- * Runs a function that has the flag "no-writes". Reply: its result. Complexity: that of the
- * function. https://redis.io/docs/latest/commands/fcall_ro/
+ * Runs a function that has the flag "no-writes". Reply: its result.
+ * https://redis.io/docs/latest/commands/fcall_ro/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -15,7 +15,9 @@ export const fcallRo = defineCommand<FunctionCall>({
   name: "fcall_ro",
   code: 0,
   flags: ["readonly", ...scriptFlags],
-  keySpecs: scriptKeys("RO", true),
-  summary: "Invoke a read-only function",
+  keySpecs: scriptKeys("RO"),
+  summary: "Works like FCALL, for a function with the flag no-writes",
+  complexity: "That of the function",
+  arguments: "function numkeys:integer key@0?* arg?*",
   run: (context, call, reply) => callFunction(context, call, true, reply),
 });

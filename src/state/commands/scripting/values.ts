@@ -47,12 +47,7 @@ export class ScriptValues implements ScriptArguments {
   }
 }
 
-const assumed = "We cannot tell how the keys will be used so we assume the worst, ";
-
-/** As in Redis. @param isNoted - COMMAND INFO has a note for this command. */
-export function scriptKeys(access: "RW" | "RO", isNoted: boolean): readonly KeySpec[] {
-  const flags = access === "RW" ? "RW access update" : "RO access";
-  const notes = `${assumed}${access === "RW" ? "RW and UPDATE" : "RO and ACCESS"}`;
-  const spec = { flags, keys: { countAt: 2 } };
-  return [isNoted ? { ...spec, notes } : spec];
+/** The keys of a script, as in Redis. */
+export function scriptKeys(access: "RW" | "RO"): readonly KeySpec[] {
+  return [{ flags: access === "RW" ? "RW access update" : "RO access", keys: { countAt: 2 } }];
 }

@@ -34,8 +34,6 @@ export function changeRows(
     flags: ["write"],
     keys: { first: 0, last: 0, step: 0 },
     group: "server",
-    since: "7.0.0",
-    complexity: "O(N) where N is the number of rows",
     parse,
     run({ keyspace }, changes, reply) {
       const rows = rowsOf(keyspace);

@@ -30,9 +30,7 @@ export const encodingLimits = defineCommand<Limits>({
   flags: ["write"],
   keys: { first: 0, last: 0, step: 0 },
   group: "server",
-  since: "7.0.0",
   summary: "Change thresholds of the compact encodings",
-  complexity: "O(1)",
   parse,
   run({ keyspace }, limits, reply) {
     for (const [name, value] of limits) keyspace.limits.set(name, value);

@@ -1,7 +1,7 @@
 /**
  * FLUSHALL [ASYNC | SYNC]
  *
- * Reply: OK. Deletes all keys of all databases. Complexity: O(databases).
+ * Reply: OK. Deletes all keys of all databases.
  * https://redis.io/docs/latest/commands/flushall/
  * @module
  */
@@ -19,8 +19,10 @@ export const flushall = defineCommand<null>({
   tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
   group: "server",
   since: "1.0.0",
-  summary: "Remove all keys from all databases",
-  complexity: "O(N) where N is the total number of keys in all databases",
+  categories: ["keyspace", "dangerous"],
+  summary: "Empties every database",
+  complexity: "O(databases)",
+  arguments: "async?{async=^4.0.0|sync=^6.2.0}",
   parse: parseFlush,
   run({ keyspace }, _, reply) {
     for (let number = 0; number < keyspace.databaseCount; number++) keyspace.flush(number);

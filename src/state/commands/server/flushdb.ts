@@ -1,7 +1,7 @@
 /**
  * FLUSHDB [ASYNC | SYNC]
  *
- * Reply: OK. Deletes all keys of the database. Complexity: O(1).
+ * Reply: OK. Deletes all keys of the database.
  * https://redis.io/docs/latest/commands/flushdb/
  * @module
  */
@@ -19,8 +19,10 @@ export const flushdb = defineCommand<null>({
   tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
   group: "server",
   since: "1.0.0",
-  summary: "Remove all keys from the current database",
-  complexity: "O(N) where N is the number of keys in the selected database",
+  categories: ["keyspace", "dangerous"],
+  summary: "Empties this database",
+  complexity: "O(1)",
+  arguments: "async?{async=^4.0.0|sync=^6.2.0}",
   parse: parseFlush,
   run({ db, keyspace }, _, reply) {
     keyspace.flush(db.number);

@@ -67,9 +67,7 @@ export const movedKeys = defineCommand<Parsed>({
   frees: true,
   keys: { first: 0, last: 0, step: 0 },
   group: "server",
-  since: "7.0.0",
   summary: "Write keys of slots that move between groups",
-  complexity: "O(N) where N is the size of the keys",
   parse,
   preload({ keyspace }, { keys }, needs) {
     for (const { key } of keys) needs.deletes(keyspace.database(0), key);

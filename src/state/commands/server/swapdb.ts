@@ -2,7 +2,7 @@
  * SWAPDB index1 index2
  *
  * Reply: OK. Exchanges the contents of two databases, for all connections at once.
- * Complexity: O(1). https://redis.io/docs/latest/commands/swapdb/
+ * https://redis.io/docs/latest/commands/swapdb/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -24,9 +24,10 @@ export const swapdb = defineCommand<Parsed>({
   keys: { first: 0, last: 0, step: 0 },
   group: "server",
   since: "4.0.0",
-  summary: "Swaps two Redis databases",
-  complexity:
-    "O(N) where N is the count of clients watching or blocking on keys from both " + "databases.",
+  categories: ["keyspace", "dangerous"],
+  summary: "Exchanges the contents of two databases",
+  complexity: "O(1)",
+  arguments: "index1:integer index2:integer",
   parse(args) {
     const one = args.integer(0, "ERR invalid first DB index", -int32Max - 1, int32Max);
     const other = args.integer(1, "ERR invalid second DB index", -int32Max - 1, int32Max);

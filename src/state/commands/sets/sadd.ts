@@ -1,7 +1,7 @@
 /**
  * SADD key member [member ...]
  *
- * Reply: the number of new members. Complexity: O(members).
+ * Reply: the number of new members.
  * https://redis.io/docs/latest/commands/sadd/
  * @module
  */
@@ -17,10 +17,9 @@ export const sadd = defineCommand<Args>({
   keySpecs: [{ flags: "RW insert" }],
   group: "set",
   since: "1.0.0",
-  summary: "Add one or more members to a set",
-  complexity:
-    "O(1) for each element added, so O(N) to add N elements when the command is called with " +
-    "multiple arguments.",
+  summary: "Puts members into a set and counts the new ones",
+  complexity: "O(log N) per member",
+  arguments: "key@0 member*",
   parse: (args) => args,
   run({ db }, args, reply) {
     const key = args.bytes(0);

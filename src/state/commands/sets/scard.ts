@@ -1,7 +1,7 @@
 /**
  * SCARD key
  *
- * Reply: the number of members; 0 if the key is absent. Complexity: O(1).
+ * Reply: the number of members; 0 if the key is absent.
  * https://redis.io/docs/latest/commands/scard/
  * @module
  */
@@ -16,8 +16,9 @@ export const scard = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "set",
   since: "1.0.0",
-  summary: "Get the number of members in a set",
+  summary: "Counts the members of a set",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => reply.integer(db.set(key).length),
 });

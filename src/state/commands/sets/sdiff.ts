@@ -1,7 +1,7 @@
 /**
  * SDIFF key [key ...]
  *
- * Reply: the members of the first set that are in no other set. Complexity: O(members of all sets).
+ * Reply: the members of the first set that are in no other set.
  * https://redis.io/docs/latest/commands/sdiff/
  * @module
  */
@@ -19,8 +19,9 @@ export const sdiff = defineCommand<Buffer[]>({
   tips: ["nondeterministic_output_order"],
   group: "set",
   since: "1.0.0",
-  summary: "Subtract multiple sets",
-  complexity: "O(N) where N is the total number of elements in all given sets.",
+  summary: "Lists the members that only the first named set has",
+  complexity: "O(keys * log N) per member of the first set",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   run: (context, keys, reply) => writeResult(context, keys, difference, reply),
 });

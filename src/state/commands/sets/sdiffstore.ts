@@ -2,7 +2,7 @@
  * SDIFFSTORE destination key [key ...]
  *
  * Reply: the number of members of the first set that are in no other set. They replace the
- * destination. Complexity: O(members of all sets).
+ * destination.
  * https://redis.io/docs/latest/commands/sdiffstore/
  * @module
  */
@@ -29,8 +29,9 @@ export const sdiffstore = defineCommand<Storing>({
   changes: "copies",
   group: "set",
   since: "1.0.0",
-  summary: "Subtract multiple sets and store the resulting set in a key",
-  complexity: "O(N) where N is the total number of elements in all given sets.",
+  summary: "Writes the result of SDIFF to a key",
+  complexity: "O(keys * log N) per member of the first set",
+  arguments: "destination@0 key@1*",
   parse: parseStoring,
   preload: (context, call, needs) => preloadStoring(context, call, storing, needs),
   run: (context, call, reply) => storeResult(context, call, storing, reply),

@@ -1,7 +1,7 @@
 /**
  * SINTER key [key ...]
  *
- * Reply: the members that are in all sets. Complexity: O(members of the smallest set * keys).
+ * Reply: the members that are in all sets.
  * https://redis.io/docs/latest/commands/sinter/
  * @module
  */
@@ -19,9 +19,9 @@ export const sinter = defineCommand<Buffer[]>({
   tips: ["nondeterministic_output_order"],
   group: "set",
   since: "1.0.0",
-  summary: "Intersect multiple sets",
-  complexity:
-    "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.",
+  summary: "Lists the members that are in every named set",
+  complexity: "O(keys * log N) per member of the smallest set",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   run: (context, keys, reply) => writeResult(context, keys, intersection, reply),
 });

@@ -2,7 +2,6 @@
  * SINTERCARD numkeys key [key ...] [LIMIT limit]
  *
  * Reply: the number of members that are in all sets, at most `limit` (0: no limit).
- * Complexity: O(members of the smallest set * keys).
  * https://redis.io/docs/latest/commands/sintercard/
  * @module
  */
@@ -38,9 +37,9 @@ export const sintercard = defineCommand<Parsed>({
   keySpecs: [{ flags: "RO access", keys: { countAt: 1 } }],
   group: "set",
   since: "7.0.0",
-  summary: "Intersect multiple sets and return the cardinality of the result",
-  complexity:
-    "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.",
+  summary: "Counts the result of SINTER, up to a limit",
+  complexity: "O(keys * log N) per member of the smallest set",
+  arguments: "numkeys:integer key@0* limit:integer=?",
   parse,
   run({ db }, { keys, limit }, reply) {
     reply.integer(intersection(setsAt(db, keys), limit === 0 ? Infinity : limit).length);

@@ -2,7 +2,6 @@
  * SINTERSTORE destination key [key ...]
  *
  * Reply: the number of members that are in all sets. They replace the destination.
- * Complexity: O(members of the smallest set * keys).
  * https://redis.io/docs/latest/commands/sinterstore/
  * @module
  */
@@ -29,9 +28,9 @@ export const sinterstore = defineCommand<Storing>({
   changes: "copies",
   group: "set",
   since: "1.0.0",
-  summary: "Intersect multiple sets and store the resulting set in a key",
-  complexity:
-    "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.",
+  summary: "Writes the result of SINTER to a key",
+  complexity: "O(keys * log N) per member of the smallest set",
+  arguments: "destination@0 key@1*",
   parse: parseStoring,
   preload: (context, call, needs) => preloadStoring(context, call, storing, needs),
   run: (context, call, reply) => storeResult(context, call, storing, reply),

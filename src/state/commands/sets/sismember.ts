@@ -1,7 +1,7 @@
 /**
  * SISMEMBER key member
  *
- * Reply: 1 if the set contains the member, else 0. Complexity: O(1).
+ * Reply: 1 if the set contains the member, else 0.
  * https://redis.io/docs/latest/commands/sismember/
  * @module
  */
@@ -17,8 +17,9 @@ export const sismember = defineCommand<Args>({
   keySpecs: [{ flags: "RO" }],
   group: "set",
   since: "1.0.0",
-  summary: "Determine if a given value is a member of a set",
-  complexity: "O(1)",
+  summary: "Checks whether a set has a member",
+  complexity: "O(log N)",
+  arguments: "key@0 member",
   parse: (args) => args,
   run({ db }, args, reply) {
     reply.integer(db.set(args.bytes(0)).has(args.bytes(1)) ? 1 : 0);

@@ -1,7 +1,7 @@
 /**
  * SMEMBERS key
  *
- * Reply: all members. Complexity: O(members).
+ * Reply: all members.
  * https://redis.io/docs/latest/commands/smembers/
  * @module
  */
@@ -17,8 +17,9 @@ export const smembers = defineCommand<Buffer>({
   tips: ["nondeterministic_output_order"],
   group: "set",
   since: "1.0.0",
-  summary: "Get all the members in a set",
-  complexity: "O(N) where N is the set cardinality.",
+  summary: "Reads a whole set",
+  complexity: "O(N)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const set = db.set(key);

@@ -2,7 +2,7 @@
  * SMISMEMBER key member [member ...]
  *
  * Reply: an array with 1 for each member that the set contains, and 0 for each other.
- * Complexity: O(members). https://redis.io/docs/latest/commands/smismember/
+ * https://redis.io/docs/latest/commands/smismember/
  * @module
  */
 import type { Args } from "../args.ts";
@@ -16,8 +16,9 @@ export const smismember = defineCommand<Args>({
   keys: { first: 1, last: 1, step: 1 },
   group: "set",
   since: "6.2.0",
-  summary: "Returns the membership associated with the given elements for a set",
-  complexity: "O(N) where N is the number of elements being checked for membership",
+  summary: "Checks for each of several members whether a set has it",
+  complexity: "O(log N) per member",
+  arguments: "key@0 member*",
   parse: (args) => args,
   run({ db }, args, reply) {
     const set = db.set(args.bytes(0));

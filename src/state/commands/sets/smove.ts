@@ -1,7 +1,7 @@
 /**
  * SMOVE source destination member
  *
- * Reply: 1 if the member was moved, 0 if the source does not contain it. Complexity: O(1).
+ * Reply: 1 if the member was moved, 0 if the source does not contain it.
  * https://redis.io/docs/latest/commands/smove/
  * @module
  */
@@ -26,8 +26,9 @@ export const smove = defineCommand<Parsed>({
   ],
   group: "set",
   since: "1.0.0",
-  summary: "Move a member from one set to another",
-  complexity: "O(1)",
+  summary: "Transfers a member between two sets",
+  complexity: "O(log N)",
+  arguments: "source@0 destination@1 member",
   parse: (args) => ({ from: args.bytes(0), to: args.bytes(1), member: args.bytes(2) }),
   run({ db }, { from, to, member }, reply) {
     const source = db.set(from);

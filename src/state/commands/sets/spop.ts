@@ -2,7 +2,8 @@
  * SPOP key [count]
  *
  * Reply: a random member, or nil if the key is absent. With a count: a set of up to `count`
- * members. Removes them. Complexity: O(count). https://redis.io/docs/latest/commands/spop/
+ * members. Removes them.
+ * https://redis.io/docs/latest/commands/spop/
  * @module
  */
 import type { Reply } from "../../../resp/reply.ts";
@@ -58,9 +59,9 @@ export const spop = defineCommand<Parsed>({
   frees: true,
   group: "set",
   since: "1.0.0",
-  summary: "Remove and return one or multiple random members from a set",
-  complexity:
-    "Without the count argument O(1), otherwise O(N) where N is the value of the passed count.",
+  summary: "Takes members out of a set at random",
+  complexity: "O(log N) per member",
+  arguments: "key@0 count:integer^3.2.0?",
   parse,
   preload({ db, keyspace }, { key, count }, needs) {
     needs.read(db, key);

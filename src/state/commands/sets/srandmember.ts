@@ -3,7 +3,7 @@
  *
  * Reply: a random member, or nil if the key is absent. With a positive count: an array of different
  * members. With a negative one: an array of exactly -count members, with repetitions.
- * Complexity: O(count). https://redis.io/docs/latest/commands/srandmember/
+ * https://redis.io/docs/latest/commands/srandmember/
  * @module
  */
 import type { Args } from "../args.ts";
@@ -33,10 +33,9 @@ export const srandmember = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "set",
   since: "1.0.0",
-  summary: "Get one or multiple random members from a set",
-  complexity:
-    "Without the count argument O(1), otherwise O(N) where N is the absolute value of the " +
-    "passed count.",
+  summary: "Picks members of a set at random",
+  complexity: "O(log N) per member",
+  arguments: "key@0 count:integer^2.6.0?",
   parse,
   run({ keyspace, db }, { key, count }, reply) {
     const set = db.set(key);

@@ -2,7 +2,7 @@
  * SREM key member [member ...]
  *
  * Reply: the number of removed members. The key disappears with its last member.
- * Complexity: O(members). https://redis.io/docs/latest/commands/srem/
+ * https://redis.io/docs/latest/commands/srem/
  * @module
  */
 import type { Args } from "../args.ts";
@@ -18,8 +18,9 @@ export const srem = defineCommand<Args>({
   frees: true,
   group: "set",
   since: "1.0.0",
-  summary: "Remove one or more members from a set",
-  complexity: "O(N) where N is the number of members to be removed.",
+  summary: "Takes members out of a set",
+  complexity: "O(log N) per member",
+  arguments: "key@0 member*",
   parse: (args) => args,
   run({ db }, args, reply) {
     const key = args.bytes(0);

@@ -1,7 +1,7 @@
 /**
  * SUNION key [key ...]
  *
- * Reply: the members of all sets. Complexity: O(members of all sets).
+ * Reply: the members of all sets.
  * https://redis.io/docs/latest/commands/sunion/
  * @module
  */
@@ -19,8 +19,9 @@ export const sunion = defineCommand<Buffer[]>({
   tips: ["nondeterministic_output_order"],
   group: "set",
   since: "1.0.0",
-  summary: "Add multiple sets",
-  complexity: "O(N) where N is the total number of elements in all given sets.",
+  summary: "Lists the members that are in any named set",
+  complexity: "O(members of all sets)",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   run: (context, keys, reply) => writeResult(context, keys, union, reply),
 });

@@ -2,7 +2,7 @@
  * SUNIONSTORE destination key [key ...]
  *
  * Reply: the number of members of all sets. They replace the destination.
- * Complexity: O(members of all sets). https://redis.io/docs/latest/commands/sunionstore/
+ * https://redis.io/docs/latest/commands/sunionstore/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -28,8 +28,9 @@ export const sunionstore = defineCommand<Storing>({
   changes: "copies",
   group: "set",
   since: "1.0.0",
-  summary: "Add multiple sets and store the resulting set in a key",
-  complexity: "O(N) where N is the total number of elements in all given sets.",
+  summary: "Writes the result of SUNION to a key",
+  complexity: "O(log N) per member of all sets",
+  arguments: "destination@0 key@1*",
   parse: parseStoring,
   preload: (context, call, needs) => preloadStoring(context, call, storing, needs),
   run: (context, call, reply) => storeResult(context, call, storing, reply),

@@ -1,8 +1,8 @@
 /**
  * BZMPOP timeout numkeys key [key ...] MIN | MAX [COUNT count]
  *
- * ZMPOP that waits up to `timeout` seconds for a sorted set. Reply: as ZMPOP. Complexity:
- * O(K + M log N) for K keys and M members. https://redis.io/docs/latest/commands/bzmpop/
+ * ZMPOP that waits up to `timeout` seconds for a sorted set. Reply: as ZMPOP.
+ * https://redis.io/docs/latest/commands/bzmpop/
  * @module
  */
 import { type Blocking, defineBlocking, timeoutAt, timeoutMs } from "../blocking.ts";
@@ -18,10 +18,9 @@ export const bzmpop = defineBlocking<MultiPopCall & Blocking>({
   frees: true,
   group: "sorted-set",
   since: "7.0.0",
-  summary: "Remove and return members with scores in a sorted set or block until one is available",
-  complexity:
-    "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of " +
-    "elements in the sorted set, and M being the number of elements popped.",
+  summary: "Works like ZMPOP, but waits while all sorted sets are empty",
+  complexity: "O(keys), and O(log N) per member",
+  arguments: "timeout:double numkeys:integer key@0* where{min=|max=} count:integer=?",
   parse: (args) => ({ ...parseMultiPop(args, 1), timeoutMs: timeoutAt(args, 0) }),
   waits: {
     type: "zset",

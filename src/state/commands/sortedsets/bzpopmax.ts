@@ -3,7 +3,8 @@
  *
  * Removes the member with the highest score from the first sorted set that exists, or waits up to
  * `timeout` seconds for one. Reply: an array of key, member and score; a nil array after the
- * timeout. Complexity: O(log N). https://redis.io/docs/latest/commands/bzpopmax/
+ * timeout.
+ * https://redis.io/docs/latest/commands/bzpopmax/
  * @module
  */
 import { defineBlocking } from "../blocking.ts";
@@ -19,10 +20,9 @@ export const bzpopmax = defineBlocking<BlockingPop>({
   frees: true,
   group: "sorted-set",
   since: "5.0.0",
-  summary:
-    "Remove and return the member with the highest score from one or more sorted sets, " +
-    "or block until one is available",
-  complexity: "O(log(N)) with N being the number of elements in the sorted set.",
+  summary: "Takes the highest member of one of several sorted sets, or waits for one",
+  complexity: "O(keys + log N)",
+  arguments: "key@0* timeout:double",
   parse: parseBlockingPop,
   waits: waitsForMember("max"),
 });

@@ -2,7 +2,7 @@
  * ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]
  *
  * Reply: the number of new members; with CH of new and changed ones. With INCR the new score, or
- * nil if an option excluded the member. Complexity: O(log N) per member.
+ * nil if an option excluded the member.
  * https://redis.io/docs/latest/commands/zadd/
  * @module
  */
@@ -20,8 +20,11 @@ export const zadd = defineCommand<Addition>({
   keySpecs: [{ flags: "RW update" }],
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Add one or more members to a sorted set, or update its score if it already exists",
-  complexity: "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
+  summary: "Writes members with their scores to a sorted set",
+  complexity: "O(log N) per member",
+  arguments:
+    "key@0 condition^3.0.2?{nx=|xx=} comparison^6.2.0?{gt=|lt=} change=CH^3.0.2? " +
+    "increment=INCR^3.0.2? score_member*{score:double member}",
   parse: (args) => call.parse(args, false),
   run: ({ db }, addition, reply) => addition.run(db, reply),
 });

@@ -1,7 +1,7 @@
 /**
  * ZCARD key
  *
- * Reply: the number of members; 0 if the key is absent. Complexity: O(1).
+ * Reply: the number of members; 0 if the key is absent.
  * https://redis.io/docs/latest/commands/zcard/
  * @module
  */
@@ -16,8 +16,9 @@ export const zcard = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Get the number of members in a sorted set",
+  summary: "Counts the members of a sorted set",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => reply.integer(db.sortedSet(key).length),
 });

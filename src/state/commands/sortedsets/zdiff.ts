@@ -1,8 +1,8 @@
 /**
  * ZDIFF numkeys key [key ...] [WITHSCORES]
  *
- * Reply: the members of the first input that no other input has. Complexity: O(N K log N) for K
- * inputs, the first with N members. https://redis.io/docs/latest/commands/zdiff/
+ * Reply: the members of the first input that no other input has.
+ * https://redis.io/docs/latest/commands/zdiff/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -18,10 +18,9 @@ export const zdiff = defineCommand<InputCall>({
   keySpecs: [{ flags: "RO access", keys: { countAt: 1 } }],
   group: "sorted-set",
   since: "6.2.0",
-  summary: "Subtract multiple sorted sets",
-  complexity:
-    "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, " +
-    "N is the size of the first set, and K is the size of the result set.",
+  summary: "Lists the members that only the first input has",
+  complexity: "O(keys * log N) per member of the first input",
+  arguments: "numkeys:integer key@0* withscores=?",
   parse: (args) => parseInputs(args, 0, "zdiff"),
   run(context, call, reply) {
     const inputs = readInputs(context, call, { weights: false, withScores: true });

@@ -2,8 +2,8 @@
  * ZDIFFSTORE destination numkeys key [key ...]
  *
  * Stores the result of ZDIFF in the destination, in place of its old value. Reply: the number of
- * members. An empty result deletes the destination. Complexity: O(N K log N) for K inputs, the
- * first with N members. https://redis.io/docs/latest/commands/zdiffstore/
+ * members. An empty result deletes the destination.
+ * https://redis.io/docs/latest/commands/zdiffstore/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -24,10 +24,9 @@ export const zdiffstore = defineCommand<StoreCall>({
   ],
   group: "sorted-set",
   since: "6.2.0",
-  summary: "Subtract multiple sorted sets and store the resulting sorted set in a new key",
-  complexity:
-    "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, " +
-    "N is the size of the first set, and K is the size of the result set.",
+  summary: "Writes the result of ZDIFF to a key",
+  complexity: "O(keys * log N) per member of the first input",
+  arguments: "destination@0 numkeys:integer key@1*",
   parse: (args) => parseStore(args, "zdiffstore"),
   preload: preloadStore,
   run(context, call, reply) {

@@ -1,7 +1,7 @@
 /**
  * ZINCRBY key increment member
  *
- * Reply: the new score. An absent member counts as 0. Complexity: O(log N).
+ * Reply: the new score. An absent member counts as 0.
  * https://redis.io/docs/latest/commands/zincrby/
  * @module
  */
@@ -18,8 +18,9 @@ export const zincrby = defineCommand<Addition>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Increment the score of a member in a sorted set",
-  complexity: "O(log(N)) where N is the number of elements in the sorted set.",
+  summary: "Adds an amount to a member's score",
+  complexity: "O(log N)",
+  arguments: "key@0 increment:integer member",
   parse: (args) => call.parse(args, true),
   run: ({ db }, addition, reply) => addition.run(db, reply),
 });

@@ -3,7 +3,7 @@
  *   [AGGREGATE SUM | MIN | MAX] [WITHSCORES]
  *
  * Reply: the members that all inputs have. The scores of a member are multiplied by the weights and
- * aggregated. Complexity: O(N K log N) for K inputs, the smallest with N members.
+ * aggregated.
  * https://redis.io/docs/latest/commands/zinter/
  * @module
  */
@@ -20,11 +20,10 @@ export const zinter = defineCommand<InputCall>({
   keySpecs: [{ flags: "RO access", keys: { countAt: 1 } }],
   group: "sorted-set",
   since: "6.2.0",
-  summary: "Intersect multiple sorted sets",
-  complexity:
-    "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the " +
-    "number of input sorted sets and M being the number of elements in the resulting sorted " +
-    "set.",
+  summary: "Lists the members of every input, with combined scores",
+  complexity: "O(keys * log N) per member of the smallest input",
+  arguments:
+    "numkeys:integer key@0* weight:integer=WEIGHTS?* aggregate=?{sum=|min=|max=} withscores=?",
   parse: (args) => parseInputs(args, 0, "zinter"),
   run(context, call, reply) {
     const inputs = readInputs(context, call, { weights: true, withScores: true });

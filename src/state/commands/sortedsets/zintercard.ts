@@ -1,8 +1,7 @@
 /**
  * ZINTERCARD numkeys key [key ...] [LIMIT limit]
  *
- * Reply: the number of members that all inputs have, at most limit; 0 means no limit. Complexity:
- * O(N K log N) for K inputs, the smallest with N members.
+ * Reply: the number of members that all inputs have, at most limit; 0 means no limit.
  * https://redis.io/docs/latest/commands/zintercard/
  * @module
  */
@@ -34,10 +33,9 @@ export const zintercard = defineCommand<InputCall>({
   keySpecs: [{ flags: "RO access", keys: { countAt: 1 } }],
   group: "sorted-set",
   since: "7.0.0",
-  summary: "Intersect multiple sorted sets and return the cardinality of the result",
-  complexity:
-    "O(N*K) worst case with N being the smallest input sorted set, K being the number of " +
-    "input sorted sets.",
+  summary: "Counts the result of ZINTER, up to a limit",
+  complexity: "O(keys * log N) per member of the smallest input",
+  arguments: "numkeys:integer key@0* limit:integer=?",
   parse: (args) => parseInputs(args, 0, "zintercard"),
   run(context, { keys, args, optionsAt }, reply) {
     const elements = openInputs(context, keys);

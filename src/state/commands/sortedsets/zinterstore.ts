@@ -3,8 +3,8 @@
  *   [AGGREGATE SUM | MIN | MAX]
  *
  * Stores the result of ZINTER in the destination, in place of its old value. Reply: the number of
- * members. An empty result deletes the destination. Complexity: O(N K log N) for K inputs, the
- * smallest with N members. https://redis.io/docs/latest/commands/zinterstore/
+ * members. An empty result deletes the destination.
+ * https://redis.io/docs/latest/commands/zinterstore/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -25,11 +25,10 @@ export const zinterstore = defineCommand<StoreCall>({
   ],
   group: "sorted-set",
   since: "2.0.0",
-  summary: "Intersect multiple sorted sets and store the resulting sorted set in a new key",
-  complexity:
-    "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the " +
-    "number of input sorted sets and M being the number of elements in the resulting sorted " +
-    "set.",
+  summary: "Writes the result of ZINTER to a key",
+  complexity: "O(keys * log N) per member of the smallest input",
+  arguments:
+    "destination@0 numkeys:integer key@1* weight:integer=WEIGHTS?* aggregate=?{sum=|min=|max=}",
   parse: (args) => parseStore(args, "zinterstore"),
   preload: preloadStore,
   run(context, call, reply) {

@@ -2,7 +2,7 @@
  * ZLEXCOUNT key min max
  *
  * Reply: the number of members from min to max, if all scores are equal. Each end is `[member`,
- * `(member` (excluded), `-` or `+`. Complexity: O(log N).
+ * `(member` (excluded), `-` or `+`.
  * https://redis.io/docs/latest/commands/zlexcount/
  * @module
  */
@@ -17,8 +17,9 @@ export const zlexcount = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "2.8.9",
-  summary: "Count the number of members in a sorted set between a given lexicographical range",
-  complexity: "O(log(N)) with N being the number of elements in the sorted set.",
+  summary: "Counts the members between two names",
+  complexity: "O(log N)",
+  arguments: "key@0 min max",
   parse: (args) => parseRange(args, 0, { by: "member", reverse: false }),
   run: ({ db }, range, reply) => reply.integer(countRange(db, range)),
 });

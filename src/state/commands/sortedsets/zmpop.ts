@@ -2,8 +2,8 @@
  * ZMPOP numkeys key [key ...] MIN | MAX [COUNT count]
  *
  * Removes members with the lowest or highest scores from the first key that exists. Reply: the key
- * and an array of members with scores, or nil if no key exists. Complexity: O(K + M log N) for K
- * keys and M members. https://redis.io/docs/latest/commands/zmpop/
+ * and an array of members with scores, or nil if no key exists.
+ * https://redis.io/docs/latest/commands/zmpop/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -19,10 +19,9 @@ export const zmpop = defineCommand<MultiPopCall>({
   frees: true,
   group: "sorted-set",
   since: "7.0.0",
-  summary: "Remove and return members with scores in a sorted set",
-  complexity:
-    "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of " +
-    "elements in the sorted set, and M being the number of elements popped.",
+  summary: "Takes members from the first of several sorted sets that has any",
+  complexity: "O(keys), and O(log N) per member",
+  arguments: "numkeys:integer key@0* where{min=|max=} count:integer=?",
   parse: (args) => parseMultiPop(args, 0),
   preload({ db }, { keys }, needs) {
     for (const key of keys) needs.read(db, key);

@@ -1,8 +1,8 @@
 /**
  * ZMSCORE key member [member ...]
  *
- * Reply: an array with the score of each member, or nil if there is no such member. Complexity:
- * O(log N) per member. https://redis.io/docs/latest/commands/zmscore/
+ * Reply: an array with the score of each member, or nil if there is no such member.
+ * https://redis.io/docs/latest/commands/zmscore/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,8 +16,9 @@ export const zmscore = defineCommand<KeyAndMembers>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "6.2.0",
-  summary: "Get the score associated with the given members in a sorted set",
-  complexity: "O(N) where N is the number of members being requested.",
+  summary: "Reads the scores of several members",
+  complexity: "O(log N) per member",
+  arguments: "key@0 member*",
   parse: keyAndMembers,
   run({ db }, { key, members }, reply) {
     const elements = db.sortedSet(key);

@@ -2,8 +2,8 @@
  * ZPOPMAX key [count]
  *
  * Removes the members with the highest scores; without count, one member. Reply: an array of
- * members and scores; with count and RESP3, an array for each member. Complexity: O(log N) per
- * member. https://redis.io/docs/latest/commands/zpopmax/
+ * members and scores; with count and RESP3, an array for each member.
+ * https://redis.io/docs/latest/commands/zpopmax/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -19,10 +19,9 @@ export const zpopmax = defineCommand<PopCall>({
   frees: true,
   group: "sorted-set",
   since: "5.0.0",
-  summary: "Remove and return members with the highest scores in a sorted set",
-  complexity:
-    "O(log(N)*M) with N being the number of elements in the sorted set, and M being the " +
-    "number of elements popped.",
+  summary: "Takes members from the high end of a sorted set",
+  complexity: "O(log N) per member",
+  arguments: "key@0 count:integer?",
   parse: parsePop,
   run: ({ db }, call, reply) => pop(db, call, "max", reply),
 });

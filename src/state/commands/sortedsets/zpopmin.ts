@@ -2,7 +2,7 @@
  * ZPOPMIN key [count]
  *
  * Removes the members with the lowest scores; without count, one member. Reply: an array of members
- * and scores; with count and RESP3, an array for each member. Complexity: O(log N) per member.
+ * and scores; with count and RESP3, an array for each member.
  * https://redis.io/docs/latest/commands/zpopmin/
  * @module
  */
@@ -19,10 +19,9 @@ export const zpopmin = defineCommand<PopCall>({
   frees: true,
   group: "sorted-set",
   since: "5.0.0",
-  summary: "Remove and return members with the lowest scores in a sorted set",
-  complexity:
-    "O(log(N)*M) with N being the number of elements in the sorted set, and M being the " +
-    "number of elements popped.",
+  summary: "Takes members from the low end of a sorted set",
+  complexity: "O(log N) per member",
+  arguments: "key@0 count:integer?",
   parse: parsePop,
   run: ({ db }, call, reply) => pop(db, call, "min", reply),
 });

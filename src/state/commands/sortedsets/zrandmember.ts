@@ -2,8 +2,8 @@
  * ZRANDMEMBER key [count [WITHSCORES]]
  *
  * Reply: a random member, or nil if the key is absent. With a positive count: an array of different
- * members. With a negative one: an array of exactly -count members, with repetitions. Complexity:
- * O(count log N). https://redis.io/docs/latest/commands/zrandmember/
+ * members. With a negative one: an array of exactly -count members, with repetitions.
+ * https://redis.io/docs/latest/commands/zrandmember/
  * @module
  */
 import type { Args } from "../args.ts";
@@ -37,8 +37,9 @@ export const zrandmember = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "sorted-set",
   since: "6.2.0",
-  summary: "Get one or multiple random elements from a sorted set",
-  complexity: "O(N) where N is the number of elements returned",
+  summary: "Picks members of a sorted set at random",
+  complexity: "O(log N) per member",
+  arguments: "key@0 options?{count:integer withscores=?}",
   parse,
   run({ keyspace, db }, { key, count, withScores }, reply) {
     const elements = db.sortedSet(key);

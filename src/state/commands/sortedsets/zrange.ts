@@ -3,7 +3,7 @@
  *
  * Reply: the members from start to stop in ascending order; with REV in descending order. The ends
  * are positions, which count from the end if they are negative. With BYSCORE and BYLEX they are
- * those of ZRANGEBYSCORE and ZRANGEBYLEX. Complexity: O(log N + M) for M members.
+ * those of ZRANGEBYSCORE and ZRANGEBYLEX.
  * https://redis.io/docs/latest/commands/zrange/
  * @module
  */
@@ -20,10 +20,11 @@ export const zrange = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Return a range of members in a sorted set",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements returned.",
+  summary: "Reads the members between two positions, scores or names",
+  complexity: "O(log N + members of the reply)",
+  arguments:
+    "key@0 start stop sortby^6.2.0?{byscore=|bylex=} rev=^6.2.0? " +
+    "offset_count=LIMIT^6.2.0?{offset:integer count:integer} withscores=?",
   parse: (args) => parseRange(args, 0, implied),
   run: ({ db }, range, reply) => replyWithRange(db, range, reply),
 });

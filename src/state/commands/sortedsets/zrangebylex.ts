@@ -2,7 +2,7 @@
  * ZRANGEBYLEX key min max [LIMIT offset count]
  *
  * Reply: the members from min to max in ascending order, if all scores are equal. Each end is
- * `[member`, `(member` (excluded), `-` or `+`. Complexity: O(log N + M) for M members.
+ * `[member`, `(member` (excluded), `-` or `+`.
  * https://redis.io/docs/latest/commands/zrangebylex/
  * @module
  */
@@ -19,11 +19,10 @@ export const zrangebylex = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "2.8.9",
-  summary: "Return a range of members in a sorted set, by lexicographical range",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements being returned. If M is constant (e.g. always asking for the first 10 elements " +
-    "with LIMIT), you can consider it O(log(N)).",
+  summary: "Reads the members between two names, lowest first",
+  complexity: "O(log N + members of the reply)",
+  arguments: "key@0 min max offset_count=LIMIT?{offset:integer count:integer}",
+  deprecated: { since: "6.2.0", use: "ZRANGE" },
   parse: (args) => parseRange(args, 0, implied),
   run: ({ db }, range, reply) => replyWithRange(db, range, reply),
 });

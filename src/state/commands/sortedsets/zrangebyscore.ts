@@ -2,7 +2,7 @@
  * ZRANGEBYSCORE key min max [WITHSCORES] [LIMIT offset count]
  *
  * Reply: the members with a score from min to max in ascending order. A parenthesis before a score
- * excludes it. Complexity: O(log N + M) for M members.
+ * excludes it.
  * https://redis.io/docs/latest/commands/zrangebyscore/
  * @module
  */
@@ -19,11 +19,12 @@ export const zrangebyscore = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "1.0.5",
-  summary: "Return a range of members in a sorted set, by score",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements being returned. If M is constant (e.g. always asking for the first 10 elements " +
-    "with LIMIT), you can consider it O(log(N)).",
+  summary: "Reads the members between two scores, lowest first",
+  complexity: "O(log N + members of the reply)",
+  arguments:
+    "key@0 min:double max:double withscores=^2.0.0? offset_count=LIMIT?{offset:integer " +
+    "count:integer}",
+  deprecated: { since: "6.2.0", use: "ZRANGE" },
   parse: (args) => parseRange(args, 0, implied),
   run: ({ db }, range, reply) => replyWithRange(db, range, reply),
 });

@@ -2,7 +2,7 @@
  * ZRANGESTORE destination source start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count]
  *
  * Stores the result of ZRANGE in the destination, in place of its old value. Reply: the number of
- * members. An empty result deletes the destination. Complexity: O(log N + M log M) for M members.
+ * members. An empty result deletes the destination.
  * https://redis.io/docs/latest/commands/zrangestore/
  * @module
  */
@@ -30,10 +30,11 @@ export const zrangestore = defineCommand<Parsed>({
   ],
   group: "sorted-set",
   since: "6.2.0",
-  summary: "Store a range of members from sorted set into another key",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements stored into the destination key.",
+  summary: "Writes the result of ZRANGE to a key",
+  complexity: "O(log N) per stored member",
+  arguments:
+    "dst@0 src@1 min max sortby?{byscore=|bylex=} rev=? offset_count=LIMIT?{offset:integer " +
+    "count:integer}",
   parse: (args) => ({
     target: args.bytes(0),
     range: parseRange(args, 1, { by: null, reverse: null }, true),

@@ -2,7 +2,8 @@
  * ZRANK key member
  *
  * Reply: the position of the member, from 0 for the lowest score, or nil if there is no such
- * member. Complexity: O(log N). https://redis.io/docs/latest/commands/zrank/
+ * member.
+ * https://redis.io/docs/latest/commands/zrank/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,8 +17,9 @@ export const zrank = defineCommand<KeyAndMember>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "2.0.0",
-  summary: "Determine the index of a member in a sorted set",
-  complexity: "O(log(N))",
+  summary: "Finds a member's position, counted from the lowest score",
+  complexity: "O(log N)",
+  arguments: "key@0 member",
   parse: keyAndMember,
   run({ db }, { key, member }, reply) {
     const rank = db.sortedSet(key).rank(member);

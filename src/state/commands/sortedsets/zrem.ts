@@ -1,7 +1,7 @@
 /**
  * ZREM key member [member ...]
  *
- * Reply: the number of removed members. Complexity: O(log N) per member.
+ * Reply: the number of removed members.
  * https://redis.io/docs/latest/commands/zrem/
  * @module
  */
@@ -18,10 +18,9 @@ export const zrem = defineCommand<KeyAndMembers>({
   frees: true,
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Remove one or more members from a sorted set",
-  complexity:
-    "O(M*log(N)) with N being the number of elements in the sorted set and M the number of " +
-    "elements to be removed.",
+  summary: "Takes members out of a sorted set",
+  complexity: "O(log N) per member",
+  arguments: "key@0 member*",
   parse: keyAndMembers,
   run({ db }, { key, members }, reply) {
     const elements = db.sortedSet(key);

@@ -2,7 +2,7 @@
  * ZREMRANGEBYLEX key min max
  *
  * Removes the members from min to max, if all scores are equal. Each end is `[member`, `(member`
- * (excluded), `-` or `+`. Reply: their number. Complexity: O(log N + M) for M members.
+ * (excluded), `-` or `+`. Reply: their number.
  * https://redis.io/docs/latest/commands/zremrangebylex/
  * @module
  */
@@ -20,10 +20,9 @@ export const zremrangebylex = defineCommand<Range>({
   frees: true,
   group: "sorted-set",
   since: "2.8.9",
-  summary: "Remove all members in a sorted set between the given lexicographical range",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements removed by the operation.",
+  summary: "Deletes the members between two names",
+  complexity: "O(log N) per removed member",
+  arguments: "key@0 min max",
   parse: (args) => parseRange(args, 0, { by: "member", reverse: false }),
   run: ({ db }, range, reply) => removeRange(db, range, "zremrangebylex", reply),
 });

@@ -1,8 +1,8 @@
 /**
  * ZREMRANGEBYRANK key start stop
  *
- * Removes the members from position start to stop. Reply: their number. Complexity: O(log N + M)
- * for M members. https://redis.io/docs/latest/commands/zremrangebyrank/
+ * Removes the members from position start to stop. Reply: their number.
+ * https://redis.io/docs/latest/commands/zremrangebyrank/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -19,10 +19,9 @@ export const zremrangebyrank = defineCommand<Range>({
   frees: true,
   group: "sorted-set",
   since: "2.0.0",
-  summary: "Remove all members in a sorted set within the given indexes",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements removed by the operation.",
+  summary: "Deletes the members between two positions",
+  complexity: "O(log N) per removed member",
+  arguments: "key@0 start:integer stop:integer",
   parse: (args) => parseRange(args, 0, { by: "rank", reverse: false }),
   run: ({ db }, range, reply) => removeRange(db, range, "zremrangebyrank", reply),
 });

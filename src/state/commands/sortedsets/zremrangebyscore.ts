@@ -2,7 +2,7 @@
  * ZREMRANGEBYSCORE key min max
  *
  * Removes the members with a score from min to max. A parenthesis before a score excludes it.
- * Reply: their number. Complexity: O(log N + M) for M members.
+ * Reply: their number.
  * https://redis.io/docs/latest/commands/zremrangebyscore/
  * @module
  */
@@ -20,10 +20,9 @@ export const zremrangebyscore = defineCommand<Range>({
   frees: true,
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Remove all members in a sorted set within the given scores",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements removed by the operation.",
+  summary: "Deletes the members between two scores",
+  complexity: "O(log N) per removed member",
+  arguments: "key@0 min:double max:double",
   parse: (args) => parseRange(args, 0, { by: "score", reverse: false }),
   run: ({ db }, range, reply) => removeRange(db, range, "zremrangebyscore", reply),
 });

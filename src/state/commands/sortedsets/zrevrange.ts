@@ -1,8 +1,8 @@
 /**
  * ZREVRANGE key start stop [WITHSCORES]
  *
- * Reply: the members from position start to stop in descending order. Complexity: O(log N + M) for
- * M members. https://redis.io/docs/latest/commands/zrevrange/
+ * Reply: the members from position start to stop in descending order.
+ * https://redis.io/docs/latest/commands/zrevrange/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -18,12 +18,10 @@ export const zrevrange = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "1.2.0",
-  summary:
-    "Return a range of members in a sorted set, by index, with scores ordered from high to " +
-    "low",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements returned.",
+  summary: "Reads the members between two positions, highest first",
+  complexity: "O(log N + members of the reply)",
+  arguments: "key@0 start:integer stop:integer withscores=?",
+  deprecated: { since: "6.2.0", use: "ZRANGE" },
   parse: (args) => parseRange(args, 0, implied),
   run: ({ db }, range, reply) => replyWithRange(db, range, reply),
 });

@@ -2,7 +2,7 @@
  * ZREVRANGEBYSCORE key max min [WITHSCORES] [LIMIT offset count]
  *
  * Reply: the members with a score from min to max in descending order. A parenthesis before a score
- * excludes it. Complexity: O(log N + M) for M members.
+ * excludes it.
  * https://redis.io/docs/latest/commands/zrevrangebyscore/
  * @module
  */
@@ -19,13 +19,11 @@ export const zrevrangebyscore = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "2.2.0",
-  summary:
-    "Return a range of members in a sorted set, by score, with scores ordered from high to " +
-    "low",
-  complexity:
-    "O(log(N)+M) with N being the number of elements in the sorted set and M the number of " +
-    "elements being returned. If M is constant (e.g. always asking for the first 10 elements " +
-    "with LIMIT), you can consider it O(log(N)).",
+  summary: "Reads the members between two scores, highest first",
+  complexity: "O(log N + members of the reply)",
+  arguments:
+    "key@0 max:double min:double withscores=? offset_count=LIMIT?{offset:integer count:integer}",
+  deprecated: { since: "6.2.0", use: "ZRANGE" },
   parse: (args) => parseRange(args, 0, implied),
   run: ({ db }, range, reply) => replyWithRange(db, range, reply),
 });

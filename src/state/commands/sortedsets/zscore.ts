@@ -1,7 +1,7 @@
 /**
  * ZSCORE key member
  *
- * Reply: the score, or nil if there is no such member. Complexity: O(log N).
+ * Reply: the score, or nil if there is no such member.
  * https://redis.io/docs/latest/commands/zscore/
  * @module
  */
@@ -16,8 +16,9 @@ export const zscore = defineCommand<KeyAndMember>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Get the score associated with the given member in a sorted set",
-  complexity: "O(1)",
+  summary: "Reads the score of one member",
+  complexity: "O(log N)",
+  arguments: "key@0 member",
   parse: keyAndMember,
   run({ db }, { key, member }, reply) {
     const score = db.sortedSet(key).score(member);

@@ -3,7 +3,7 @@
  *   [AGGREGATE SUM | MIN | MAX] [WITHSCORES]
  *
  * Reply: the members of all inputs. The scores of a member are multiplied by the weights and
- * aggregated. Complexity: O(N log N) for N members in all inputs.
+ * aggregated.
  * https://redis.io/docs/latest/commands/zunion/
  * @module
  */
@@ -20,10 +20,10 @@ export const zunion = defineCommand<InputCall>({
   keySpecs: [{ flags: "RO access", keys: { countAt: 1 } }],
   group: "sorted-set",
   since: "6.2.0",
-  summary: "Add multiple sorted sets",
-  complexity:
-    "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M " +
-    "being the number of elements in the resulting sorted set.",
+  summary: "Lists the members of any input, with combined scores",
+  complexity: "O(log N) per member of all inputs",
+  arguments:
+    "numkeys:integer key@0* weight:integer=WEIGHTS?* aggregate=?{sum=|min=|max=} withscores=?",
   parse: (args) => parseInputs(args, 0, "zunion"),
   run(context, call, reply) {
     const inputs = readInputs(context, call, { weights: true, withScores: true });

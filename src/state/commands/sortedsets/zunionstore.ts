@@ -3,8 +3,8 @@
  *   [AGGREGATE SUM | MIN | MAX]
  *
  * Stores the result of ZUNION in the destination, in place of its old value. Reply: the number of
- * members. An empty result deletes the destination. Complexity: O(N log N) for N members in all
- * inputs. https://redis.io/docs/latest/commands/zunionstore/
+ * members. An empty result deletes the destination.
+ * https://redis.io/docs/latest/commands/zunionstore/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -25,10 +25,10 @@ export const zunionstore = defineCommand<StoreCall>({
   ],
   group: "sorted-set",
   since: "2.0.0",
-  summary: "Add multiple sorted sets and store the resulting sorted set in a new key",
-  complexity:
-    "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, and M " +
-    "being the number of elements in the resulting sorted set.",
+  summary: "Writes the result of ZUNION to a key",
+  complexity: "O(log N) per member of all inputs",
+  arguments:
+    "destination@0 numkeys:integer key@1* weight:integer=WEIGHTS?* aggregate=?{sum=|min=|max=}",
   parse: (args) => parseStore(args, "zunionstore"),
   preload: preloadStore,
   run(context, call, reply) {

@@ -1,7 +1,7 @@
 /**
  * XACK key group id [id ...]
  *
- * Reply: the number of entries that were pending. Complexity: O(log N) per id.
+ * Reply: the number of entries that were pending.
  * https://redis.io/docs/latest/commands/xack/
  * @module
  */
@@ -21,11 +21,9 @@ export const xack = defineCommand<Args>({
   frees: true,
   group: "stream",
   since: "5.0.0",
-  summary:
-    "Marks a pending message as correctly processed, effectively removing it from the pending " +
-    "entries list of the consumer group. Return value of the command is the number of messages " +
-    "successfully acknowledged, that is, the IDs we were actually able to resolve in the PEL.",
-  complexity: "O(1) for each message ID processed.",
+  summary: "Confirms delivered entries, so that they are no longer pending",
+  complexity: "O(log N) per id",
+  arguments: "key@0 group id*",
   // Redis checks the ids only if the group exists.
   parse: (args) => args,
   run({ db, keyspace }, args, reply) {

@@ -2,8 +2,7 @@
  * XADD key [NOMKSTREAM] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] * | id field value
  * [field value ...]
  *
- * Reply: the id of the new entry; nil if the key is absent and NOMKSTREAM is given. Complexity:
- * O(log N), and O(M) for M entries that are trimmed.
+ * Reply: the id of the new entry; nil if the key is absent and NOMKSTREAM is given.
  * https://redis.io/docs/latest/commands/xadd/
  * @module
  */
@@ -107,15 +106,17 @@ export const xadd = defineCommand<Parsed>({
   keySpecs: [
     {
       flags: "RW update",
-      notes: "UPDATE instead of INSERT because of the optional trimming feature",
     },
   ],
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "5.0.0",
-  summary: "Appends a new entry to a stream",
-  complexity:
-    "O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted.",
+  summary: "Writes an entry at the end of a stream, and can trim the stream",
+  complexity: "O(log N + trimmed entries)",
+  arguments:
+    "key@0 nomkstream=^6.2.0? trim?{strategy{maxlen=|minid=^6.2.0} operator?{equal='='|" +
+    "approximately='~'} threshold count:integer=LIMIT^6.2.0?} id_or_auto{auto_id='*'|id} " +
+    "field_value*{field value}",
   parse,
   run: ({ db }, parsed, reply) => run(db, parsed, reply),
 });

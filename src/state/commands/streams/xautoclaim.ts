@@ -3,7 +3,7 @@
  *
  * Gives pending entries from `start` on to another consumer. Reply: the id at which the next call
  * continues (0-0 at the end), the entries or their ids, and the ids of deleted entries, which are
- * not pending any more. Complexity: O(log N) per entry.
+ * not pending any more.
  * https://redis.io/docs/latest/commands/xautoclaim/
  * @module
  */
@@ -87,10 +87,9 @@ export const xautoclaim = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "6.2.0",
-  summary:
-    "Changes (or acquires) ownership of messages in a consumer group, as if the messages were " +
-    "delivered to the specified consumer.",
-  complexity: "O(1) if COUNT is small.",
+  summary: "Finds idle pending entries and hands them to another consumer",
+  complexity: "O(log N) per entry",
+  arguments: "key@0 group consumer min-idle-time start count:integer=? justid=?",
   parse,
   run: ({ db, keyspace }, parsed, reply) => {
     countingHits(keyspace, () => db.exists(parsed.key));

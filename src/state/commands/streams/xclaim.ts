@@ -3,7 +3,7 @@
  * [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]
  *
  * Gives pending entries to another consumer. Reply: an array of the entries, or of their ids.
- * Complexity: O(log N) per id. https://redis.io/docs/latest/commands/xclaim/
+ * https://redis.io/docs/latest/commands/xclaim/
  * @module
  */
 
@@ -99,10 +99,12 @@ export const xclaim = defineCommand<Args>({
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "5.0.0",
-  summary:
-    "Changes (or acquires) ownership of a message in a consumer group, as if the message was " +
-    "delivered to the specified consumer.",
-  complexity: "O(log N) with N being the number of messages in the PEL of the consumer group.",
+  summary: "Hands the named pending entries to another consumer",
+  complexity: "O(log N) per id",
+  arguments:
+    "key@0 group consumer min-idle-time id* ms:integer=IDLE? " +
+    "unix-time-milliseconds:unix-time=TIME? count:integer=RETRYCOUNT? force=? justid=? " +
+    "id:string=LASTID?",
   // Redis looks up the group before it reads the other arguments.
   parse: (args) => args,
   run: ({ db, keyspace }, args, reply) => {

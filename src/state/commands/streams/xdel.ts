@@ -1,8 +1,8 @@
 /**
  * XDEL key id [id ...]
  *
- * Reply: the number of deleted entries. The key remains without entries. Complexity: O(log N) per
- * id. https://redis.io/docs/latest/commands/xdel/
+ * Reply: the number of deleted entries. The key remains without entries.
+ * https://redis.io/docs/latest/commands/xdel/
  * @module
  */
 import { openStream } from "../../keyspace/streams/stream.ts";
@@ -20,11 +20,9 @@ export const xdel = defineCommand<Args>({
   frees: true,
   group: "stream",
   since: "5.0.0",
-  summary:
-    "Removes the specified entries from the stream. Returns the number of items actually " +
-    "deleted, that may be different from the number of IDs passed in case certain IDs do not " +
-    "exist.",
-  complexity: "O(1) for each single item to delete in the stream, regardless of the stream size.",
+  summary: "Deletes entries of a stream by their ids",
+  complexity: "O(log N) per id",
+  arguments: "key@0 id*",
   // Redis checks the ids only if the key exists.
   parse: (args) => args,
   run({ db }, args, reply) {

@@ -5,25 +5,17 @@
  * https://redis.io/docs/latest/commands/xinfo/
  * @module
  */
-import { defineContainer, defineHelp } from "../container.ts";
+import { defineContainer } from "../container.ts";
 import { consumers } from "./info/consumers.ts";
 import { groups } from "./info/groups.ts";
 import { stream } from "./info/stream.ts";
 
-const container = { name: "xinfo", group: "stream", since: "5.0.0" };
-
-const help = defineHelp(container, [
-  "CONSUMERS <key> <groupname>",
-  "    Show consumers of <groupname>.",
-  "GROUPS <key>",
-  "    Show the stream consumer groups.",
-  "STREAM <key> [FULL [COUNT <count>]",
-  "    Show information about the stream.",
-]);
-
-export const xinfo = defineContainer(container, "A container for stream introspection commands", [
-  consumers,
-  groups,
-  help,
-  stream,
-]);
+export const xinfo = defineContainer(
+  {
+    name: "xinfo",
+    group: "stream",
+    since: "5.0.0",
+    summary: "Shows the state of a stream and its groups",
+  },
+  [consumers, groups, stream],
+);

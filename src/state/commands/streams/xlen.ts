@@ -1,7 +1,7 @@
 /**
  * XLEN key
  *
- * Reply: the number of entries; 0 if the key is absent. Complexity: O(1).
+ * Reply: the number of entries; 0 if the key is absent.
  * https://redis.io/docs/latest/commands/xlen/
  * @module
  */
@@ -17,8 +17,9 @@ export const xlen = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "stream",
   since: "5.0.0",
-  summary: "Return the number of entries in a stream",
+  summary: "Counts the entries of a stream",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => reply.integer(openStream(db.stream(key))?.length ?? 0),
 });

@@ -3,7 +3,6 @@
  *
  * Reply: number, lowest and highest id of the group's pending entries, and their number for each
  * consumer. With a range: id, consumer, idle time and number of deliveries for each entry.
- * Complexity: O(log N + M) for M entries that are examined.
  * https://redis.io/docs/latest/commands/xpending/
  * @module
  */
@@ -114,15 +113,10 @@ export const xpending = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "5.0.0",
-  summary:
-    "Return information and entries from a stream consumer group pending entries list, that are " +
-    "messages fetched but never acknowledged.",
-  complexity:
-    "O(N) with N being the number of elements returned, so asking for a small fixed number of " +
-    "entries per call is O(1). O(M), where M is the total number of entries scanned when used " +
-    "with the IDLE filter. When the command returns just the summary and the list of consumers " +
-    "is small, it runs in O(1) time; otherwise, an additional O(N) time for iterating every " +
-    "consumer.",
+  summary: "Shows the delivered entries that a group has not confirmed",
+  complexity: "O(log N + examined entries)",
+  arguments:
+    "key@0 group filters?{min-idle-time:integer=IDLE^6.2.0? start end count:integer consumer?}",
   parse,
   run({ db }, { key, group: name, rows }, reply) {
     const group = groupOrError(db, key, name);

@@ -1,7 +1,7 @@
 /**
  * XRANGE key start end [COUNT count]
  *
- * Reply: an array of the entries with ids from `start` to `end`. Complexity: O(log N + count).
+ * Reply: an array of the entries with ids from `start` to `end`.
  * https://redis.io/docs/latest/commands/xrange/
  * @module
  */
@@ -16,10 +16,9 @@ export const xrange = defineCommand<RangeCall>({
   keys: { first: 1, last: 1, step: 1 },
   group: "stream",
   since: "5.0.0",
-  summary: "Return a range of elements in a stream, with IDs matching the specified IDs interval",
-  complexity:
-    "O(N) with N being the number of elements being returned. If N is constant (e.g. always " +
-    "asking for the first 10 elements with COUNT), you can consider it O(1).",
+  summary: "Reads the entries between two ids, oldest first",
+  complexity: "O(log N + entries of the reply)",
+  arguments: "key@0 start end count:integer=?",
   parse: (args) => parseRange(args, false),
   run: ({ db }, call, reply) => replyWithRange(db, call, reply),
 });

@@ -2,7 +2,7 @@
  * XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]
  *
  * Reply: each key that has entries with higher ids, with `count` of them; a nil array if there is
- * none. `$` stands for the highest id so far. Complexity: O(log N + M) per key for M entries.
+ * none. `$` stands for the highest id so far.
  * https://redis.io/docs/latest/commands/xread/
  * @module
  */
@@ -68,14 +68,9 @@ const parts = {
   keySpecs: [{ flags: "RO access", keys: { keyword: "STREAMS", startFrom: 1, half: true } }],
   group: "stream",
   since: "5.0.0",
-  summary:
-    "Return never seen elements in multiple streams, with IDs greater than the ones reported by " +
-    "the caller for each stream. Can block.",
-  complexity:
-    "For each stream mentioned: O(N) with N being the number of elements being returned, it " +
-    "means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is used, " +
-    "XADD will pay O(M) time in order to serve the M clients blocked on the stream getting new " +
-    "data.",
+  summary: "Reads the entries after an id from streams, and can wait for them",
+  complexity: "O(log N + entries of the reply) per key",
+  arguments: "count:integer=? milliseconds:integer=BLOCK? streams={key@0* id*}",
   parse: (args: Args) => parseRead(args, false),
   findKeys: findStreamKeys,
 } as const;

@@ -3,7 +3,7 @@
  * id [id ...]
  *
  * `>` delivers entries that no consumer of the group has received. Any other id returns the
- * consumer's pending entries after it. Reply: as XREAD. Complexity: O(log N) per entry.
+ * consumer's pending entries after it. Reply: as XREAD.
  * https://redis.io/docs/latest/commands/xreadgroup/
  * @module
  */
@@ -80,14 +80,11 @@ const parts = {
   keySpecs: [{ flags: "RO access", keys: { keyword: "STREAMS", startFrom: 4, half: true } }],
   group: "stream",
   since: "5.0.0",
-  summary:
-    "Return new entries from a stream using a consumer group, or access the history of the " +
-    "pending entries for a given consumer. Can block.",
-  complexity:
-    "For each stream mentioned: O(M) with M being the number of elements returned. If M is " +
-    "constant (e.g. always asking for the first 10 elements with COUNT), you can consider it " +
-    "O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to " +
-    "serve the N clients blocked on the stream getting new data.",
+  summary: "Delivers entries to a consumer of a group, and can wait for them",
+  complexity: "O(log N) per entry",
+  arguments:
+    "group_consumer=GROUP{group consumer} count:integer=? milliseconds:integer=BLOCK? noack=? " +
+    "streams={key@0* id*}",
   parse: (args: Args) => parseRead(args, true),
   findKeys: findStreamKeys,
 } as const;

@@ -1,7 +1,7 @@
 /**
  * XSETID key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]
  *
- * Replaces the state of a stream that XINFO STREAM shows. Reply: OK. Complexity: O(log N).
+ * Replaces the state of a stream that XINFO STREAM shows. Reply: OK.
  * https://redis.io/docs/latest/commands/xsetid/
  * @module
  */
@@ -51,8 +51,11 @@ export const xsetid = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW update" }],
   group: "stream",
   since: "5.0.0",
-  summary: "An internal command for replicating stream values",
-  complexity: "O(1)",
+  summary: "Overwrites the last id and the counters of a stream",
+  complexity: "O(log N)",
+  arguments:
+    "key@0 last-id entries_added:integer=ENTRIESADDED^7.0.0? " +
+    "max_deleted_entry_id:string=MAXDELETEDID^7.0.0?",
   parse,
   run({ db }, { key, lastId, entriesAdded, maxDeletedId }, reply) {
     const stream = openStream(db.stream(key));

@@ -2,8 +2,8 @@
  * XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT count]
  *
  * Removes the entries with the lowest ids: all but `threshold` ones, or those with ids below it.
- * With ~, more entries may remain. Reply: the number of removed entries. Complexity: O(log N + M)
- * for M removed entries. https://redis.io/docs/latest/commands/xtrim/
+ * With ~, more entries may remain. Reply: the number of removed entries.
+ * https://redis.io/docs/latest/commands/xtrim/
  * @module
  */
 import { openStream } from "../../keyspace/streams/stream.ts";
@@ -38,11 +38,11 @@ export const xtrim = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "5.0.0",
-  summary: "Trims the stream to (approximately if '~' is passed) a certain size",
-  complexity:
-    "O(N), with N being the number of evicted entries. Constant times are very small however, " +
-    "since entries are organized in macro nodes containing multiple entries that can be " +
-    "released with a single deallocation.",
+  summary: "Deletes the oldest entries of a stream",
+  complexity: "O(log N + removed entries)",
+  arguments:
+    "key@0 trim{strategy{maxlen=|minid=^6.2.0} operator?{equal='='|approximately='~'} threshold " +
+    "count:integer=LIMIT^6.2.0?}",
   parse,
   run({ db }, { key, trim }, reply) {
     const stream = openStream(db.stream(key));

@@ -1,7 +1,7 @@
 /**
  * APPEND key value
  *
- * Reply: the new length. Creates an absent key. Complexity: O(length of value).
+ * Reply: the new length. Creates an absent key.
  * https://redis.io/docs/latest/commands/append/
  * @module
  */
@@ -22,11 +22,9 @@ export const append = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW insert" }],
   group: "string",
   since: "2.0.0",
-  summary: "Append a value to a key",
-  complexity:
-    "O(1). The amortized time complexity is O(1) assuming the appended value is small " +
-    "and the already present value is of any size, since the dynamic string library used " +
-    "by Redis will double the free space available on every reallocation.",
+  summary: "Adds bytes at the end of a string",
+  complexity: "O(length of the string)",
+  arguments: "key@0 value",
   parse: (args) => ({ key: args.bytes(0), value: args.bytes(1) }),
   run({ db }, { key, value }, reply) {
     const length = db.stringLength(key);

@@ -2,7 +2,7 @@
  * DECR key
  *
  * Reply: the new number. An absent key counts as 0. The expiry does not change.
- * Complexity: O(1). https://redis.io/docs/latest/commands/decr/
+ * https://redis.io/docs/latest/commands/decr/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,8 +16,9 @@ export const decr = defineCommand<Buffer>({
   keys: { first: 1, last: 1, step: 1 },
   group: "string",
   since: "1.0.0",
-  summary: "Decrement the integer value of a key by one",
+  summary: "Subtracts 1 from the integer in a string",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => increment(db, key, -1, reply),
 });

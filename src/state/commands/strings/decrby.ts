@@ -3,7 +3,7 @@
  *
  * Reply: the new number. An absent key counts as 0. The expiry does not change. The smallest 64-bit
  * integer is refused, because it has no positive counterpart.
- * Complexity: O(1). https://redis.io/docs/latest/commands/decrby/
+ * https://redis.io/docs/latest/commands/decrby/
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
@@ -24,8 +24,9 @@ export const decrby = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "string",
   since: "1.0.0",
-  summary: "Decrement the integer value of a key by the given number",
+  summary: "Subtracts an amount from the integer in a string",
   complexity: "O(1)",
+  arguments: "key@0 decrement:integer",
   parse(args) {
     const by = addend(args, 1);
     if (by === -(2n ** 63n)) throw new CommandError("ERR decrement would overflow");

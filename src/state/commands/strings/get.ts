@@ -1,7 +1,7 @@
 /**
  * GET key
  *
- * Reply: the value, or nil if the key is absent. Complexity: O(1).
+ * Reply: the value, or nil if the key is absent.
  * https://redis.io/docs/latest/commands/get/
  * @module
  */
@@ -16,8 +16,9 @@ export const get = defineCommand<Args>({
   keys: { first: 1, last: 1, step: 1 },
   group: "string",
   since: "1.0.0",
-  summary: "Get the value of a key",
+  summary: "Reads a string",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args,
   run: ({ db }, args, reply) => db.replyWithString(reply, args.buffer, args.start(0), args.end(0)),
 });

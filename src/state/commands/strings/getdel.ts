@@ -1,7 +1,7 @@
 /**
  * GETDEL key
  *
- * Reply: the value, or nil. Deletes the key. Complexity: O(1).
+ * Reply: the value, or nil. Deletes the key.
  * https://redis.io/docs/latest/commands/getdel/
  * @module
  */
@@ -18,8 +18,9 @@ export const getdel = defineCommand<Buffer>({
   keySpecs: [{ flags: "RW access delete" }],
   group: "string",
   since: "6.2.0",
-  summary: "Get the value of a key and delete the key",
+  summary: "Reads a string and deletes its key",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ keyspace, db }, key, reply) {
     const value = countingHits(keyspace, () => db.getString(key));

@@ -3,7 +3,7 @@
  * PXAT unix-time-milliseconds | PERSIST]
  *
  * Reply: the value or nil. Sets or removes the expiry; a time in the past deletes the key.
- * Complexity: O(1). https://redis.io/docs/latest/commands/getex/
+ * https://redis.io/docs/latest/commands/getex/
  * @module
  */
 import type { Args } from "../args.ts";
@@ -23,11 +23,14 @@ export const getex = defineCommand<Parsed>({
   arity: -2,
   flags: ["write", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  keySpecs: [{ flags: "RW access update", notes: "RW and UPDATE because it changes the TTL" }],
+  keySpecs: [{ flags: "RW access update" }],
   group: "string",
   since: "6.2.0",
-  summary: "Get the value of a key and optionally set its expiration",
+  summary: "Reads a string, and sets or removes its expiry",
   complexity: "O(1)",
+  arguments:
+    "key@0 expiration?{seconds:integer=EX|milliseconds:integer=PX|" +
+    "unix-time-seconds:unix-time=EXAT|unix-time-milliseconds:unix-time=PXAT|persist=}",
   parse: (args) => ({ key: args.bytes(0), args, options: parseStringOptions(args, 1, "getex") }),
   run({ keyspace, db }, { key, args, options }, reply) {
     const value = countingHits(keyspace, () => db.getString(key));

@@ -1,7 +1,7 @@
 /**
  * GETSET key value
  *
- * Reply: the old value or nil. The expiry is removed. Complexity: O(1).
+ * Reply: the old value or nil. The expiry is removed.
  * https://redis.io/docs/latest/commands/getset/
  * @module
  */
@@ -22,8 +22,10 @@ export const getset = defineCommand<Parsed>({
   changes: "replaces",
   group: "string",
   since: "1.0.0",
-  summary: "Set the string value of a key and return its old value",
+  summary: "Replaces a string and replies with the old one",
   complexity: "O(1)",
+  arguments: "key@0 value",
+  deprecated: { since: "6.2.0", use: "SET" },
   parse: (args) => ({ key: args.bytes(0), value: args.bytes(1) }),
   run({ keyspace, db }, { key, value }, reply) {
     const old = countingHits(keyspace, () => db.getString(key));

@@ -2,7 +2,7 @@
  * INCR key
  *
  * Reply: the new number. An absent key counts as 0. The expiry does not change.
- * Complexity: O(1). https://redis.io/docs/latest/commands/incr/
+ * https://redis.io/docs/latest/commands/incr/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,8 +16,9 @@ export const incr = defineCommand<Buffer>({
   keys: { first: 1, last: 1, step: 1 },
   group: "string",
   since: "1.0.0",
-  summary: "Increment the integer value of a key by one",
+  summary: "Adds 1 to the integer in a string",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => increment(db, key, 1, reply),
 });

@@ -2,7 +2,7 @@
  * INCRBY key increment
  *
  * Reply: the new number. An absent key counts as 0. The expiry does not change.
- * Complexity: O(1). https://redis.io/docs/latest/commands/incrby/
+ * https://redis.io/docs/latest/commands/incrby/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -22,8 +22,9 @@ export const incrby = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "string",
   since: "1.0.0",
-  summary: "Increment the integer value of a key by the given amount",
+  summary: "Adds an amount to the integer in a string",
   complexity: "O(1)",
+  arguments: "key@0 increment:integer",
   parse: (args) => ({ key: args.bytes(0), by: addend(args, 1) }),
   run: ({ db }, { key, by }, reply) => increment(db, key, by, reply),
 });

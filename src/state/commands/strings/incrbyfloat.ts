@@ -3,7 +3,7 @@
  *
  * Reply: the new number as text, without exponent and trailing zeros, with at most 17 digits after
  * the decimal point. An absent key counts as 0. The expiry does not change.
- * Complexity: O(1). https://redis.io/docs/latest/commands/incrbyfloat/
+ * https://redis.io/docs/latest/commands/incrbyfloat/
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
@@ -31,8 +31,9 @@ export const incrbyfloat = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "string",
   since: "2.6.0",
-  summary: "Increment the float value of a key by the given amount",
+  summary: "Adds a decimal amount to the number in a string",
   complexity: "O(1)",
+  arguments: "key@0 increment:double",
   parse: (args) => ({ key: args.bytes(0), by: longDoubleIn(args.bytes(1)) }),
   run({ db }, { key, by }, reply) {
     const value = db.getString(key);

@@ -3,7 +3,7 @@
  *
  * Reply: the longest common subsequence; with LEN its length; with IDX a map of `matches` (ranges
  * in both strings, last range first) and `len`.
- * Complexity: O(N*M) time and memory. https://redis.io/docs/latest/commands/lcs/
+ * https://redis.io/docs/latest/commands/lcs/
  * @module
  */
 
@@ -154,8 +154,9 @@ export const lcs = defineCommand<Parsed>({
   keys: { first: 1, last: 2, step: 1 },
   group: "string",
   since: "7.0.0",
-  summary: "Find longest common substring",
-  complexity: "O(N*M) where N and M are the lengths of s1 and s2, respectively",
+  summary: "Finds the longest subsequence that two strings share",
+  complexity: "O(product of the two lengths)",
+  arguments: "key1@0 key2@0 len=? idx=? len:integer=MINMATCHLEN? withmatchlen=?",
   parse: (args) => ({ one: args.bytes(0), other: args.bytes(1), args }),
   run,
 });

@@ -2,7 +2,7 @@
  * MGET key [key ...]
  *
  * Reply: an array of the values; nil for keys that are absent or hold another type.
- * Complexity: O(keys). https://redis.io/docs/latest/commands/mget/
+ * https://redis.io/docs/latest/commands/mget/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -17,8 +17,9 @@ export const mget = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard"],
   group: "string",
   since: "1.0.0",
-  summary: "Get the values of all the given keys",
-  complexity: "O(N) where N is the number of keys to retrieve.",
+  summary: "Reads several strings",
+  complexity: "O(1) per key",
+  arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
   run({ keyspace, db }, keys, reply) {
     const strings: boolean[] = [];

@@ -2,7 +2,7 @@
  * MSET key value [key value ...]
  *
  * Reply: OK. Sets all keys atomically. The last value of a repeated key counts.
- * Complexity: O(keys). https://redis.io/docs/latest/commands/mset/
+ * https://redis.io/docs/latest/commands/mset/
  * @module
  */
 import { always, defineCommand } from "../command.ts";
@@ -19,8 +19,9 @@ export const mset = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
   group: "string",
   since: "1.0.1",
-  summary: "Set multiple keys to multiple values",
-  complexity: "O(N) where N is the number of keys to set.",
+  summary: "Writes several strings atomically",
+  complexity: "O(1) per key",
+  arguments: "key_value*{key@0 value}",
   parse: (args) => pairsOf(args, "mset"),
   readsNothing: always,
   run({ db }, pairs, reply) {

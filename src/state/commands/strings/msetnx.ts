@@ -1,7 +1,7 @@
 /**
  * MSETNX key value [key value ...]
  *
- * Reply: 1 if all keys were set; 0 if any key exists, and then none is set. Complexity: O(keys).
+ * Reply: 1 if all keys were set; 0 if any key exists, and then none is set.
  * https://redis.io/docs/latest/commands/msetnx/
  * @module
  */
@@ -19,8 +19,9 @@ export const msetnx = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard", "response_policy:agg_min"],
   group: "string",
   since: "1.0.1",
-  summary: "Set multiple keys to multiple values, only if none of the keys exist",
-  complexity: "O(N) where N is the number of keys to set.",
+  summary: "Writes several strings, or none if one of the keys exists",
+  complexity: "O(1) per key",
+  arguments: "key_value*{key@0 value}",
   parse: (args) => pairsOf(args, "msetnx"),
   run({ db }, pairs, reply) {
     for (let i = 0; i < pairs.length; i += 2) {

@@ -1,7 +1,8 @@
 /**
  * PSETEX key milliseconds value
  *
- * Reply: OK. Complexity: O(1). https://redis.io/docs/latest/commands/psetex/
+ * Reply: OK.
+ * https://redis.io/docs/latest/commands/psetex/
  * @module
  */
 import { always, defineCommand } from "../command.ts";
@@ -23,8 +24,9 @@ export const psetex = defineCommand<Parsed>({
   changes: "replaces",
   group: "string",
   since: "2.6.0",
-  summary: "Set the value and expiration in milliseconds of a key",
+  summary: "Writes a string with a lifetime in milliseconds",
   complexity: "O(1)",
+  arguments: "key@0 milliseconds:integer value",
   parse: (args) => ({ key: args.bytes(0), time: args.int64(1), value: args.bytes(2) }),
   readsNothing: always,
   run({ db }, { key, time, value }, reply) {

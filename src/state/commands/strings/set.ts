@@ -3,7 +3,7 @@
  * PXAT unix-time-milliseconds | KEEPTTL]
  *
  * Reply: OK; nil if NX or XX prevented the write; with GET always the old value or nil.
- * Complexity: O(1). https://redis.io/docs/latest/commands/set/
+ * https://redis.io/docs/latest/commands/set/
  * @module
  */
 
@@ -64,14 +64,17 @@ export const set = defineCommand<Parsed>({
   keySpecs: [
     {
       flags: "RW access update variable_flags",
-      notes: "RW and ACCESS due to the optional `GET` argument",
     },
   ],
   changes: "replaces",
   group: "string",
   since: "1.0.0",
-  summary: "Set the string value of a key",
+  summary: "Writes a string, optionally with a condition or an expiry",
   complexity: "O(1)",
+  arguments:
+    "key@0 value condition^2.6.12?{nx=|xx=} get=^6.2.0? expiration?{seconds:integer=EX^2.6.12|" +
+    "milliseconds:integer=PX^2.6.12|unix-time-seconds:unix-time=EXAT^6.2.0|" +
+    "unix-time-milliseconds:unix-time=PXAT^6.2.0|keepttl=^6.0.0}",
   keyFlags(args) {
     for (let i = 2; i < args.count; i++) if (args.is(i, "get")) return "RW access update";
     return "OW update";

@@ -1,7 +1,8 @@
 /**
  * SETEX key seconds value
  *
- * Reply: OK. Complexity: O(1). https://redis.io/docs/latest/commands/setex/
+ * Reply: OK.
+ * https://redis.io/docs/latest/commands/setex/
  * @module
  */
 import { always, defineCommand } from "../command.ts";
@@ -23,8 +24,9 @@ export const setex = defineCommand<Parsed>({
   changes: "replaces",
   group: "string",
   since: "2.0.0",
-  summary: "Set the value and expiration of a key",
+  summary: "Writes a string with a lifetime in seconds",
   complexity: "O(1)",
+  arguments: "key@0 seconds:integer value",
   parse: (args) => ({ key: args.bytes(0), time: args.int64(1), value: args.bytes(2) }),
   readsNothing: always,
   run({ db }, { key, time, value }, reply) {

@@ -1,7 +1,7 @@
 /**
  * SETNX key value
  *
- * Reply: 1 if set, 0 if the key exists with any type. Complexity: O(1).
+ * Reply: 1 if set, 0 if the key exists with any type.
  * https://redis.io/docs/latest/commands/setnx/
  * @module
  */
@@ -22,8 +22,9 @@ export const setnx = defineCommand<Parsed>({
   changes: "replaces",
   group: "string",
   since: "1.0.0",
-  summary: "Set the value of a key, only if the key does not exist",
+  summary: "Writes a string unless the key exists",
   complexity: "O(1)",
+  arguments: "key@0 value",
   parse: (args) => ({ key: args.bytes(0), value: args.bytes(1) }),
   run({ db }, { key, value }, reply) {
     if (db.exists(key)) {

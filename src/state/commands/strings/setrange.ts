@@ -2,7 +2,7 @@
  * SETRANGE key offset value
  *
  * Reply: the new length. A gap before `offset` is filled with zero bytes. An empty value changes
- * nothing. Complexity: O(length of value + gap).
+ * nothing.
  * https://redis.io/docs/latest/commands/setrange/
  * @module
  */
@@ -25,11 +25,9 @@ export const setrange = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW update" }],
   group: "string",
   since: "2.2.0",
-  summary: "Overwrite part of a string at key starting at the specified offset",
-  complexity:
-    "O(1), not counting the time taken to copy the new string in place. Usually, this " +
-    "string is very small so the amortized complexity is O(1). Otherwise, complexity is " +
-    "O(M) with M being the length of the value argument.",
+  summary: "Replaces the bytes of a string from an offset on",
+  complexity: "O(length of the string)",
+  arguments: "key@0 offset:integer value",
   parse(args) {
     const offset = args.long(1);
     if (offset < 0) throw new CommandError("ERR offset is out of range");

@@ -1,7 +1,7 @@
 /**
  * STRLEN key
  *
- * Reply: the length in bytes, 0 if the key is absent. Complexity: O(1).
+ * Reply: the length in bytes, 0 if the key is absent.
  * https://redis.io/docs/latest/commands/strlen/
  * @module
  */
@@ -16,8 +16,9 @@ export const strlen = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "string",
   since: "2.2.0",
-  summary: "Get the length of the value stored in a key",
+  summary: "Counts the bytes of a string",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     reply.integer(Math.max(0, db.stringLength(key)));

@@ -2,7 +2,7 @@
  * SUBSTR key start end
  *
  * Reply: the bytes from start to end, both included; empty if there are none.
- * Complexity: O(length of the reply). https://redis.io/docs/latest/commands/substr/
+ * https://redis.io/docs/latest/commands/substr/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -16,11 +16,10 @@ export const substr = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "string",
   since: "1.0.0",
-  summary: "Get a substring of the string stored at a key",
-  complexity:
-    "O(N) where N is the length of the returned string. The complexity is ultimately " +
-    "determined by the returned length, but because creating a substring from an " +
-    "existing string is very cheap, it can be considered O(1) for small strings.",
+  summary: "Works like GETRANGE",
+  complexity: "O(bytes of the reply)",
+  arguments: "key@0 start:integer end:integer",
+  deprecated: { since: "2.0.0", use: "GETRANGE" },
   parse: parseRange,
   run: runRange,
 });

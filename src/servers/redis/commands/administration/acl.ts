@@ -21,8 +21,7 @@ export const acl = container({
   name: "acl",
   arity: -2,
   since: "6.0.0",
-  summary: "A container for Access List Control commands",
-  complexity: "Depends on subcommand.",
+  summary: "Manages users and their permissions",
   subcommands: [
     cat,
     deluser,

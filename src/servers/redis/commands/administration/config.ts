@@ -33,8 +33,9 @@ const get = command({
   arity: -3,
   flags: adminFlags,
   since,
-  summary: "Get the values of configuration parameters",
-  complexity: "O(N) when N is the number of configuration parameters provided",
+  summary: "Shows the parameters whose names fit glob patterns",
+  complexity: "O(parameters) per pattern",
+  arguments: "parameter*{parameter}",
   run: (call) => {
     const { server, reply } = call;
     const names = namesOf(call);
@@ -124,13 +125,14 @@ const set = command({
   arity: -4,
   flags: adminFlags,
   since,
-  summary: "Set configuration parameters to the given values",
+  summary: "Changes parameters: all of the named ones, or none",
+  complexity: "O(1) per parameter",
+  arguments: "parameter_value*{parameter value}",
   audited: ({ server, args }) => {
     const given = new Set<string>();
     for (let i = 0; i < args.count; i += 2) given.add(args.beginning(i, 64).toLowerCase());
     return { parameters: server.settings.names.filter((name) => given.has(name)) };
   },
-  complexity: "O(N) when N is the number of configuration parameters provided",
   answersLater(args) {
     for (let i = 0; i < args.count; i += 2) if (isShared(args.text(i).toLowerCase())) return true;
     return false;
@@ -147,7 +149,7 @@ const resetstat = command({
   arity: 2,
   flags: adminFlags,
   since,
-  summary: "Reset the stats returned by INFO",
+  summary: "Sets the counters of INFO to zero",
   audited: () => null,
   run: ({ server, reply }) => {
     server.resetStats();
@@ -160,7 +162,7 @@ const rewrite = command({
   arity: 2,
   flags: adminFlags,
   since: "2.8.0",
-  summary: "Rewrite the configuration file with the in memory configuration",
+  summary: "Always fails, because there is no configuration file",
   run: () => {
     throw new CommandError("ERR The server is running without a config file");
   },
@@ -171,7 +173,6 @@ export const config = container({
   arity: -2,
   since,
   helpSince: "5.0.0",
-  summary: "A container for server configuration commands",
-  complexity: "Depends on subcommand.",
+  summary: "Shows and changes parameters",
   subcommands: [get, resetstat, rewrite, set],
 });

@@ -5,9 +5,10 @@
  * @module
  */
 import type { Args } from "../../../../state/commands/args.ts";
+import { helpSummary, writeHelp } from "../../../../state/commands/container.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call } from "../../context.ts";
-import { adminFlags, command, writeHelp } from "../define.ts";
+import { adminFlags, command } from "../define.ts";
 import { digest, digestValue } from "./debug/digest.ts";
 import { object } from "./debug/object.ts";
 import { populate } from "./debug/populate.ts";
@@ -50,8 +51,9 @@ export const debug = command({
   arity: -2,
   flags: adminFlags,
   since: "1.0.0",
-  summary: "A container for debugging commands",
-  complexity: "Depends on subcommand.",
+  summary: "Offers the helpers that test suites of clients use",
+  complexity: "That of the subcommand",
+  isSystem: true,
   audited: ({ args }) => {
     const subcommand = subcommandOf(args)?.name;
     return subcommand === undefined ? null : { subcommand };
@@ -60,7 +62,7 @@ export const debug = command({
   run: (call) => {
     const { args, reply } = call;
     if (args.count === 1 && args.is(0, "help")) {
-      writeHelp(reply, "debug", subcommands);
+      writeHelp(reply, "debug", [...subcommands, { name: "help", summary: helpSummary }]);
       return;
     }
     const subcommand = subcommandOf(args);

@@ -15,7 +15,8 @@ export const shutdown = command({
   arity: -1,
   flags: [...adminFlags, "no_multi", "allow_busy"],
   since: "1.0.0",
-  summary: "Synchronously save the dataset to disk and then shut down the server",
+  summary: "Stops this node cleanly",
+  arguments: "nosave_save?{nosave=|save=} now=^7.0.0? force=^7.0.0? abort=^7.0.0?",
   audited: () => null,
   endsProcess: true,
   run: ({ server, args }) => {

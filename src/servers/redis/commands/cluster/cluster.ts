@@ -14,22 +14,6 @@ import { clusterOf, nodeIdOf } from "./cluster/nodes-of.ts";
 import { shards } from "./cluster/shards.ts";
 import { slots } from "./cluster/slots.ts";
 
-type Run = NonNullable<ServerCommand["run"]>;
-
-const running: Readonly<Record<string, Run>> = {
-  countkeysinslot,
-  failover: clusterFailover,
-  getkeysinslot,
-  info: clusterInfo,
-  keyslot,
-  myid: (call) => call.reply.bulkText(nodeIdOf(call.server, clusterOf(call).view.self)),
-  nodes,
-  replicas,
-  shards,
-  slaves: replicas,
-  slots,
-};
-
 function refuse(call: Call): void {
   clusterOf(call);
   throw new CommandError("ERR the cluster manages its nodes and slots by itself");
@@ -39,61 +23,87 @@ const read = ["stale"];
 const admin = ["admin", "stale"];
 const change = ["admin", "stale", "no_async_loading"];
 
-const subcommands: [name: string, arity: number, flags: string[], since?: string][] = [
-  ["addslots", -3, change],
-  ["addslotsrange", -4, change, "7.0.0"],
-  ["bumpepoch", 2, change],
-  ["count-failure-reports", 3, admin],
-  ["countkeysinslot", 3, read],
-  ["delslots", -3, change],
-  ["delslotsrange", -4, change, "7.0.0"],
-  ["failover", -2, change],
-  ["flushslots", 2, change],
-  ["forget", 3, change],
-  ["getkeysinslot", 4, read],
-  ["info", 2, read],
-  ["keyslot", 3, read],
-  ["links", 2, read, "7.0.0"],
-  ["meet", -4, change],
-  ["myid", 2, read],
-  ["nodes", 2, read],
-  ["replicas", 3, admin, "5.0.0"],
-  ["replicate", 3, change],
-  ["reset", -2, ["admin", "noscript", "stale"]],
-  ["saveconfig", 2, change],
-  ["set-config-epoch", 3, change],
-  ["setslot", -4, change],
-  ["shards", 2, read, "7.0.0"],
-  ["slaves", 3, admin],
-  ["slots", 2, read],
-];
-/** Subcommands whose reply depends on the node and on time. */
-const nondeterministic = new Set([
-  "bumpepoch",
-  "count-failure-reports",
-  "getkeysinslot",
-  "info",
-  "links",
-  "nodes",
-  "replicas",
-  "shards",
-  "slaves",
-  "slots",
-]);
-
-const summaries: Readonly<Record<string, string>> = {
-  countkeysinslot: "Return the number of local keys in the specified hash slot",
-  failover: "Forces a replica to perform a manual failover of its master.",
-  getkeysinslot: "Return local key names in the specified hash slot",
-  info: "Provides info about Redis Cluster node state",
-  keyslot: "Returns the hash slot of the specified key",
-  myid: "Return the node id",
-  nodes: "Get Cluster config for the node",
-  replicas: "List replica nodes of the specified master node",
-  shards: "Get array of cluster slots to node mappings",
-  slaves: "List replica nodes of the specified master node",
-  slots: "Get array of Cluster slot to node mappings",
+/** The reply depends on the node and on time. */
+const varies = { tips: ["nondeterministic_output"] };
+const late = { since: "7.0.0" };
+const ofNode = { arguments: "node-id" };
+const ofSlots = { arguments: "slot:integer*" };
+const ofRanges = {
+  ...late,
+  arguments: "start-slot_end-slot*{start-slot:integer end-slot:integer}",
 };
+const followers = {
+  ...varies,
+  ...ofNode,
+  summary: "Lists the followers of a leader",
+  run: replicas,
+};
+
+/** A subcommand. It is refused unless `more` has `run`. */
+function sub(name: string, arity: number, flags: string[], more: Partial<ServerCommand> = {}) {
+  const summary = "Refused: the cluster manages its nodes and slots by itself";
+  const parts = { name, arity, flags, since: "3.0.0", summary, run: refuse };
+  return command({ group: "cluster", ...parts, ...more });
+}
+
+const subcommands = [
+  sub("addslots", -3, change, ofSlots),
+  sub("addslotsrange", -4, change, ofRanges),
+  sub("bumpepoch", 2, change, varies),
+  sub("count-failure-reports", 3, admin, { ...varies, ...ofNode }),
+  sub("countkeysinslot", 3, read, {
+    summary: "Counts this node's keys in a slot",
+    complexity: "O(keys of the database)",
+    arguments: "slot:integer",
+    run: countkeysinslot,
+  }),
+  sub("delslots", -3, change, ofSlots),
+  sub("delslotsrange", -4, change, ofRanges),
+  sub("failover", -2, change, {
+    summary: "Hands the lead of this node's group to another node",
+    arguments: "options?{force=|takeover=}",
+    run: clusterFailover,
+  }),
+  sub("flushslots", 2, change),
+  sub("forget", 3, change, ofNode),
+  sub("getkeysinslot", 4, read, {
+    ...varies,
+    summary: "Lists some of this node's keys in a slot",
+    complexity: "O(keys of the database)",
+    arguments: "slot:integer count:integer",
+    run: getkeysinslot,
+  }),
+  sub("info", 2, read, { ...varies, summary: "Reports the cluster's health", run: clusterInfo }),
+  sub("keyslot", 3, read, { summary: "Computes a key's slot", arguments: "key", run: keyslot }),
+  sub("links", 2, read, { ...varies, ...late }),
+  sub("meet", -4, change, { arguments: "ip port:integer cluster_bus_port:integer^4.0.0?" }),
+  sub("myid", 2, read, {
+    summary: "Shows how the cluster names this node",
+    run: (call) => call.reply.bulkText(nodeIdOf(call.server, clusterOf(call).view.self)),
+  }),
+  sub("nodes", 2, read, { ...varies, summary: "Describes each node in one line", run: nodes }),
+  sub("replicas", 3, admin, { ...followers, since: "5.0.0" }),
+  sub("replicate", 3, change, ofNode),
+  sub("reset", -2, ["admin", "noscript", "stale"], { arguments: "hard_soft?{hard=|soft=}" }),
+  sub("saveconfig", 2, change),
+  sub("set-config-epoch", 3, change, { arguments: "config-epoch:integer" }),
+  sub("setslot", -4, change, {
+    arguments:
+      "slot:integer subcommand{node-id:string=IMPORTING|node-id:string=MIGRATING|" +
+      "node-id:string=NODE|stable=}",
+  }),
+  sub("shards", 2, read, { ...varies, ...late, summary: "Describes each group", run: shards }),
+  sub("slaves", 3, admin, {
+    ...followers,
+    deprecated: { since: "5.0.0", use: "CLUSTER REPLICAS" },
+  }),
+  sub("slots", 2, read, {
+    ...varies,
+    summary: "Lists the ranges of slots with their nodes",
+    deprecated: { since: "7.0.0", use: "CLUSTER SHARDS" },
+    run: slots,
+  }),
+];
 
 const whole = container({
   name: "cluster",
@@ -101,21 +111,8 @@ const whole = container({
   group: "cluster",
   since: "3.0.0",
   helpSince: "5.0.0",
-  summary: "A container for cluster commands",
-  complexity: "Depends on subcommand.",
-  subcommands: subcommands.map(
-    ([name, arity, flags, since = "3.0.0"]): ServerCommand =>
-      command({
-        group: "cluster",
-        summary: summaries[name] ?? "Refused: the cluster manages its nodes and slots by itself",
-        run: running[name] ?? refuse,
-        name,
-        arity,
-        flags,
-        since,
-        ...(nondeterministic.has(name) ? { tips: ["nondeterministic_output"] } : {}),
-      }),
-  ),
+  summary: "Shows the nodes and slots of the cluster",
+  subcommands,
 });
 
 /** HELP is refused without a cluster, too. */
@@ -138,7 +135,7 @@ export const asking = command({
   flags: ["fast"],
   group: "cluster",
   since: "3.0.0",
-  summary: "Sent by cluster clients after an -ASK redirect",
+  summary: "Lets the next command use a slot that is moving to this group",
   run: (call) => {
     clusterOf(call);
     call.reply.ok();

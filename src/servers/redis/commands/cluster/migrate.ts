@@ -46,11 +46,12 @@ export const migrate = command({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "2.6.0",
-  summary: "Atomically transfer a key from a Redis instance to another one.",
-  complexity:
-    "This command actually executes a DUMP+DEL in the source instance, and a RESTORE in the " +
-    "target instance. See the pages of these commands for time complexity. Also an O(N) data " +
-    "transfer between the two instances is performed.",
+  summary: "Copies or moves keys to another server",
+  complexity: "O(size of the values)",
+  arguments:
+    "host port:integer key_or_empty_string{key@0|empty_string=''} destination-db:integer " +
+    "timeout:integer copy=^3.0.0? replace=^3.0.0? authentication?{password:string=AUTH^4.0.7?|" +
+    "username_password=AUTH2^6.0.0?{username password}} key@1=KEYS^3.0.6?*",
   // It can send any key to any server.
   audited: () => null,
   answersLater: () => true,

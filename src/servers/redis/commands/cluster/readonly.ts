@@ -1,5 +1,5 @@
 /**
- * READONLY. O(1). Makes the reads of this connection local: they do not wait for a barrier.
+ * READONLY. Makes the reads of this connection local: they do not wait for a barrier.
  * @module
  */
 import { command } from "../define.ts";
@@ -10,7 +10,7 @@ export const readonly = command({
   flags: ["loading", "stale", "fast"],
   group: "cluster",
   since: "3.0.0",
-  summary: "Enables read queries for a connection to a cluster replica node",
+  summary: "Lets this connection read local data, which may be old",
   run: ({ client, reply }) => {
     client.session.localReads = true;
     reply.ok();

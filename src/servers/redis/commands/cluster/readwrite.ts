@@ -1,5 +1,5 @@
 /**
- * READWRITE. O(1). Ends READONLY: reads are linearizable again.
+ * READWRITE. Ends READONLY: reads are linearizable again.
  * @module
  */
 import { command } from "../define.ts";
@@ -10,7 +10,7 @@ export const readwrite = command({
   flags: ["loading", "stale", "fast"],
   group: "cluster",
   since: "3.0.0",
-  summary: "Disables read queries for a connection to a cluster replica node",
+  summary: "Makes the reads of this connection linearizable again",
   run: ({ client, reply }) => {
     client.session.localReads = false;
     reply.ok();

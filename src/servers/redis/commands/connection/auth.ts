@@ -1,5 +1,5 @@
 /**
- * AUTH [username] password. O(N) passwords of the user. +OK or WRONGPASS. Passwords are compared by
+ * AUTH [username] password. +OK or WRONGPASS. Passwords are compared by
  * their digests in constant time, and are not stored themselves.
  * @module
  */
@@ -40,8 +40,9 @@ export const auth = command({
   flags: entryFlags,
   group: "connection",
   since: "1.0.0",
-  summary: "Authenticate to the server",
-  complexity: "O(N) where N is the number of passwords defined for the user",
+  summary: "Logs this connection in as a user",
+  complexity: "O(passwords of the user)",
+  arguments: "username^6.0.0? password",
   run: (call: Call) => {
     const { server, args, reply } = call;
     if (args.count > 2) throw syntaxError();

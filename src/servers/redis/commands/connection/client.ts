@@ -22,7 +22,7 @@ const id = command({
   flags: sessionFlags,
   group: "connection",
   since: "5.0.0",
-  summary: "Returns the client ID for the current connection",
+  summary: "Shows the number that identifies this connection",
   run: ({ client, reply: out }) => out.integer(client.id),
 });
 
@@ -32,8 +32,8 @@ const unblock = command({
   flags: adminFlags,
   group: "connection",
   since: "5.0.0",
-  summary: "Unblock a client blocked in a blocking command from a different connection",
-  complexity: "O(log N) where N is the number of client connections",
+  summary: "Ends the wait of another connection's blocking command",
+  arguments: "client-id:integer timeout_error?{timeout=|error=}",
   run: ({ server, client: own, args, reply: out }) => {
     if (args.count > 2)
       throw new CommandError(
@@ -60,8 +60,7 @@ export const client = container({
   group: "connection",
   since: "2.4.0",
   helpSince: "5.0.0",
-  summary: "A container for client connection commands",
-  complexity: "Depends on subcommand.",
+  summary: "Shows and changes connections",
   subcommands: [
     caching,
     getname,

@@ -1,5 +1,5 @@
 /**
- * ECHO message. O(1). The message.
+ * ECHO message. The message.
  * @module
  */
 import { command } from "../define.ts";
@@ -10,7 +10,8 @@ export const echo = command({
   flags: ["loading", "stale", "fast"],
   group: "connection",
   since: "1.0.0",
-  summary: "Echo the given string",
+  summary: "Replies with its argument",
+  arguments: "message",
   when: "at-once",
   run: ({ args, reply }) => reply.bulk(args.bytes(0)),
 });

@@ -1,5 +1,5 @@
 /**
- * HELLO [protover [AUTH user password] [SETNAME name]]. O(1). A map that describes the server.
+ * HELLO [protover [AUTH user password] [SETNAME name]]. A map that describes the server.
  * Selects RESP2 or RESP3 for all further replies.
  * @module
  */
@@ -68,7 +68,10 @@ export const hello = command({
   flags: entryFlags,
   group: "connection",
   since: "6.0.0",
-  summary: "Handshake with Redis",
+  summary: "Selects RESP2 or RESP3, can log in, and describes the server",
+  arguments:
+    "arguments?{protover:integer username_password=AUTH?{username password} " +
+    "clientname:string=SETNAME?}",
   run: (call: Call) => {
     const { server, client } = call;
     const protocol = protocolOf(call);

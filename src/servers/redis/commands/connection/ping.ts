@@ -1,5 +1,5 @@
 /**
- * PING [message]. O(1). +PONG, or the message. A subscribed RESP2 client gets an array instead.
+ * PING [message]. +PONG, or the message. A subscribed RESP2 client gets an array instead.
  * @module
  */
 
@@ -14,7 +14,8 @@ export const ping = command({
   flags: ["fast"],
   group: "connection",
   since: "1.0.0",
-  summary: "Ping the server",
+  summary: "Replies with PONG or with its argument",
+  arguments: "message?",
   when: "at-once",
   run: ({ args, client, reply }) => {
     if (args.count > 1) throw wrongArity("ping");

@@ -1,5 +1,5 @@
 /**
- * QUIT. O(1). +OK, then the connection is closed.
+ * QUIT. +OK, then the connection is closed.
  * @module
  */
 import { command, entryFlags } from "../define.ts";
@@ -10,7 +10,7 @@ export const quit = command({
   flags: entryFlags,
   group: "connection",
   since: "1.0.0",
-  summary: "Close the connection",
+  summary: "Replies OK and ends this connection",
   run: ({ client, reply }) => {
     reply.ok();
     client.closeAfterReplies();

@@ -1,5 +1,5 @@
 /**
- * RESET. O(1). +RESET. Restores the initial state of the connection.
+ * RESET. +RESET. Restores the initial state of the connection.
  * @module
  */
 import { newSession } from "../../connection/session.ts";
@@ -11,7 +11,7 @@ export const reset = command({
   flags: entryFlags,
   group: "connection",
   since: "6.2.0",
-  summary: "Reset the connection",
+  summary: "Puts this connection back into its initial state",
   run: ({ server, client, reply }) => {
     server.pubsub.dropAll(client);
     server.monitors.delete(client);

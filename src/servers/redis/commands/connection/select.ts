@@ -1,5 +1,5 @@
 /**
- * SELECT index. O(1). +OK.
+ * SELECT index. +OK.
  * @module
  */
 import { databaseAt } from "../../../../state/commands/keys/database.ts";
@@ -11,7 +11,8 @@ export const select = command({
   flags: ["loading", "stale", "fast"],
   group: "connection",
   since: "1.0.0",
-  summary: "Change the selected database for the current connection",
+  summary: "Switches this connection to another database",
+  arguments: "index:integer",
   when: "at-once",
   run: ({ client, args, reply }) => {
     client.session.db = databaseAt(args, 0);

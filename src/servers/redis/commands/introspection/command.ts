@@ -3,6 +3,7 @@
  * @module
  */
 import { idsIn } from "../../../../state/acl/catalog.ts";
+import type { CommandDocs } from "../../../../state/commands/command.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { globMatches } from "../../../../state/commands/glob.ts";
 import type { Call, ServerCommand, TableEntry } from "../../context.ts";
@@ -15,15 +16,8 @@ type Run = NonNullable<ServerCommand["run"]>;
 
 const unordered = ["nondeterministic_output_order"];
 
-function sub(
-  name: string,
-  arity: number,
-  since: string,
-  summary: string,
-  run: Run,
-  more: Partial<ServerCommand> = {},
-): ServerCommand {
-  return define({ name, arity, flags: always, since, summary, group: "server", run, ...more });
+function sub(name: string, arity: number, docs: Omit<CommandDocs, "group">, run: Run) {
+  return define({ name, arity, flags: always, ...docs, run });
 }
 
 function named({ server, args }: Call): (TableEntry | null)[] {
@@ -58,59 +52,43 @@ function filtered(call: Call): TableEntry[] {
   throw syntaxError();
 }
 
-const ofAll = "O(N) where N is the total number of Redis commands";
-const ofNames = "O(N) where N is the number of commands to look up";
-const ofArguments = "O(N) where N is the number of arguments to the command";
+const ofAll = { complexity: "O(commands)", tips: unordered };
+const ofNames = { complexity: "O(1) per command", arguments: "command-name?*", tips: unordered };
+const ofCall = { complexity: "O(arguments)" };
+
+function docs(call: Call): void {
+  const all = call.args.count === 0 ? call.server.table.entries : named(call);
+  writeDocs(
+    call.reply,
+    all.filter((entry) => entry !== null),
+  );
+}
+
+function list(call: Call): void {
+  const entries = filtered(call);
+  call.reply.array(entries.length);
+  for (const entry of entries) call.reply.bulkText(entry.name);
+}
+
+const [early, late] = [{ since: "2.8.13" }, { since: "7.0.0" }];
+const filters = "filterby=?{module-name:string=MODULE|category:string=ACLCAT|pattern:pattern=}";
 
 const subcommands = [
-  sub("count", 2, "2.8.13", "Get total number of Redis commands", ({ server, reply }) =>
+  sub("count", 2, { ...early, summary: "Counts the commands" }, ({ server, reply }) =>
     reply.integer(server.table.entries.length),
   ),
-  sub(
-    "docs",
-    -2,
-    "7.0.0",
-    "Get array of specific Redis command documentation",
-    (call) => {
-      const all = call.args.count === 0 ? call.server.table.entries : named(call);
-      writeDocs(
-        call.reply,
-        all.filter((entry) => entry !== null),
-      );
-    },
-    { complexity: ofNames, tips: unordered },
-  ),
-  sub("getkeys", -4, "2.8.13", "Extract keys given a full Redis command", getKeys, {
-    complexity: ofArguments,
-  }),
+  sub("docs", -2, { ...late, ...ofNames, summary: "Shows summaries and arguments" }, docs),
+  sub("getkeys", -4, { ...early, ...ofCall, summary: "Finds the keys in a call" }, getKeys),
   sub(
     "getkeysandflags",
     -4,
-    "7.0.0",
-    "Extract keys and access flags given a full Redis command",
+    { ...late, ...ofCall, summary: "Finds the keys in a call, and how it uses each" },
     getKeysAndFlags,
-    { complexity: ofArguments },
   ),
-  sub(
-    "info",
-    -2,
-    "2.8.13",
-    "Get array of specific Redis command details, or all when no argument is given.",
-    (call) => writeInfos(call, call.args.count === 0 ? call.server.table.entries : named(call)),
-    { complexity: ofNames, tips: unordered },
+  sub("info", -2, { ...early, ...ofNames, summary: "Shows arity, flags and keys" }, (call) =>
+    writeInfos(call, call.args.count === 0 ? call.server.table.entries : named(call)),
   ),
-  sub(
-    "list",
-    -2,
-    "7.0.0",
-    "Get an array of Redis command names",
-    (call) => {
-      const entries = filtered(call);
-      call.reply.array(entries.length);
-      for (const entry of entries) call.reply.bulkText(entry.name);
-    },
-    { complexity: ofAll, tips: unordered },
-  ),
+  sub("list", -2, { ...late, ...ofAll, summary: "Names the commands", arguments: filters }, list),
 ];
 
 export const command = container({
@@ -118,8 +96,8 @@ export const command = container({
   arity: -1,
   since: "2.8.13",
   helpSince: "5.0.0",
-  summary: "Get array of Redis command details",
-  complexity: ofAll,
+  summary: "Describes the commands of this server",
+  complexity: "O(commands)",
   flags: always,
   tips: unordered,
   subcommands,

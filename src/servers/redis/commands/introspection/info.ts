@@ -1,5 +1,5 @@
 /**
- * INFO [section ...]. O(1). Lines `field:value` under section titles. Without a section, and for
+ * INFO [section ...]. Lines `field:value` under section titles. Without a section, and for
  * "default", "all" and "everything", it shows the same sections as Redis 7.0.
  * @module
  */
@@ -27,7 +27,8 @@ export const info = command({
   arity: -1,
   flags: always,
   since: "1.0.0",
-  summary: "Get information and statistics about the server",
+  summary: "Reports the state and the counters of this node, by section",
+  arguments: "section?*",
   run: ({ server, args, reply }: Call) => {
     const asked = Array.from({ length: args.count }, (_, i) => args.text(i).toLowerCase());
     reply.verbatim("txt", infoText(server, asked));

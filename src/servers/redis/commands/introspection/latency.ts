@@ -115,27 +115,21 @@ export const latency = container({
   name: "latency",
   arity: -2,
   since: "2.8.13",
-  summary: "A container for latency diagnostics commands",
-  complexity: "Depends on subcommand.",
+  summary: "Reports slow events and the durations of commands",
   subcommands: [
-    sub("doctor", 2, "Return a human readable latency analysis report.", ({ server, reply }) =>
+    sub("doctor", 2, "Explains the recorded spikes and gives advice", ({ server, reply }) =>
       reply.verbatim("txt", diagnosis(server.latency, server.nowMs)),
     ),
-    sub("graph", 3, "Return a latency graph for the event.", graph),
-    sub(
-      "histogram",
-      -2,
-      "Return the cumulative distribution of latencies of a subset of commands or all.",
-      histogram,
-      {
-        since: "7.0.0",
-        complexity:
-          "O(N) where N is the number of commands with latency information being retrieved.",
-      },
-    ),
-    sub("history", 3, "Return timestamp-latency samples for the event.", history),
-    sub("latest", 2, "Return the latest latency samples for all events.", latest),
-    sub("reset", -2, "Reset latency data for one or more events.", reset, {
+    sub("graph", 3, "Draws the spikes of one event as text", graph, { arguments: "event" }),
+    sub("histogram", -2, "Counts the calls of commands by their duration", histogram, {
+      since: "7.0.0",
+      complexity: "O(1) per command",
+      arguments: "command?*",
+    }),
+    sub("history", 3, "Lists the spikes of one event", history, { arguments: "event" }),
+    sub("latest", 2, "Shows the newest and the highest spike of each event", latest),
+    sub("reset", -2, "Forgets the spikes of some or all events", reset, {
+      arguments: "event?*",
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
     }),
   ],

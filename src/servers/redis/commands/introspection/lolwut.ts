@@ -1,5 +1,5 @@
 /**
- * LOLWUT [VERSION version]. O(1). The version, without a picture.
+ * LOLWUT [VERSION version]. The version, without a picture.
  * @module
  */
 import { redisVersion } from "../../version.ts";
@@ -10,6 +10,7 @@ export const lolwut = command({
   arity: -1,
   flags: ["readonly", "fast"],
   since: "5.0.0",
-  summary: "Display some computer art and the Redis version",
+  summary: "Names the version of Redis that this server follows",
+  arguments: "version:integer=?",
   run: ({ reply }) => reply.verbatim("txt", `Redis ver. ${redisVersion}\n`),
 });

@@ -11,9 +11,7 @@ export const memoryUsage: CommandSpec = defineCommand<Buffer>({
   flags: ["readonly"],
   keys: { first: 1, last: 1, step: 1 },
   group: "server",
-  since: "4.0.0",
-  summary: "Estimate the memory usage of a key",
-  complexity: "O(1)",
+  summary: "Measures a key for MEMORY USAGE",
   parse: (args) => args.bytes(0),
   run: ({ db }, key, reply) => {
     const bytes = db.memoryBytes(key);

@@ -24,8 +24,8 @@ const usage = command({
   flags: ["readonly"],
   keys: { first: 2, last: 2, step: 1 },
   since,
-  summary: "Estimate the memory usage of a key",
-  complexity: "O(N) where N is the number of samples.",
+  summary: "Shows how many bytes a key takes when it is in memory",
+  arguments: "key@0 count:integer=SAMPLES?",
   run: ({ server, client, args, reply }: Call) => {
     for (let i = 1; i < args.count; i += 2) {
       if (!args.is(i, "samples") || i + 1 >= args.count) throw syntaxError();
@@ -47,7 +47,7 @@ const stats = command({
   arity: 2,
   flags: [],
   since,
-  summary: "Show memory usage details",
+  summary: "Shows the memory figures of this node",
   run: (call) => {
     const stats = memoryStats(call.server);
     call.reply.map(stats.length);
@@ -61,7 +61,7 @@ const doctor = command({
   arity: 2,
   flags: [],
   since,
-  summary: "Outputs memory problems report",
+  summary: "Says how full the cache is",
   run: ({ server, reply }) => {
     const { resident } = server.engine.status();
     const percent = Math.round((100 * resident.bytes) / Math.max(resident.limit, 1));
@@ -78,8 +78,7 @@ const purge = command({
   arity: 2,
   flags: [],
   since,
-  summary: "Ask the allocator to release memory",
-  complexity: "Depends on how much memory is allocated, could be slow",
+  summary: "Replies OK and has no effect",
   run: ok,
 });
 
@@ -89,8 +88,7 @@ const mallocStats = command({
   flags: [],
   tips: reporting,
   since,
-  summary: "Show allocator internal stats",
-  complexity: "Depends on how much memory is allocated, could be slow",
+  summary: "Replies that there are no statistics of the allocator",
   run: ({ reply }) => reply.bulkText("Stats not supported for the current allocator"),
 });
 
@@ -98,7 +96,6 @@ export const memory = container({
   name: "memory",
   arity: -2,
   since,
-  summary: "A container for memory diagnostics commands",
-  complexity: "Depends on subcommand.",
+  summary: "Reports on the memory of this node",
   subcommands: [doctor, mallocStats, purge, stats, usage],
 });

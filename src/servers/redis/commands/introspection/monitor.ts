@@ -10,7 +10,7 @@ export const monitor = command({
   arity: 1,
   flags: adminFlags,
   since: "1.0.0",
-  summary: "Listen for all requests received by the server in real time",
+  summary: "Turns this connection into a feed of all clients' commands",
   audited: () => null,
   refusedInExec: "ERR MONITOR isn't allowed for DENY BLOCKING client",
   run: ({ server, client, reply }) => {

@@ -27,8 +27,9 @@ const get = command({
   arity: -2,
   flags,
   since: "2.2.12",
-  summary: "Get the slow log's entries",
-  complexity: "O(N) where N is the number of entries returned",
+  summary: "Shows slow commands, newest first",
+  complexity: "O(entries of the reply)",
+  arguments: "count:integer?",
   run: (call) => {
     const { server, args, reply } = call;
     let count = args.count === 0 ? 10 : args.long(0, countError);
@@ -47,7 +48,7 @@ const len = command({
   arity: 2,
   flags,
   since: "2.2.12",
-  summary: "Get the slow log's length",
+  summary: "Counts the recorded slow commands",
   run: ({ server, reply }) => reply.integer(server.slowLog.length),
 });
 
@@ -57,7 +58,7 @@ const reset = command({
   arity: 2,
   flags,
   since: "2.2.12",
-  summary: "Clear all entries from the slow log",
+  summary: "Forgets the recorded slow commands",
   run: ({ server, reply }) => {
     server.slowLog.length = 0;
     reply.ok();
@@ -69,7 +70,6 @@ export const slowlog = container({
   arity: -2,
   since: "2.2.12",
   helpSince: "6.2.0",
-  summary: "A container for slow log commands",
-  complexity: "Depends on subcommand.",
+  summary: "Shows and clears the record of slow commands",
   subcommands: [get, len, reset],
 });

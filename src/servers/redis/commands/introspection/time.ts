@@ -1,5 +1,5 @@
 /**
- * TIME. O(1). Seconds since 1970 and microseconds of the current second, as two bulk strings.
+ * TIME. Seconds since 1970 and microseconds of the current second, as two bulk strings.
  * @module
  */
 import { command } from "../define.ts";
@@ -13,7 +13,7 @@ export const time = command({
   arity: 1,
   flags: ["loading", "stale", "fast"],
   since: "2.6.0",
-  summary: "Return the current server time",
+  summary: "Reads this node's clock, in seconds and microseconds",
   run: ({ server, reply }) => {
     const nowMs = server.host.clock.nowMs();
     const fraction = Math.floor((server.host.clock.monotonicMs() % 1) * 1000);

@@ -1,5 +1,5 @@
 /**
- * BGREWRITEAOF. O(1). Starts a checkpoint. Afterwards the log can be truncated, which is the
+ * BGREWRITEAOF. Starts a checkpoint. Afterwards the log can be truncated, which is the
  * purpose of a rewrite.
  * @module
  */
@@ -10,7 +10,7 @@ export const bgrewriteaof = command({
   arity: 1,
   flags: ["admin", "noscript", "no_async_loading"],
   since: "1.0.0",
-  summary: "Asynchronously rewrite the append-only file",
+  summary: "Starts a checkpoint, after which the log can be shortened",
   run: ({ server, reply }) => {
     if (!server.engine.checkpointing)
       server.engine.checkpoint().catch((error) => server.host.report(error));

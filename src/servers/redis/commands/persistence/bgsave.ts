@@ -1,5 +1,5 @@
 /**
- * BGSAVE [SCHEDULE]. O(1). A status line. The checkpoint runs in the background.
+ * BGSAVE [SCHEDULE]. A status line. The checkpoint runs in the background.
  * @module
  */
 import { syntaxError } from "../../../../state/commands/errors.ts";
@@ -11,7 +11,8 @@ export const bgsave = command({
   arity: -1,
   flags: ["admin", "noscript", "no_async_loading"],
   since: "1.0.0",
-  summary: "Asynchronously save the dataset to disk",
+  summary: "Starts a checkpoint and replies at once",
+  arguments: "schedule=^3.2.2?",
   run: ({ server, args, reply }) => {
     if (args.count > 1 || (args.count === 1 && !args.is(0, "schedule"))) throw syntaxError();
     if (server.engine.checkpointing)

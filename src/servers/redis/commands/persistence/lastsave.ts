@@ -1,5 +1,5 @@
 /**
- * LASTSAVE. O(1). Seconds since 1970 of the last commit of the store.
+ * LASTSAVE. Seconds since 1970 of the last commit of the store.
  * @module
  */
 import { command } from "../define.ts";
@@ -10,6 +10,6 @@ export const lastsave = command({
   arity: 1,
   flags: ["loading", "stale", "fast"],
   since: "1.0.0",
-  summary: "Get the UNIX time stamp of the last successful save to disk",
+  summary: "Shows the Unix time of the store's last commit",
   run: ({ server, reply }) => reply.integer(Math.floor(server.engine.lastCheckpointMs / 1000)),
 });

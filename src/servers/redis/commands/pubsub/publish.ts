@@ -1,5 +1,5 @@
 /**
- * PUBLISH and SPUBLISH channel message. O(N) subscribers. The number of subscribers on this node.
+ * PUBLISH and SPUBLISH channel message. The number of subscribers on this node.
  * In a cluster the subscribers on other nodes get the message, too.
  * @module
  */
@@ -26,10 +26,9 @@ export const publish = command({
   channels: "first",
   group: "pubsub",
   since: "2.0.0",
-  summary: "Post a message to a channel",
-  complexity:
-    "O(N+M) where N is the number of clients subscribed to the receiving channel and M " +
-    "is the total number of subscribed patterns (by any client).",
+  summary: "Sends a message to the subscribers of a channel",
+  complexity: "O(subscribers + subscribed patterns)",
+  arguments: "channel message",
   run: (call) => send(call, "channels"),
 });
 
@@ -42,7 +41,8 @@ export const spublish = command({
   keySpecs: [{ flags: "not_key" }],
   group: "pubsub",
   since: "7.0.0",
-  summary: "Post a message to a shard channel",
-  complexity: "O(N) where N is the number of clients subscribed to the receiving shard channel.",
+  summary: "Sends a message to the subscribers of a shard channel",
+  complexity: "O(subscribers)",
+  arguments: "shardchannel message",
   run: (call) => send(call, "shardChannels"),
 });

@@ -12,11 +12,6 @@ const flags = ["pubsub", "loading", "stale"];
 const shard = (kind: SubscriptionKind): string => (kind === "shardChannels" ? "shard " : "");
 const sinceOf = (kind: SubscriptionKind): string => (kind === "shardChannels" ? "7.0.0" : "2.8.0");
 
-const short: Record<string, string> = {
-  channels: "channels and patterns)",
-  shardChannels: "shard channels).",
-};
-
 const tooMany = (name: string): string =>
   `ERR unknown subcommand or wrong number of arguments for '${name}'. Try PUBSUB HELP.`;
 
@@ -27,10 +22,9 @@ function names(name: string, kind: SubscriptionKind): ServerCommand {
     flags,
     group: "pubsub",
     since: sinceOf(kind),
-    summary: `List active ${shard(kind)}channels`,
-    complexity:
-      `O(N) where N is the number of active ${shard(kind)}channels, and assuming constant time ` +
-      `pattern matching (relatively short ${short[kind]}`,
+    summary: `Names the ${shard(kind)}channels that have subscribers`,
+    complexity: "O(channels)",
+    arguments: "pattern:pattern?",
     run: (call: Call) => {
       const { server, args, reply } = call;
       if (args.count > 1) throw new CommandError(tooMany(args.first > 0 ? args.text(-1) : name));
@@ -51,10 +45,9 @@ function counts(name: string, kind: SubscriptionKind): ServerCommand {
     flags,
     group: "pubsub",
     since: sinceOf(kind),
-    summary: `Get the count of subscribers for ${shard(kind)}channels`,
-    complexity:
-      `O(N) for the ${name.toUpperCase()} subcommand, where N is the number of requested ` +
-      `${shard(kind)}channels`,
+    summary: `Counts the subscribers of each named ${shard(kind)}channel`,
+    complexity: "O(1) per channel",
+    arguments: `${shard(kind).trim()}channel?*`,
     run: (call: Call) => {
       const { server, args, reply } = call;
       // Redis 7.0 replies with an array here, even in RESP3.
@@ -73,7 +66,7 @@ const numpat = command({
   flags,
   group: "pubsub",
   since: "2.8.0",
-  summary: "Get the count of unique patterns pattern subscriptions",
+  summary: "Counts the different patterns that have subscribers",
   run: ({ server, reply }) => reply.integer(server.pubsub.patternCount),
 });
 
@@ -83,8 +76,7 @@ export const pubsub = container({
   group: "pubsub",
   since: "2.8.0",
   helpSince: "6.2.0",
-  summary: "A container for Pub/Sub commands",
-  complexity: "Depends on subcommand.",
+  summary: "Shows the subscriptions on this node",
   subcommands: [
     names("channels", "channels"),
     numpat,

@@ -1,5 +1,5 @@
 /**
- * SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and the unsubscribing commands. O(N) names. One push message
+ * SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and the unsubscribing commands. One push message
  * per name. Without names an unsubscribing command removes all subscriptions; if there are none, it
  * sends a single message.
  * @module
@@ -37,20 +37,21 @@ function about(
 }
 
 const meant: Record<SubscriptionKind, string> = {
-  channels: "the given channels",
-  patterns: "channels matching the given patterns",
-  shardChannels: "the given shard channels",
+  channels: "channels",
+  patterns: "all channels that fit glob patterns",
+  shardChannels: "shard channels",
 };
 
-function join(word: string, kind: SubscriptionKind, complexity: string): ServerCommand {
+function join(word: string, kind: SubscriptionKind, syntax: string): ServerCommand {
   return command({
     name: word,
     arity: -2,
     flags,
     ...about(kind),
     channels: kind === "patterns" ? "patterns" : "all",
-    summary: `Listen for messages published to ${meant[kind]}`,
-    complexity,
+    summary: `Receives the messages of ${meant[kind]}`,
+    complexity: "O(1) per name",
+    arguments: syntax,
     run: (call) => {
       const { server, client, args } = call;
       if (count(call, kind) + args.count > subscriptionsMax)
@@ -64,14 +65,15 @@ function join(word: string, kind: SubscriptionKind, complexity: string): ServerC
   });
 }
 
-function leave(word: string, kind: SubscriptionKind, complexity: string): ServerCommand {
+function leave(word: string, kind: SubscriptionKind, syntax: string): ServerCommand {
   return command({
     name: word,
     arity: -1,
     flags,
     ...about(kind),
-    summary: `Stop listening for messages posted to ${meant[kind]}`,
-    complexity,
+    summary: `Ends subscriptions to ${meant[kind]}`,
+    complexity: "O(1) per name",
+    arguments: syntax,
     run: (call) => {
       const { server, client, args } = call;
       const given = Array.from({ length: args.count }, (_, i) => args.text(i));
@@ -86,19 +88,11 @@ function leave(word: string, kind: SubscriptionKind, complexity: string): Server
   });
 }
 
-const of = (what: string): string => `O(N) where N is the number of ${what}.`;
-const patterns = "patterns the client is already subscribed";
-
 export const subscribing: readonly ServerCommand[] = [
-  join("subscribe", "channels", of("channels to subscribe to")),
-  join("psubscribe", "patterns", of(`${patterns} to`)),
-  join("ssubscribe", "shardChannels", of("shard channels to subscribe to")),
-  leave("unsubscribe", "channels", of("clients already subscribed to a channel")),
-  leave(
-    "punsubscribe",
-    "patterns",
-    `O(N+M) where N is the number of ${patterns} and M is the number of total patterns ` +
-      "subscribed in the system (by any client).",
-  ),
-  leave("sunsubscribe", "shardChannels", of("clients already subscribed to a shard channel")),
+  join("subscribe", "channels", "channel*"),
+  join("psubscribe", "patterns", "pattern*{pattern:pattern}"),
+  join("ssubscribe", "shardChannels", "shardchannel*"),
+  leave("unsubscribe", "channels", "channel?*"),
+  leave("punsubscribe", "patterns", "pattern:pattern?*"),
+  leave("sunsubscribe", "shardChannels", "shardchannel?*"),
 ];

@@ -1,5 +1,5 @@
 /**
- * FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]. O(1). An error, as from a Redis
+ * FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]. An error, as from a Redis
  * master without replicas.
  * @module
  */
@@ -33,7 +33,8 @@ export const failover = command({
   arity: -1,
   flags: ["admin", "noscript", "stale"],
   since: "6.2.0",
-  summary: "Start a coordinated failover between this server and one of its replicas.",
+  summary: "Fails like a Redis without replicas, see CLUSTER FAILOVER",
+  arguments: "target=TO?{host port:integer force=?} abort=? milliseconds:integer=TIMEOUT?",
   run: (call) => {
     if (aborts(call)) throw new CommandError("ERR No failover in progress.");
     throw new CommandError("ERR FAILOVER requires connected replicas.");

@@ -1,5 +1,5 @@
 /**
- * REPLICAOF host port | NO ONE, and SLAVEOF. O(1). This node is a master, so NO ONE changes
+ * REPLICAOF host port | NO ONE, and SLAVEOF. This node is a master, so NO ONE changes
  * nothing. It cannot copy the data of a Redis server.
  * @module
  */
@@ -23,10 +23,14 @@ function named(name: string, since: string): ServerCommand {
     arity: 3,
     flags: ["admin", "noscript", "stale", "no_async_loading"],
     since,
-    summary: "Make the server a replica of another instance, or promote it as master.",
+    summary: "Accepts only NO ONE, because this server cannot follow a Redis",
+    arguments: "args{host-port{host port:integer}|no-one{no= one=}}",
     run,
   });
 }
 
 export const replicaof = named("replicaof", "5.0.0");
-export const slaveof = named("slaveof", "1.0.0");
+export const slaveof = {
+  ...named("slaveof", "1.0.0"),
+  deprecated: { since: "5.0.0", use: "REPLICAOF" },
+};

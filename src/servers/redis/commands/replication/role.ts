@@ -1,5 +1,5 @@
 /**
- * ROLE. O(N) nodes. At the leader: "master", the applied index as offset, and the other nodes. At a
+ * ROLE. At the leader: "master", the applied index as offset, and the other nodes. At a
  * follower: "slave", the address of the leader, the state of the connection, the applied index.
  * @module
  */
@@ -34,7 +34,8 @@ export const role = command({
   arity: 1,
   flags: ["noscript", "loading", "stale", "fast"],
   since: "2.8.12",
-  summary: "Return the role of the instance in the context of replication",
+  summary: "Shows whether this node leads or follows, and its log index",
+  complexity: "O(nodes)",
   run: (call) => {
     const { server } = call;
     const nodes = nodesOf(server, server.cluster);

@@ -26,5 +26,11 @@ function refused(
 }
 
 export const sync = refused("sync", 1, "1.0.0", ["no_async_loading", "no_multi"]);
-export const psync = refused("psync", -3, "2.8.0", ["no_async_loading", "no_multi"]);
-export const replconf = refused("replconf", -1, "3.0.0", ["loading", "stale", "allow_busy"]);
+export const psync = {
+  ...refused("psync", -3, "2.8.0", ["no_async_loading", "no_multi"]),
+  arguments: "replicationid offset:integer",
+};
+export const replconf: ServerCommand = {
+  ...refused("replconf", -1, "3.0.0", ["loading", "stale", "allow_busy"]),
+  isSystem: true,
+};

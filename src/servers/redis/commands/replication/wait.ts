@@ -1,5 +1,5 @@
 /**
- * WAIT numreplicas timeout. O(1). The number of other nodes that have applied the writes of this
+ * WAIT numreplicas timeout. The number of other nodes that have applied the writes of this
  * connection. Always 0 without a cluster. A write is durable before its reply anyway, in a cluster
  * on most members of etcd.
  * @module
@@ -14,7 +14,9 @@ export const wait = command({
   flags: ["noscript"],
   group: "generic",
   since: "3.0.0",
-  summary: "Wait for the synchronous replication of all the write commands sent before",
+  summary: "Waits until other nodes have applied this connection's writes",
+  complexity: "O(nodes)",
+  arguments: "numreplicas:integer timeout:integer",
   answersLater: (_, { cluster }) => cluster !== null,
   run: ({ server, client, args, reply }) => {
     const count = args.int64(0);

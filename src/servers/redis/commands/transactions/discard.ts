@@ -1,5 +1,5 @@
 /**
- * DISCARD. O(N) queued commands. +OK. Discards the queued commands and the watched keys.
+ * DISCARD. +OK. Discards the queued commands and the watched keys.
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
@@ -11,8 +11,8 @@ export const discard = command({
   flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
   group: "transactions",
   since: "2.0.0",
-  summary: "Discard all commands issued after MULTI",
-  complexity: "O(N), when N is the number of queued commands",
+  summary: "Drops the queued commands and the watched keys",
+  complexity: "O(queued commands)",
   when: "at-once",
   run: ({ client, reply }) => {
     if (client.session.transaction === null) throw new CommandError("ERR DISCARD without MULTI");

@@ -11,8 +11,8 @@ export const exec = command({
   flags: ["noscript", "loading", "stale", "skip_slowlog"],
   group: "transactions",
   since: "1.2.0",
-  summary: "Execute all commands issued after MULTI",
-  complexity: "Depends on commands in the transaction",
+  summary: "Runs the queued commands atomically, unless a watched key has changed",
+  complexity: "That of the queued commands",
   when: "at-once",
   run: ({ client }) => {
     const { session } = client;

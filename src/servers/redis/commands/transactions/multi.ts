@@ -1,5 +1,5 @@
 /**
- * MULTI. O(1). +OK; commands are queued until EXEC or DISCARD.
+ * MULTI. +OK; commands are queued until EXEC or DISCARD.
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
@@ -12,7 +12,7 @@ export const multi = command({
   flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
   group: "transactions",
   since: "1.2.0",
-  summary: "Mark the start of a transaction block",
+  summary: "Queues the following commands until EXEC",
   when: "at-once",
   run: ({ client, reply }) => {
     const { session } = client;

@@ -1,5 +1,5 @@
 /**
- * UNWATCH. O(1). +OK.
+ * UNWATCH. +OK.
  * @module
  */
 import { command } from "../define.ts";
@@ -10,7 +10,8 @@ export const unwatch = command({
   flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
   group: "transactions",
   since: "2.2.0",
-  summary: "Forget about all watched keys",
+  summary: "Ends WATCH for all keys of this connection",
+  complexity: "O(watched keys)",
   when: "at-once",
   run: ({ client, reply }) => {
     client.session.watches = [];

@@ -1,5 +1,5 @@
 /**
- * WATCH key [key ...]. O(1) per key. +OK. EXEC then runs only if none of the keys has changed.
+ * WATCH key [key ...]. +OK. EXEC then runs only if none of the keys has changed.
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
@@ -25,8 +25,9 @@ export const watch = command({
   keys: { first: 1, last: -1, step: 1 },
   group: "transactions",
   since: "2.2.0",
-  summary: "Watch the given keys to determine execution of the MULTI/EXEC block",
-  complexity: "O(1) for every key.",
+  summary: "Makes the next EXEC fail if one of these keys changes",
+  complexity: "O(1) per key",
+  arguments: "key@0*",
   run: ({ server, client, args, reply }) => {
     const { session } = client;
     if (session.transaction !== null)

@@ -2,7 +2,7 @@
  * OBJECT ENCODING key
  *
  * Reply: the encoding that Redis would use ("int", "embstr", "raw"), or nil if the key is absent.
- * Complexity: O(1). https://redis.io/docs/latest/commands/object-encoding/
+ * https://redis.io/docs/latest/commands/object-encoding/
  * @module
  */
 import { defineCommand } from "../../command.ts";
@@ -17,8 +17,9 @@ export const encoding = defineCommand<Buffer>({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "2.2.3",
-  summary: "Inspect the internal encoding of a Redis object",
+  summary: "Names the encoding that Redis would use for a value",
   complexity: "O(1)",
+  arguments: "key@0",
   touches: false,
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {

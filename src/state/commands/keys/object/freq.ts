@@ -3,7 +3,7 @@
  *
  * Reply: the logarithmic number of accesses on this node, 0 to 255, or nil if the key is absent. An
  * error unless `maxmemory-policy` is an LFU policy.
- * Complexity: O(1). https://redis.io/docs/latest/commands/object-freq/
+ * https://redis.io/docs/latest/commands/object-freq/
  * @module
  */
 import { CommandError } from "../../../keyspace/errors.ts";
@@ -24,8 +24,9 @@ export const freq = defineCommand<Buffer>({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "4.0.0",
-  summary: "Get the logarithmic access frequency counter of a Redis object",
+  summary: "Shows on a logarithmic scale how often this node uses a key",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const accesses = db.accesses(key);

@@ -3,7 +3,7 @@
  *
  * Reply: whole seconds since the last access on this node, or nil if the key is absent. An error if
  * `maxmemory-policy` is an LFU policy.
- * Complexity: O(1). https://redis.io/docs/latest/commands/object-idletime/
+ * https://redis.io/docs/latest/commands/object-idletime/
  * @module
  */
 import { CommandError } from "../../../keyspace/errors.ts";
@@ -24,8 +24,9 @@ export const idletime = defineCommand<Buffer>({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "2.2.3",
-  summary: "Get the time since a Redis object was last accessed",
+  summary: "Shows for how many seconds this node has not used a key",
   complexity: "O(1)",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const accesses = db.accesses(key);

@@ -2,7 +2,7 @@
  * OBJECT REFCOUNT key
  *
  * Reply: 1, or nil if the key is absent. Redis shares the integers below 10000, and test suites of
- * clients check that, so these integers report its count. Complexity: O(1).
+ * clients check that, so these integers report its count.
  * https://redis.io/docs/latest/commands/object-refcount/
  * @module
  */
@@ -35,8 +35,9 @@ export const refcount = defineCommand<Buffer>({
   tips: ["nondeterministic_output"],
   group: "generic",
   since: "2.2.3",
-  summary: "Get the number of references to the value of the key",
+  summary: "Shows the reference count that Redis would report",
   complexity: "O(1)",
+  arguments: "key@0",
   touches: false,
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {

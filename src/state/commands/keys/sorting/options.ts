@@ -8,21 +8,9 @@ import { syntaxError } from "../../errors.ts";
 import { type Pattern, parsePattern } from "./patterns.ts";
 
 /** Keys of BY and GET. Their names depend on the sorted elements. */
-export const patternKeys: KeySpec = {
-  flags: "RO access",
-  notes:
-    "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from " +
-    "the content of the key we sort",
-  keys: null,
-};
+export const patternKeys: KeySpec = { flags: "RO access", keys: null };
 
-export const storeKey: KeySpec = {
-  flags: "OW update",
-  notes:
-    "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear " +
-    "anywhere in the argument array",
-  keys: null,
-};
+export const storeKey: KeySpec = { flags: "OW update", keys: null };
 
 export interface SortCall {
   readonly key: Buffer;

@@ -1,7 +1,7 @@
 /**
  * FUNCTION DELETE library-name
  *
- * Removes a library with its functions. Complexity: O(N) for N functions of all libraries.
+ * Removes a library with its functions.
  * https://redis.io/docs/latest/commands/function-delete/
  * @module
  */
@@ -19,8 +19,9 @@ export const deleteLibrary = defineCommand<string>({
   frees: true,
   group: "scripting",
   since: "7.0.0",
-  summary: "Delete a function by name",
-  complexity: "O(1)",
+  summary: "Removes one library with its functions",
+  complexity: "O(functions of all libraries)",
+  arguments: "library-name",
   parse: (args) => args.text(0),
   run({ keyspace }, name, reply) {
     if (!removeLibrary(keyspace, name)) throw new CommandError("ERR Library not found");

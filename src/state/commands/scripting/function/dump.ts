@@ -1,8 +1,8 @@
 /**
  * FUNCTION DUMP
  *
- * Reply: all libraries in Redis's serialization, for FUNCTION RESTORE. Complexity: O(N) for N
- * libraries. https://redis.io/docs/latest/commands/function-dump/
+ * Reply: all libraries in Redis's serialization, for FUNCTION RESTORE.
+ * https://redis.io/docs/latest/commands/function-dump/
  * @module
  */
 import { defineCommand } from "../../command.ts";
@@ -22,8 +22,8 @@ export const dump = defineCommand<null>({
   keys: { first: 0, last: 0, step: 0 },
   group: "scripting",
   since: "7.0.0",
-  summary: "Dump all functions into a serialized binary payload",
-  complexity: "O(N) where N is the number of functions",
+  summary: "Encodes all libraries as a payload for FUNCTION RESTORE",
+  complexity: "O(bytes of all libraries)",
   parse: () => null,
   run(context, _parsed, reply) {
     const libraries = allLibraries(context.keyspace, innerOf(context).scripts);

@@ -1,7 +1,7 @@
 /**
  * FUNCTION FLUSH [ASYNC | SYNC]
  *
- * Removes all libraries. Both modes do the same. Complexity: O(1).
+ * Removes all libraries. Both modes do the same.
  * https://redis.io/docs/latest/commands/function-flush/
  * @module
  */
@@ -23,8 +23,9 @@ export const flush = defineCommand<null>({
   frees: true,
   group: "scripting",
   since: "7.0.0",
-  summary: "Deleting all functions",
-  complexity: "O(N) where N is the number of functions deleted",
+  summary: "Removes every library",
+  complexity: "O(1)",
+  arguments: "async?{async=|sync=}",
   parse: (args) => parseFlush(args, wrongMode),
   run({ keyspace }, _parsed, reply) {
     removeLibraries(keyspace);

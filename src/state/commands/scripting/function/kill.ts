@@ -1,7 +1,7 @@
 /**
  * FUNCTION KILL
  *
- * The reply is always an error, for the same reason as that of SCRIPT KILL. Complexity: O(1).
+ * The reply is always an error, for the same reason as that of SCRIPT KILL.
  * https://redis.io/docs/latest/commands/function-kill/
  * @module
  */
@@ -17,7 +17,7 @@ export const kill = defineCommand<null>({
   tips: ["request_policy:all_shards", "response_policy:one_succeeded"],
   group: "scripting",
   since: "7.0.0",
-  summary: "Kill the function currently in execution.",
+  summary: "Always fails: a function stops when its fuel is used up",
   complexity: "O(1)",
   parse: () => null,
   run() {

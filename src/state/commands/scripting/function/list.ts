@@ -1,7 +1,7 @@
 /**
  * FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]
  *
- * Reply: the libraries whose names match, with their functions. Complexity: O(N) for N functions.
+ * Reply: the libraries whose names match, with their functions.
  * https://redis.io/docs/latest/commands/function-list/
  * @module
  */
@@ -51,8 +51,9 @@ export const list = defineCommand<Parsed>({
   tips: ["nondeterministic_output_order"],
   group: "scripting",
   since: "7.0.0",
-  summary: "List information about all the functions",
-  complexity: "O(N) where N is the number of functions",
+  summary: "Shows libraries with their functions, and optionally their source",
+  complexity: "O(functions of all libraries)",
+  arguments: "library-name-pattern:string=LIBRARYNAME? withcode=?",
   parse(args) {
     let pattern: Buffer | null = null;
     let withCode = false;

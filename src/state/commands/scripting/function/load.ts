@@ -1,7 +1,7 @@
 /**
  * FUNCTION LOAD [REPLACE] function-code
  *
- * Stores a library of functions. Reply: its name. Complexity: O(N) for N bytes.
+ * Stores a library of functions. Reply: its name.
  * https://redis.io/docs/latest/commands/function-load/
  * @module
  */
@@ -25,8 +25,9 @@ export const load = defineCommand<Parsed>({
   tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
   group: "scripting",
   since: "7.0.0",
-  summary: "Create a function with the given arguments (name, code, description)",
-  complexity: "O(1) (considering compilation time is redundant)",
+  summary: "Compiles and stores a library",
+  complexity: "O(bytes of the source)",
+  arguments: "replace=? function-code",
   preload: needsInterpreter,
   parse(args) {
     const last = args.count - 1;

@@ -1,8 +1,8 @@
 /**
  * FUNCTION RESTORE serialized-value [FLUSH | APPEND | REPLACE]
  *
- * Stores the libraries of a payload from FUNCTION DUMP: all of them, or none. Complexity: O(N) for
- * N libraries. https://redis.io/docs/latest/commands/function-restore/
+ * Stores the libraries of a payload from FUNCTION DUMP: all of them, or none.
+ * https://redis.io/docs/latest/commands/function-restore/
  * @module
  */
 import { CommandError } from "../../../keyspace/errors.ts";
@@ -47,8 +47,9 @@ export const restore = defineCommand<Parsed>({
   tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
   group: "scripting",
   since: "7.0.0",
-  summary: "Restore all the functions on the given payload",
-  complexity: "O(N) where N is the number of functions on the payload",
+  summary: "Stores the libraries in a payload of FUNCTION DUMP",
+  complexity: "O(bytes of the payload)",
+  arguments: "serialized-value policy?{flush=|append=|replace=}",
   preload: needsInterpreter,
   parse(args) {
     if (args.count > 2) throw subcommandSyntax("function", "restore");

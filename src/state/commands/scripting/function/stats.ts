@@ -2,7 +2,7 @@
  * FUNCTION STATS
  *
  * Reply: the number of libraries and functions. No function runs while a command is answered.
- * Complexity: O(1). https://redis.io/docs/latest/commands/function-stats/
+ * https://redis.io/docs/latest/commands/function-stats/
  * @module
  */
 import { defineCommand } from "../../command.ts";
@@ -17,7 +17,7 @@ export const stats = defineCommand<null>({
   tips: ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
   group: "scripting",
   since: "7.0.0",
-  summary: "Return information about the function currently running (name, description, duration)",
+  summary: "Counts the libraries and functions",
   complexity: "O(1)",
   parse: () => null,
   run({ keyspace }, _parsed, reply) {

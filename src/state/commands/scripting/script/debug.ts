@@ -1,7 +1,7 @@
 /**
  * SCRIPT DEBUG YES | SYNC | NO
  *
- * There is no debugger, so only NO is accepted. Complexity: O(1).
+ * There is no debugger, so only NO is accepted.
  * https://redis.io/docs/latest/commands/script-debug/
  * @module
  */
@@ -16,8 +16,9 @@ export const debug = defineCommand<null>({
   keys: { first: 0, last: 0, step: 0 },
   group: "scripting",
   since: "3.2.0",
-  summary: "Set the debug mode for executed scripts.",
+  summary: "Accepts only NO, because there is no debugger",
   complexity: "O(1)",
+  arguments: "mode{yes=|sync=|no=}",
   parse(args) {
     if (args.is(0, "no")) return null;
     if (args.is(0, "yes") || args.is(0, "sync"))

@@ -1,7 +1,7 @@
 /**
  * SCRIPT EXISTS sha1 [sha1 ...]
  *
- * Reply: 1 for each script that EVALSHA would find, else 0. Complexity: O(N) for N scripts.
+ * Reply: 1 for each script that EVALSHA would find, else 0.
  * https://redis.io/docs/latest/commands/script-exists/
  * @module
  */
@@ -17,10 +17,9 @@ export const exists = defineCommand<readonly string[]>({
   tips: ["request_policy:all_shards", "response_policy:agg_logical_and"],
   group: "scripting",
   since: "2.6.0",
-  summary: "Check existence of scripts in the script cache.",
-  complexity:
-    "O(N) with N being the number of scripts to check (so checking a single script is an O(1) " +
-    "operation).",
+  summary: "Checks for each SHA-1 whether its script is stored",
+  complexity: "O(1) per script",
+  arguments: "sha1*",
   parse: (args) => Array.from({ length: args.count }, (_, n) => args.text(n).toLowerCase()),
   run({ keyspace }, names, reply) {
     reply.array(names.length);

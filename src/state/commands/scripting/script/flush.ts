@@ -1,7 +1,7 @@
 /**
  * SCRIPT FLUSH [ASYNC | SYNC]
  *
- * Removes all scripts. Both modes do the same. Complexity: O(1).
+ * Removes all scripts. Both modes do the same.
  * https://redis.io/docs/latest/commands/script-flush/
  * @module
  */
@@ -24,8 +24,9 @@ export const flush = defineCommand<null>({
   frees: true,
   group: "scripting",
   since: "2.6.0",
-  summary: "Remove all the scripts from the script cache.",
-  complexity: "O(N) with N being the number of scripts in cache",
+  summary: "Deletes every stored script",
+  complexity: "O(1)",
+  arguments: "async^6.2.0?{async=|sync=}",
   parse: (args) => parseFlush(args, wrongMode),
   run(context, _parsed, reply) {
     removeScripts(context.keyspace);

@@ -2,7 +2,7 @@
  * SCRIPT KILL
  *
  * A script ends by itself or when its fuel is used up, and no other command runs meanwhile. So the
- * reply is always an error. Complexity: O(1).
+ * reply is always an error.
  * https://redis.io/docs/latest/commands/script-kill/
  * @module
  */
@@ -21,7 +21,7 @@ export const kill = defineCommand<null>({
   tips: ["request_policy:all_shards", "response_policy:one_succeeded"],
   group: "scripting",
   since: "2.6.0",
-  summary: "Kill the script currently in execution.",
+  summary: "Always fails: a script stops when its fuel is used up",
   complexity: "O(1)",
   parse: () => null,
   run() {

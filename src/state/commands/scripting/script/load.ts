@@ -1,7 +1,7 @@
 /**
  * SCRIPT LOAD script
  *
- * Stores a script for EVALSHA. Reply: the SHA-1 of its source. Complexity: O(N) for N bytes.
+ * Stores a script for EVALSHA. Reply: the SHA-1 of its source.
  * https://redis.io/docs/latest/commands/script-load/
  * @module
  */
@@ -19,8 +19,9 @@ export const load = defineCommand<Buffer>({
   tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
   group: "scripting",
   since: "2.6.0",
-  summary: "Load the specified Lua script into the script cache.",
-  complexity: "O(N) with N being the length in bytes of the script body.",
+  summary: "Stores a script for EVALSHA and replies with its SHA-1",
+  complexity: "O(bytes of the source)",
+  arguments: "script",
   parse: (args) => args.bytes(0),
   preload: needsInterpreter,
   run(context, source, reply) {

@@ -2,7 +2,7 @@
  * XGROUP CREATE key group id | $ [MKSTREAM] [ENTRIESREAD entries-read]
  *
  * Creates a consumer group that reads the entries after an id. `$` stands for the highest id so
- * far. Reply: OK. Complexity: O(log N).
+ * far. Reply: OK.
  * https://redis.io/docs/latest/commands/xgroup-create/
  * @module
  */
@@ -39,8 +39,9 @@ export const create = defineCommand<PositionCall>({
   keySpecs: [{ flags: "RW insert" }],
   group: "stream",
   since: "5.0.0",
-  summary: "Create a consumer group.",
-  complexity: "O(1)",
+  summary: "Adds a group that starts to read after an id",
+  complexity: "O(log N)",
+  arguments: "key@0 groupname id{id|new_id='$'} mkstream=? entries_read:integer=ENTRIESREAD?",
   parse: (args) => parsePosition(args, true),
   preload: preloadKey,
   run: ({ db }, parsed, reply) => run(db, parsed, reply),

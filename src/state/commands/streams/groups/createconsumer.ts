@@ -1,7 +1,7 @@
 /**
  * XGROUP CREATECONSUMER key group consumer
  *
- * Reply: 1 if the consumer is new, else 0. Complexity: O(log N).
+ * Reply: 1 if the consumer is new, else 0.
  * https://redis.io/docs/latest/commands/xgroup-createconsumer/
  * @module
  */
@@ -17,8 +17,9 @@ export const createconsumer = defineCommand<ConsumerCall>({
   keySpecs: [{ flags: "RW insert" }],
   group: "stream",
   since: "6.2.0",
-  summary: "Create a consumer in a consumer group.",
-  complexity: "O(1)",
+  summary: "Adds a consumer to a group",
+  complexity: "O(log N)",
+  arguments: "key@0 groupname consumername",
   parse: parseConsumer,
   preload: preloadKey,
   run({ db }, call, reply) {

@@ -1,8 +1,8 @@
 /**
  * XGROUP DELCONSUMER key group consumer
  *
- * Deletes a consumer with its pending entries. Reply: the number of these. Complexity: O(N log N)
- * for N pending entries. https://redis.io/docs/latest/commands/xgroup-delconsumer/
+ * Deletes a consumer with its pending entries. Reply: the number of these.
+ * https://redis.io/docs/latest/commands/xgroup-delconsumer/
  * @module
  */
 import { defineCommand } from "../../command.ts";
@@ -18,8 +18,9 @@ export const delconsumer = defineCommand<ConsumerCall>({
   frees: true,
   group: "stream",
   since: "5.0.0",
-  summary: "Delete a consumer from a consumer group.",
-  complexity: "O(1)",
+  summary: "Deletes a consumer with its pending entries",
+  complexity: "O(log N) per pending entry",
+  arguments: "key@0 groupname consumername",
   parse: parseConsumer,
   preload: preloadKey,
   run({ db }, call, reply) {

@@ -1,7 +1,7 @@
 /**
  * XGROUP DESTROY key group
  *
- * Deletes a consumer group. Reply: 1 if it existed, else 0. Complexity: O(N) for N pending entries.
+ * Deletes a consumer group. Reply: 1 if it existed, else 0.
  * https://redis.io/docs/latest/commands/xgroup-destroy/
  * @module
  */
@@ -19,8 +19,9 @@ export const destroy = defineCommand<GroupCall>({
   frees: true,
   group: "stream",
   since: "5.0.0",
-  summary: "Destroy a consumer group.",
-  complexity: "O(N) where N is the number of entries in the group's pending entries list (PEL).",
+  summary: "Deletes a group with its consumers",
+  complexity: "O(log N + pending entries)",
+  arguments: "key@0 groupname",
   parse: parseGroup,
   preload: preloadKey,
   run({ db }, { key, name }, reply) {

@@ -1,7 +1,7 @@
 /**
  * XGROUP SETID key group id | $ [ENTRIESREAD entries-read]
  *
- * The group continues after another id. Reply: OK. Complexity: O(log N).
+ * The group continues after another id. Reply: OK.
  * https://redis.io/docs/latest/commands/xgroup-setid/
  * @module
  */
@@ -19,8 +19,9 @@ export const setid = defineCommand<PositionCall>({
   keySpecs: [{ flags: "RW update" }],
   group: "stream",
   since: "5.0.0",
-  summary: "Set a consumer group to an arbitrary last delivered ID value.",
-  complexity: "O(1)",
+  summary: "Lets a group continue after another id",
+  complexity: "O(log N)",
+  arguments: "key@0 groupname id{id|new_id='$'} entries_read:integer=ENTRIESREAD?",
   parse: (args) => parsePosition(args, false),
   preload: preloadKey,
   run({ db }, parsed, reply) {

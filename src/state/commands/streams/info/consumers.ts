@@ -1,8 +1,8 @@
 /**
  * XINFO CONSUMERS key group
  *
- * Reply: name, number of pending entries and idle time in ms of each consumer. Complexity: O(N log
- * N) for N consumers. https://redis.io/docs/latest/commands/xinfo-consumers/
+ * Reply: name, number of pending entries and idle time in ms of each consumer.
+ * https://redis.io/docs/latest/commands/xinfo-consumers/
  * @module
  */
 import { groupOf } from "../../../keyspace/streams/groups.ts";
@@ -24,8 +24,9 @@ export const consumers = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "5.0.0",
-  summary: "List the consumers in a consumer group",
-  complexity: "O(1)",
+  summary: "Shows the pending count and idle time of each consumer",
+  complexity: "O(log N) per consumer",
+  arguments: "key@0 groupname",
   parse: (args) => ({ key: args.bytes(0), name: args.bytes(1) }),
   run({ db }, { key, name }, reply) {
     const group = groupOf(existingStream(db, key), name);

@@ -1,7 +1,7 @@
 /**
  * XINFO GROUPS key
  *
- * Reply: the state of each consumer group. Complexity: O(N log N) for N groups.
+ * Reply: the state of each consumer group.
  * https://redis.io/docs/latest/commands/xinfo-groups/
  * @module
  */
@@ -17,8 +17,9 @@ export const groups = defineCommand<Buffer>({
   keys: { first: 2, last: 2, step: 1 },
   group: "stream",
   since: "5.0.0",
-  summary: "List the consumer groups of a stream",
-  complexity: "O(1)",
+  summary: "Shows how far each group has read",
+  complexity: "O(log N) per group",
+  arguments: "key@0",
   parse: (args) => args.bytes(0),
   run({ db }, key, reply) {
     const all = groupsOf(existingStream(db, key));

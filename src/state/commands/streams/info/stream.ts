@@ -2,7 +2,7 @@
  * XINFO STREAM key [FULL [COUNT count]]
  *
  * Reply: the state of a stream. FULL adds `count` entries and all groups, with `count` pending
- * entries each; 0 means all. Complexity: O(log N + count).
+ * entries each; 0 means all.
  * https://redis.io/docs/latest/commands/xinfo-stream/
  * @module
  */
@@ -57,8 +57,9 @@ export const stream = defineCommand<Args>({
   keys: { first: 2, last: 2, step: 1 },
   group: "stream",
   since: "5.0.0",
-  summary: "Get information about a stream",
-  complexity: "O(1)",
+  summary: "Shows the counters of a stream, and with FULL its contents",
+  complexity: "O(log N + size of the reply)",
+  arguments: "key@0 full=?{count:integer=?}",
   // Redis checks the options only if the key exists.
   parse: (args) => args,
   run({ db }, args, reply) {

@@ -2,7 +2,9 @@
  * ACL CAT [category]. The categories, or the commands of this server in one of them.
  * @module
  */
-import { categories, idsIn } from "../../../../../state/acl/catalog.ts";
+
+import { idsIn } from "../../../../../state/acl/catalog.ts";
+import { categories } from "../../../../../state/commands/command.ts";
 import { subcommandSyntax } from "../../../../../state/commands/container.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { command, sessionFlags } from "../../define.ts";
@@ -12,8 +14,9 @@ export const cat = command({
   arity: -2,
   flags: sessionFlags,
   since: "6.0.0",
-  summary: "List the ACL categories or the commands inside a category",
-  complexity: "O(1) since the categories and commands are a fixed set.",
+  summary: "Names all categories, or the commands of one",
+  complexity: "O(commands)",
+  arguments: "categoryname?",
   run: ({ server, args, reply }) => {
     if (args.count > 1) throw subcommandSyntax("acl", "cat");
     const ids = args.count === 0 ? [] : idsIn(args.text(0));

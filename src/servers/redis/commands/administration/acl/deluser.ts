@@ -10,8 +10,9 @@ export const deluser = command({
   arity: -3,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Remove the specified ACL users and the associated rules",
-  complexity: "O(1) amortized time considering the typical user.",
+  summary: "Deletes users and closes their connections",
+  complexity: "O(named users + connections)",
+  arguments: "username*",
   audited: () => null,
   answersLater: () => true,
   run: async ({ server, args, reply }) => {

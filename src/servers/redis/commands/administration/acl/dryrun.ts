@@ -29,8 +29,9 @@ export const dryrun = command({
   arity: -4,
   flags: adminFlags,
   since: "7.0.0",
-  summary: "Returns whether the user can execute the given command without executing the command.",
-  complexity: "O(1).",
+  summary: "Checks a user's permission for a command without running it",
+  complexity: "O(arguments * rules of the user)",
+  arguments: "username command arg?*",
   run: (call) => {
     const { server, args, reply } = call;
     const user = server.users.get(args.text(0));

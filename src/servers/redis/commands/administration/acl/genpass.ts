@@ -16,7 +16,9 @@ export const genpass = command({
   arity: -2,
   flags: sessionFlags,
   since: "6.0.0",
-  summary: "Generate a pseudorandom secure password to use for ACL users",
+  summary: "Makes a random password in hexadecimal digits",
+  complexity: "O(bits)",
+  arguments: "bits:integer?",
   run: ({ server, args, reply }) => {
     if (args.count > 1) throw subcommandSyntax("acl", "genpass");
     const bits = args.count === 0 ? 256 : args.long(0);

@@ -20,9 +20,9 @@ export const getuser = command({
   arity: 3,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Get the rules for a specific ACL user",
-  complexity:
-    "O(N). Where N is the number of password, command and pattern rules that the user has.",
+  summary: "Shows the flags, password digests and rules of one user",
+  complexity: "O(rules of the user)",
+  arguments: "username",
   run: (call) => {
     const { server, args, reply } = call;
     const user = server.users.get(args.text(0));

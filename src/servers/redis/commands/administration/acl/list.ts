@@ -10,8 +10,8 @@ export const list = command({
   arity: 2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "List the current ACL rules in ACL config file format",
-  complexity: "O(N). Where N is the number of configured users.",
+  summary: "Shows every user as a line of an ACL file",
+  complexity: "O(users)",
   run: (call) => {
     const { all } = call.server.users;
     call.reply.array(all.length);

@@ -20,8 +20,8 @@ export const load = command({
   arity: 2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Reload the ACLs from the configured ACL file",
-  complexity: "O(N). Where N is the number of configured users.",
+  summary: "Replaces the users with those of the ACL file",
+  complexity: "O(users)",
   audited: () => null,
   answersLater: () => true,
   run: async ({ server, reply }) => {

@@ -30,8 +30,9 @@ export const log = command({
   arity: -2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "List latest events denied because of ACLs in place",
-  complexity: "O(N) with N being the number of entries shown.",
+  summary: "Shows or clears the recent refusals of commands and logins",
+  complexity: "O(entries of the reply)",
+  arguments: "operation?{count:integer|reset=}",
   run: (call) => {
     const { server, args, reply } = call;
     const { aclLog } = server;

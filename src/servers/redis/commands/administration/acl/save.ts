@@ -32,8 +32,8 @@ export const save = command({
   arity: 2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Save the current ACL rules in the configured ACL file",
-  complexity: "O(N). Where N is the number of configured users.",
+  summary: "Writes all users to the ACL file",
+  complexity: "O(users)",
   audited: () => null,
   answersLater: () => true,
   run: async ({ server, reply }) => {

@@ -1,5 +1,5 @@
 /**
- * ACL SETUSER username [rule ...]. Creates or changes a user. O(N) rules. +OK when the change is
+ * ACL SETUSER username [rule ...]. Creates or changes a user. +OK when the change is
  * durable.
  * @module
  */
@@ -10,8 +10,9 @@ export const setuser = command({
   arity: -3,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "Modify or create the rules for a specific ACL user",
-  complexity: "O(N). Where N is the number of rules provided.",
+  summary: "Applies rules to a user, who is created if necessary",
+  complexity: "O(rules)",
+  arguments: "username rule?*",
   audited: () => null,
   answersLater: () => true,
   run: async ({ server, args, reply }) => {

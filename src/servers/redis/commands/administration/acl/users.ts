@@ -9,8 +9,8 @@ export const users = command({
   arity: 2,
   flags: adminFlags,
   since: "6.0.0",
-  summary: "List the username of all the configured ACL rules",
-  complexity: "O(N). Where N is the number of configured users.",
+  summary: "Names all users",
+  complexity: "O(users)",
   run: (call) => {
     const { all } = call.server.users;
     call.reply.array(all.length);

@@ -9,6 +9,6 @@ export const whoami = command({
   arity: 2,
   flags: sessionFlags,
   since: "6.0.0",
-  summary: "Return the name of the user associated to the current connection",
+  summary: "Names the user of this connection",
   run: (call) => bulkLatin1(call, call.client.session.user.name),
 });

@@ -40,8 +40,8 @@ function digestOfDatabase({ server, reply }: Call, number: number, whole: Digest
 
 export const digest: DebugSubcommand = {
   name: "digest",
-  usage: "",
-  summary: "Output a hex signature representing the current DB content",
+  arguments: "",
+  summary: "Computes one digest of all data",
   argumentsMin: 0,
   argumentsMax: 0,
   run: (call) => {
@@ -54,8 +54,8 @@ export const digest: DebugSubcommand = {
 
 export const digestValue: DebugSubcommand = {
   name: "digest-value",
-  usage: "<key> [<key> ...]",
-  summary: "Output a hex signature of the values of all the specified keys",
+  arguments: "key*",
+  summary: "Computes a digest of each named value",
   argumentsMin: 0,
   argumentsMax: Number.POSITIVE_INFINITY,
   run: ({ server, client, args, reply }) => {

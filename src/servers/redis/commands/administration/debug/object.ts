@@ -24,7 +24,7 @@ const about: CommandSpec = defineCommand<Buffer>({
   keys: { first: 1, last: 1, step: 1 },
   group: "server",
   since: "1.0.0",
-  summary: "Show low level info about a key and its value",
+  summary: "Shows a value's encoding, encoded size and last access",
   complexity: "O(N) where N is the size of the value",
   touches: false,
   parse: (args) => args.bytes(0),
@@ -47,8 +47,8 @@ const about: CommandSpec = defineCommand<Buffer>({
 
 export const object: DebugSubcommand = {
   name: "object",
-  usage: "<key>",
-  summary: "Show low level info about a key and its value",
+  arguments: "key",
+  summary: "Shows a value's encoding, encoded size and last access",
   argumentsMin: 1,
   argumentsMax: 1,
   run: ({ server, client, args, reply }) =>

@@ -92,8 +92,8 @@ async function run({ server, client, args, reply }: Call): Promise<void> {
 
 export const populate: DebugSubcommand = {
   name: "populate",
-  usage: "<count> [<prefix>] [<size>]",
-  summary: "Create <count> string keys named key:<num>, or <prefix>:<num>",
+  arguments: "count prefix? size?",
+  summary: "Writes numbered strings as test data",
   argumentsMin: 1,
   argumentsMax: 3,
   later: true,

@@ -58,8 +58,8 @@ const names = Object.keys(types);
 
 export const protocol: DebugSubcommand = {
   name: "protocol",
-  usage: "<type>",
-  summary: `Reply with a test value of a type: ${names.join(", ")}`,
+  arguments: "type",
+  summary: `Sends an example of a RESP type: ${names.join(", ")}`,
   argumentsMin: 1,
   argumentsMax: 1,
   run: ({ args, reply }) => {

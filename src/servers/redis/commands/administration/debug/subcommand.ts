@@ -8,8 +8,8 @@ import type { Call } from "../../../context.ts";
 export interface DebugSubcommand {
   /** In lower case. */
   readonly name: string;
-  /** Arguments after the name, as HELP shows them: "<key> [<key> ...]". */
-  readonly usage: string;
+  /** Arguments after the name, for HELP. See `CommandDocs`. */
+  readonly arguments: string;
   readonly summary: string;
   /** Number of arguments after the name. */
   readonly argumentsMin: number;

@@ -17,12 +17,12 @@ const reloadOptions = ["merge", "noflush", "nosave"];
 
 function sub(
   name: string,
-  usage: string,
+  syntax: string,
   summary: string,
   run: DebugSubcommand["run"],
 ): DebugSubcommand {
-  const count = usage === "" ? 0 : usage.split(" ").length;
-  return { name, usage, summary, argumentsMin: count, argumentsMax: count, run };
+  const count = syntax === "" ? 0 : syntax.split(" ").length;
+  return { name, arguments: syntax, summary, argumentsMin: count, argumentsMax: count, run };
 }
 
 /** Like strtod of C: text that is not a number counts as 0. */
@@ -58,21 +58,21 @@ function packedThreshold({ args, reply }: Call): void {
   reply.ok();
 }
 
-const nothing = "Accepted, with nothing to act on here";
-const dropped = "Save, then drop what is resident so that it is read again";
+const nothing = "Replies OK and has no effect";
+const dropped = "Saves, then empties the cache";
 const reloading = { later: true, run: reload } as const;
 
 export const switches: readonly DebugSubcommand[] = [
-  sub("aof-flush-sleep", "<microsec>", nothing, ok),
+  sub("aof-flush-sleep", "microseconds", nothing, ok),
   sub("change-repl-id", "", nothing, ok),
   { ...sub("dropcache", "", dropped, ok), ...reloading },
-  sub("error", "<string>", "Reply with this error", ({ args, reply }) => reply.error(args.text(0))),
+  sub("error", "text", "Fails with this text", ({ args, reply }) => reply.error(args.text(0))),
   { ...sub("loadaof", "", dropped, ok), ...reloading },
-  sub("pause-cron", "<0|1>", nothing, ok),
-  sub("quicklist-packed-threshold", "<size>", nothing, packedThreshold),
-  { ...sub("reload", "[option ...]", dropped, ok), ...reloading, argumentsMin: 0, argumentsMax: 9 },
-  { ...sub("replicate", "<string>", nothing, ok), argumentsMax: Number.POSITIVE_INFINITY },
-  sub("set-active-expire", "<0|1>", "Switch active expiry off (0) or on (1)", activeExpire),
-  sub("set-disable-deny-scripts", "<0|1>", nothing, ok),
-  sub("sleep", "<seconds>", "Stop the server for so many seconds", sleep),
+  sub("pause-cron", "flag", nothing, ok),
+  sub("quicklist-packed-threshold", "size", nothing, packedThreshold),
+  { ...sub("reload", "option?*", dropped, ok), ...reloading, argumentsMin: 0, argumentsMax: 9 },
+  { ...sub("replicate", "text", nothing, ok), argumentsMax: Number.POSITIVE_INFINITY },
+  sub("set-active-expire", "flag", "Turns active expiry off (0) or on (1)", activeExpire),
+  sub("set-disable-deny-scripts", "flag", nothing, ok),
+  sub("sleep", "seconds", "Blocks this node for some seconds", sleep),
 ];

@@ -1,5 +1,5 @@
 /**
- * CLIENT CACHING YES | NO. O(1). Selects whether the keys of the next command are tracked, in the
+ * CLIENT CACHING YES | NO. Selects whether the keys of the next command are tracked, in the
  * modes OPTIN and OPTOUT.
  * @module
  */
@@ -18,7 +18,8 @@ export const caching = command({
   flags: sessionFlags,
   group: "connection",
   since: "6.0.0",
-  summary: "Instruct the server about tracking or not keys in the next request",
+  summary: "Decides whether the keys of the next command are tracked",
+  arguments: "mode{yes=|no=}",
   run: ({ client, args, reply }) => {
     const { tracking } = client.session;
     if (tracking?.mode !== "optin" && tracking?.mode !== "optout") throw new CommandError(noMode);

@@ -1,5 +1,5 @@
 /**
- * CLIENT GETREDIR. O(1). The id of the connection that gets the messages of CLIENT TRACKING; 0:
+ * CLIENT GETREDIR. The id of the connection that gets the messages of CLIENT TRACKING; 0:
  * this one, -1: tracking is off.
  * @module
  */
@@ -11,6 +11,6 @@ export const getredir = command({
   flags: sessionFlags,
   group: "connection",
   since: "6.0.0",
-  summary: "Get tracking notifications redirection client ID if any",
+  summary: "Shows which connection receives this one's invalidations",
   run: ({ client, reply }) => reply.integer(client.session.tracking?.redirect ?? -1),
 });

@@ -1,5 +1,5 @@
 /**
- * CLIENT KILL address, or filters ID, TYPE, ADDR, LADDR, USER, SKIPME. O(N) connections. The old
+ * CLIENT KILL address, or filters ID, TYPE, ADDR, LADDR, USER, SKIPME. The old
  * form replies +OK or an error, the new form the number of closed connections.
  * @module
  */
@@ -58,8 +58,13 @@ export const kill = command({
   flags: adminFlags,
   group: "connection",
   since: "2.4.0",
-  summary: "Kill the connection of a client",
-  complexity: "O(N) where N is the number of client connections",
+  summary: "Closes the connections that fit an address or filters",
+  complexity: "O(connections)",
+  arguments:
+    "filter{'ip:port'!2.8.12|new-format*{client-id:integer=ID^2.8.12?|" +
+    "normal_master_slave_pubsub=TYPE^2.8.12?{normal=|master=^3.2.0|slave=|replica=^5.0.0|" +
+    "pubsub=}|username:string=USER?|'ip:port':string=ADDR?|'ip:port':string=LADDR^6.2.0?|" +
+    "yes/no:string=SKIPME?}}",
   audited: () => null,
   run: (call) => {
     const { args, client, reply, server } = call;

@@ -1,5 +1,5 @@
 /**
- * CLIENT LIST [TYPE type] [ID id ...] and CLIENT INFO. O(N) connections. One line each.
+ * CLIENT LIST [TYPE type] [ID id ...] and CLIENT INFO. One line each.
  * @module
  */
 import { syntaxError } from "../../../../../state/commands/errors.ts";
@@ -40,8 +40,11 @@ export const list = command({
   flags: adminFlags,
   group: "connection",
   since: "2.4.0",
-  summary: "Get the list of client connections",
-  complexity: "O(N) where N is the number of client connections",
+  summary: "Describes each connection of this node in one line",
+  complexity: "O(connections)",
+  arguments:
+    "normal_master_replica_pubsub=TYPE^5.0.0?{normal=|master=|replica=|pubsub=} " +
+    "id=^6.2.0?{client-id:integer*}",
   run: (call) => {
     const lines = chosen(call).map((client) => `${describe(call, client)}\n`);
     call.reply.verbatim("txt", lines.join(""));
@@ -55,6 +58,6 @@ export const info = command({
   flags: sessionFlags,
   group: "connection",
   since: "6.2.0",
-  summary: "Returns information about the current client connection.",
+  summary: "Shows this connection's line of CLIENT LIST",
   run: (call) => call.reply.verbatim("txt", `${describe(call, call.client)}\n`),
 });

@@ -1,5 +1,5 @@
 /**
- * CLIENT PAUSE milliseconds [WRITE | ALL] and UNPAUSE. O(1). Delays the commands of all
+ * CLIENT PAUSE milliseconds [WRITE | ALL] and UNPAUSE. Delays the commands of all
  * connections.
  * @module
  */
@@ -15,7 +15,8 @@ export const pause = command({
   flags: adminFlags,
   group: "connection",
   since: "2.9.50",
-  summary: "Stop processing commands from clients for some time",
+  summary: "Holds back all commands, or only writes, for some milliseconds",
+  arguments: "timeout:integer mode^6.2.0?{write=|all=}",
   // It can lock everybody out.
   audited: () => null,
   run: ({ server, args, reply }) => {
@@ -35,8 +36,8 @@ export const unpause = command({
   flags: adminFlags,
   group: "connection",
   since: "6.2.0",
-  summary: "Resume processing of clients that were paused",
-  complexity: "O(N) Where N is the number of paused clients",
+  summary: "Ends CLIENT PAUSE early",
+  complexity: "O(paused connections)",
   run: (call) => {
     ok(call);
     call.server.pause.end();

@@ -1,5 +1,5 @@
 /**
- * CLIENT REPLY ON | OFF | SKIP. O(1). +OK for ON; the others have no reply.
+ * CLIENT REPLY ON | OFF | SKIP. +OK for ON; the others have no reply.
  * @module
  */
 import { syntaxError } from "../../../../../state/commands/errors.ts";
@@ -11,7 +11,8 @@ export const reply = command({
   flags: sessionFlags,
   group: "connection",
   since: "3.2.0",
-  summary: "Instruct the server whether to reply to commands",
+  summary: "Turns the replies to this connection on or off, or skips one",
+  arguments: "on_off_skip{on=|off=|skip=}",
   run: ({ client, args, reply: out }) => {
     const { session } = client;
     if (args.is(0, "on")) {

@@ -1,5 +1,5 @@
 /**
- * CLIENT SETINFO LIB-NAME name | LIB-VER version. O(1). Redis 7.0 does not have this command, but
+ * CLIENT SETINFO LIB-NAME name | LIB-VER version. Redis 7.0 does not have this command, but
  * current client libraries send it when they connect.
  * @module
  */
@@ -13,7 +13,7 @@ export const setinfo = command({
   flags: sessionFlags,
   group: "connection",
   since: "7.2.0",
-  summary: "Set client or connection specific info",
+  summary: "Records the name or version of the client's library",
   run: ({ client, args, reply }) => {
     const value = args.text(1);
     if (args.is(0, "lib-name")) client.session.libName = checkName(value, "lib-name");

@@ -1,5 +1,5 @@
 /**
- * CLIENT SETNAME and GETNAME. O(1).
+ * CLIENT SETNAME and GETNAME.
  * @module
  */
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
@@ -18,7 +18,8 @@ export const setname = command({
   flags: sessionFlags,
   group: "connection",
   since: "2.6.9",
-  summary: "Set the current connection name",
+  summary: "Gives this connection a name",
+  arguments: "connection-name",
   run: ({ client, args, reply }) => {
     client.session.name = checkName(args.text(0));
     reply.ok();
@@ -31,7 +32,7 @@ export const getname = command({
   flags: sessionFlags,
   group: "connection",
   since: "2.6.9",
-  summary: "Get the current connection name",
+  summary: "Shows the name of this connection",
   run: (call) => {
     const { name } = call.client.session;
     if (name === "") call.reply.nil();

@@ -1,5 +1,5 @@
 /**
- * CLIENT NO-EVICT and NO-TOUCH ON | OFF. O(1). Stored and shown, but without effect.
+ * CLIENT NO-EVICT and NO-TOUCH ON | OFF. Stored and shown, but without effect.
  * @module
  */
 import { syntaxError } from "../../../../../state/commands/errors.ts";
@@ -18,7 +18,8 @@ export const noEvict: ServerCommand = command({
   flags: adminFlags,
   group: "connection",
   since: "7.0.0",
-  summary: "Set client eviction mode for the current connection",
+  summary: "Sets a flag of this connection that has no effect here",
+  arguments: "enabled{on=|off=}",
   run: (call) => {
     call.client.session.noEvict = onOff(call);
     call.reply.ok();
@@ -31,7 +32,7 @@ export const noTouch: ServerCommand = command({
   flags: sessionFlags,
   group: "connection",
   since: "7.2.0",
-  summary: "Controls whether commands sent by the client will alter the LRU/LFU of the keys",
+  summary: "Sets a flag of this connection that has no effect here",
   run: (call) => {
     call.client.session.noTouch = onOff(call);
     call.reply.ok();

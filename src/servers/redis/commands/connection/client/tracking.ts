@@ -1,6 +1,6 @@
 /**
  * CLIENT TRACKING ON | OFF [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP].
- * Announces changed keys to a client that caches values. O(N) prefixes.
+ * Announces changed keys to a client that caches values.
  * @module
  */
 import { syntaxError } from "../../../../../state/commands/errors.ts";
@@ -99,8 +99,11 @@ export const tracking = command({
   flags: sessionFlags,
   group: "connection",
   since: "6.0.0",
-  summary: "Enable or disable server assisted client side caching support",
-  complexity: "O(1). Some options may introduce additional complexity.",
+  summary: "Turns messages about changed keys on or off, for a client's cache",
+  complexity: "O(prefixes) per new prefix",
+  arguments:
+    "status{on=|off=} client-id:integer=REDIRECT? prefix:string=?*+ bcast=? optin=? optout=? " +
+    "noloop=?",
   answersLater: (_, server) => server.relays,
   run: (call) => {
     const { server, client, args, reply } = call;

@@ -1,5 +1,5 @@
 /**
- * CLIENT TRACKINGINFO. O(1). The mode of CLIENT TRACKING, its redirection and its prefixes.
+ * CLIENT TRACKINGINFO. The mode of CLIENT TRACKING, its redirection and its prefixes.
  * @module
  */
 import type { Tracking } from "../../../context.ts";
@@ -22,7 +22,8 @@ export const trackinginfo = command({
   flags: sessionFlags,
   group: "connection",
   since: "6.2.0",
-  summary: "Return information about server assisted client side caching",
+  summary: "Shows the settings of CLIENT TRACKING",
+  complexity: "O(prefixes)",
   run: (call) => {
     const { reply, client } = call;
     const { tracking } = client.session;

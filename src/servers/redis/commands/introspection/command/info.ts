@@ -4,7 +4,7 @@
  */
 
 import type { Reply } from "../../../../../resp/reply.ts";
-import { listedCommands } from "../../../../../state/acl/catalog.ts";
+import { findListed } from "../../../../../state/acl/catalog.ts";
 import type { KeyRange, KeySpec } from "../../../../../state/commands/command.ts";
 import type { TableEntry } from "../../../context.ts";
 
@@ -41,11 +41,7 @@ function findRange(reply: Reply, last: number, step: number, limit = 0): void {
 }
 
 function keySpec(reply: Reply, spec: KeySpec, ofCommand: KeyRange): void {
-  reply.map(spec.notes === undefined ? 3 : 4);
-  if (spec.notes !== undefined) {
-    reply.bulkText("notes");
-    reply.bulkText(spec.notes);
-  }
+  reply.map(3);
   reply.bulkText("flags");
   statusSet(reply, spec.flags.split(" "));
   if (spec.keys === null) {
@@ -78,7 +74,7 @@ function keySpec(reply: Reply, spec: KeySpec, ofCommand: KeyRange): void {
 }
 
 export function writeInfo(reply: Reply, entry: TableEntry): void {
-  const { id, keys, keySpecs } = entry.access;
+  const { keys, keySpecs } = entry.access;
   reply.array(10);
   reply.bulkText(entry.name);
   reply.integer(entry.arity);
@@ -86,9 +82,10 @@ export function writeInfo(reply: Reply, entry: TableEntry): void {
   reply.integer(keys.first);
   reply.integer(keys.last);
   reply.integer(keys.step);
+  const categories = findListed(entry.name)?.categories ?? [];
   statusSet(
     reply,
-    listedCommands[id].categories.map((name) => `@${name}`),
+    categories.map((name) => `@${name}`),
   );
   const tips = entry.spec?.tips ?? entry.server?.tips ?? [];
   reply.set(tips.length);

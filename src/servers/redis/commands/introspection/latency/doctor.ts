@@ -1,25 +1,15 @@
 /**
- * The report of LATENCY DOCTOR, with the texts of Redis 7.0 where possible. The advice fits the
- * causes of latency in this server.
+ * The report of LATENCY DOCTOR: the recorded spikes, and advice for their causes in this server.
  * @module
  */
 import type { Latency, Series } from "../../../latency.ts";
 
 const disabled =
-  "I'm sorry, Dave, I can't do that. Latency monitoring is disabled in this Redis instance. You " +
-  'may use "CONFIG SET latency-monitor-threshold <milliseconds>." in order to enable it.\n';
-const healthy =
-  "Dave, no latency spike was observed during the lifetime of this Redis instance, not in the " +
-  "slightest bit. I honestly think you ought to sit down calmly, take a stress pill, and think " +
-  "things over.\n";
-const greeting =
-  "Dave, I have observed latency spikes in this Redis instance. You don't mind talking about it, " +
-  "do you Dave?\n\n";
+  "This node records no spikes. To start, give latency-monitor-threshold a value above 0.\n";
+const healthy = "No event has reached latency-monitor-threshold.\n";
 
 const advice: Readonly<Record<string, string>> = {
-  command:
-    "- Check your Slow Log to understand what are the commands you are running which are too " +
-    "slow to execute. Please check https://redis.io/commands/slowlog for more information.\n",
+  command: "- Some commands took long: SLOWLOG GET names them.\n",
   "fast-command":
     "- Commands that are quick by nature were slow: look for values that are not in memory on a " +
     "slow disk (--cache-bytes), for other work on this machine, and for swapping.\n",
@@ -38,8 +28,8 @@ function described(event: string, { samples, maxMs }: Series, nowMs: number): st
   const since = Math.floor(nowMs / 1000) - (samples[0]?.unixSeconds ?? 0);
   const period = (Math.max(since / values.length, 0) || 1).toFixed(2);
   return (
-    `${event}: ${values.length} latency spikes (average ${average}ms, mean deviation ` +
-    `${deviation}ms, period ${period} sec). Worst all time event ${maxMs}ms.`
+    `${event}: ${values.length} spikes, one every ${period} s, of ${average} ms on average ` +
+    `(deviation ${deviation} ms). The highest so far took ${maxMs} ms.`
   );
 }
 
@@ -48,5 +38,5 @@ export function diagnosis(latency: Latency, nowMs: number): string {
   const events = [...latency.series];
   const spikes = events.map(([name, series], at) => `${at + 1}. ${described(name, series, nowMs)}`);
   const hints = events.map(([name]) => advice[name] ?? "").join("");
-  return `${greeting}${spikes.join("\n")}\n\nI have a few advices for you:\n\n${hints}`;
+  return `Spikes:\n\n${spikes.join("\n")}\n\nAdvice:\n\n${hints}`;
 }

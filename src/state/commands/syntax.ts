@@ -1,5 +1,5 @@
 /**
- * Parses the short notation in which documentation.json describes the arguments of a command:
+ * Parses the short notation in which a command describes its arguments:
  *
  *     key@0 value condition?{nx=|xx=} expiration?{seconds:integer=EX|keepttl=^6.0.0}
  *
@@ -92,4 +92,21 @@ export function parseArguments(text: string): Argument[] {
     at++;
   }
   return found;
+}
+
+function argumentUsage({ name, type, token, flags, inner }: Argument): string {
+  const isChoice = type === "oneof";
+  const parts = inner.map(argumentUsage).join(isChoice ? " | " : " ");
+  const isOptional = flags.includes("optional");
+  const isEnclosed = isOptional && token === null && !flags.includes("multiple");
+  const value = inner.length === 0 ? name : isChoice && !isEnclosed ? `(${parts})` : parts;
+  const once = type === "pure-token" ? token || '""' : `${token ?? ""} ${value}`.trimStart();
+  const again = flags.includes("multiple_token") ? once : value;
+  const all = flags.includes("multiple") ? `${once} [${again} ...]` : once;
+  return isOptional ? `[${all}]` : all;
+}
+
+/** The syntax for people: "hdel" and "key@0 field*" give "HDEL key field [field ...]". */
+export function usageOf(name: string, text = ""): string {
+  return [name.toUpperCase(), ...parseArguments(text).map(argumentUsage)].join(" ");
 }

@@ -1,7 +1,6 @@
 // Goal: the notation for arguments gives each part its meaning, and refuses anything else.
 import { expect, test } from "vitest";
-import { type Argument, parseArguments } from "./arguments.ts";
-import documentation from "./documentation.json" with { type: "json" };
+import { type Argument, parseArguments, usageOf } from "./syntax.ts";
 
 const plain: Argument = {
   name: "a",
@@ -42,7 +41,12 @@ test("arguments: text outside the notation is refused", () => {
     expect(() => parseArguments(text), text).toThrow("no argument at");
 });
 
-test("arguments: the documentation is written in the notation", () => {
-  for (const row of Object.values(documentation))
-    if ("arguments" in row) expect(parseArguments(row.arguments).length).toBeGreaterThan(0);
+test.each([
+  ["", "X"],
+  ["key@0 field*", "X key field [field ...]"],
+  ["a?{nx=|n:integer=EX} b{left=|right=}", "X [NX | EX n] (LEFT | RIGHT)"],
+  ["p:string=GET?*+ w:integer=WEIGHTS*", "X [GET p [GET p ...]] WEIGHTS w [w ...]"],
+  ["a*{field value} b=BY?{c|d=''}", 'X field value [field value ...] [BY (c | "")]'],
+])("arguments: the usage of %s", (text, expected) => {
+  expect(usageOf("x", text)).toBe(expected);
 });
