@@ -12,8 +12,8 @@ import { commands } from "../src/state/commands/table.ts";
 
 const introduction = `# Commands
 
-Generated from the definitions of the commands by \`npm run commands:doc\`. In a cost, N is the
-number of elements in the collection. Costs assume that the data is in memory.
+Generated from the definitions of the commands by \`npm run commands:doc\`. In a cost, N stands
+for the length of the collection. Costs assume that the data is in memory.
 [Differences from Redis](redis-differences.md) has the details in which a command differs.
 `;
 

@@ -49,7 +49,7 @@ export interface CommandDocs {
   readonly since?: string;
   /** One short line in our own words, without a full stop. */
   readonly summary: string;
-  /** The cost in this server. N is the number of elements in the collection. */
+  /** The cost in this server. N stands for the length of the collection. */
   readonly complexity?: string;
   /** In the notation of syntax.ts, such as "key@0 field*". redis-cli makes its hints from it. */
   readonly arguments?: string;

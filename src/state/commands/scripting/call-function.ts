@@ -32,7 +32,7 @@ export const functionParts = {
   keys: { first: 0, last: 0, step: 0 },
   group: "scripting",
   since: "7.0.0",
-  complexity: "Depends on the function that is executed.",
+  complexity: "That of the function",
   parse: (args: Args): FunctionCall => ({ name: args.bytes(0), values: valuesOrError(args) }),
 } as const;
 

@@ -19,7 +19,6 @@ export const fcall = defineCommand<FunctionCall>({
   flags: scriptFlags,
   keySpecs: scriptKeys("RW"),
   summary: "Runs a function of a stored library",
-  complexity: "That of the function",
   arguments: "function numkeys:integer key@0?* arg?*",
   runsScripts: true,
   changesNothing: ({ keyspace }, { name }) =>

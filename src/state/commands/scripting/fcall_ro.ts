@@ -17,7 +17,6 @@ export const fcallRo = defineCommand<FunctionCall>({
   flags: ["readonly", ...scriptFlags],
   keySpecs: scriptKeys("RO"),
   summary: "Works like FCALL, for a function with the flag no-writes",
-  complexity: "That of the function",
   arguments: "function numkeys:integer key@0?* arg?*",
   run: (context, call, reply) => callFunction(context, call, true, reply),
 });

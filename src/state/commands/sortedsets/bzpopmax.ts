@@ -1,7 +1,7 @@
 /**
  * BZPOPMAX key [key ...] timeout
  *
- * Removes the member with the highest score from the first sorted set that exists, or waits up to
+ * Removes the highest member of the first sorted set that exists, or waits up to
  * `timeout` seconds for one. Reply: an array of key, member and score; a nil array after the
  * timeout.
  * https://redis.io/docs/latest/commands/bzpopmax/

@@ -17,7 +17,7 @@ export const xgroup = defineContainer(
     name: "xgroup",
     group: "stream",
     since: "5.0.0",
-    summary: "Changes the consumer groups of a stream",
+    summary: "Manages a stream's groups and their consumers",
   },
   [create, createconsumer, delconsumer, destroy, setid],
 );

@@ -25,6 +25,7 @@ const change = ["admin", "stale", "no_async_loading"];
 
 /** The reply depends on the node and on time. */
 const varies = { tips: ["nondeterministic_output"] };
+const ofAll = { ...varies, complexity: "O(nodes)" };
 const late = { since: "7.0.0" };
 const ofNode = { arguments: "node-id" };
 const ofSlots = { arguments: "slot:integer*" };
@@ -33,7 +34,7 @@ const ofRanges = {
   arguments: "start-slot_end-slot*{start-slot:integer end-slot:integer}",
 };
 const followers = {
-  ...varies,
+  ...ofAll,
   ...ofNode,
   summary: "Lists the followers of a leader",
   run: replicas,
@@ -73,7 +74,7 @@ const subcommands = [
     arguments: "slot:integer count:integer",
     run: getkeysinslot,
   }),
-  sub("info", 2, read, { ...varies, summary: "Reports the cluster's health", run: clusterInfo }),
+  sub("info", 2, read, { ...ofAll, summary: "Reports the cluster's health", run: clusterInfo }),
   sub("keyslot", 3, read, { summary: "Computes a key's slot", arguments: "key", run: keyslot }),
   sub("links", 2, read, { ...varies, ...late }),
   sub("meet", -4, change, { arguments: "ip port:integer cluster_bus_port:integer^4.0.0?" }),
@@ -81,7 +82,7 @@ const subcommands = [
     summary: "Shows how the cluster names this node",
     run: (call) => call.reply.bulkText(nodeIdOf(call.server, clusterOf(call).view.self)),
   }),
-  sub("nodes", 2, read, { ...varies, summary: "Describes each node in one line", run: nodes }),
+  sub("nodes", 2, read, { ...ofAll, summary: "Describes each node in one line", run: nodes }),
   sub("replicas", 3, admin, { ...followers, since: "5.0.0" }),
   sub("replicate", 3, change, ofNode),
   sub("reset", -2, ["admin", "noscript", "stale"], { arguments: "hard_soft?{hard=|soft=}" }),
@@ -92,13 +93,13 @@ const subcommands = [
       "slot:integer subcommand{node-id:string=IMPORTING|node-id:string=MIGRATING|" +
       "node-id:string=NODE|stable=}",
   }),
-  sub("shards", 2, read, { ...varies, ...late, summary: "Describes each group", run: shards }),
+  sub("shards", 2, read, { ...ofAll, ...late, summary: "Describes each group", run: shards }),
   sub("slaves", 3, admin, {
     ...followers,
     deprecated: { since: "5.0.0", use: "CLUSTER REPLICAS" },
   }),
   sub("slots", 2, read, {
-    ...varies,
+    ...ofAll,
     summary: "Lists the ranges of slots with their nodes",
     deprecated: { since: "7.0.0", use: "CLUSTER SHARDS" },
     run: slots,

@@ -1,5 +1,5 @@
 /**
- * WATCH key [key ...]. +OK. EXEC then runs only if none of the keys has changed.
+ * WATCH key [key ...]. +OK. A change of one of these keys then stops EXEC.
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";

@@ -25,7 +25,6 @@ const about: CommandSpec = defineCommand<Buffer>({
   group: "server",
   since: "1.0.0",
   summary: "Shows a value's encoding, encoded size and last access",
-  complexity: "O(N) where N is the size of the value",
   touches: false,
   parse: (args) => args.bytes(0),
   run: ({ keyspace, db }, key, reply) => {

@@ -1,5 +1,5 @@
 /**
- * CLUSTER INFO. O(N) nodes. Lines `field:value`. The state is "fail" while a slot
+ * CLUSTER INFO. Lines `field:value`. The state is "fail" while a slot
  * has no owner, or its group has no leader.
  * @module
  */

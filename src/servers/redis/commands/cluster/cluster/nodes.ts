@@ -1,5 +1,5 @@
 /**
- * CLUSTER NODES, REPLICAS and SLAVES. O(N) nodes. One line per node, as in the configuration file
+ * CLUSTER NODES, REPLICAS and SLAVES. One line per node, as in the configuration file
  * of a Redis cluster: id, address, flags, master, times of ping and pong, epoch, link, slots.
  * @module
  */

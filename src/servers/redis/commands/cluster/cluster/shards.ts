@@ -1,5 +1,5 @@
 /**
- * CLUSTER SHARDS. O(N) nodes. A map for each group: its slots, and its nodes with their roles.
+ * CLUSTER SHARDS. A map for each group: its slots, and its nodes with their roles.
  * @module
  */
 import type { Call } from "../../../context.ts";

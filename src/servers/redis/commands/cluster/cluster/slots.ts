@@ -1,5 +1,5 @@
 /**
- * CLUSTER SLOTS. O(N) nodes. An array of ranges of slots, each with its first and last slot, the
+ * CLUSTER SLOTS. An array of ranges of slots, each with its first and last slot, the
  * master and the replicas.
  * @module
  */
