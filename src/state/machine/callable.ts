@@ -11,7 +11,8 @@ import { commandNamed } from "../commands/table.ts";
 /** See `InnerCommands.find`. */
 export function findCallable(name: string, args: Args): CommandSpec | null | undefined {
   const spec = commandNamed(name);
-  if (spec === undefined) return serverCategories.has(name) ? null : undefined;
+  if (spec === undefined)
+    return serverCategories.has(name) && !name.includes("|") ? null : undefined;
   if (spec.subcommands === undefined || args.count === 0) return spec;
   const found = subcommandOf(spec, args);
   args.first++;
