@@ -4,7 +4,7 @@
  * the name of an existing user, and the subject of a valid certificate. docs/operations/audit.md.
  * @module
  */
-import { errorTable } from "../base/errors.ts";
+import { parseError } from "../base/errors.ts";
 
 export type AuditDetail = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
@@ -38,9 +38,7 @@ export const noAudit: Audit = { note: () => {} };
  * The rest of the text may quote the request.
  */
 export function codeIn(text: string): string {
-  const own = /^(?:ERR |EXECABORT [^[']*)?\[([A-Z][A-Z0-9_]*)\]/.exec(text)?.[1];
-  if (own !== undefined && Object.hasOwn(errorTable, own)) return own;
-  return /^[A-Z]+/.exec(text)?.[0] ?? "ERR";
+  return parseError(text)?.code ?? /^[A-Z]+/.exec(text)?.[0] ?? "ERR";
 }
 
 /** @param text - Text of the error reply; null after a success. */
@@ -48,9 +46,10 @@ export function failureIn(text: string | null): Pick<AuditEvent, "code"> {
   return text === null ? {} : { code: codeIn(text) };
 }
 
-/** The code of an error that was thrown. */
+/** The code of a thrown error: of Strongroom, of the system or of a reply. ERR if it has none. */
 export function codeOf(error: unknown): string {
-  return codeIn(error instanceof Error ? error.message : "");
+  const code = error instanceof Error && "code" in error ? error.code : null;
+  return typeof code === "string" ? code : "ERR";
 }
 
 /** Splits `ADDRESS:PORT` or `[ADDRESS]:PORT`. */

@@ -1,7 +1,13 @@
 // Goal: every error says on one line what is wrong, what is safe and what to do.
 import { expect, test } from "vitest";
 import { AssertionError, assert, assertInteger, unreachable } from "./assert.ts";
-import { type ErrorCode, errorTable, isStrongroomError, StrongroomError } from "./errors.ts";
+import {
+  type ErrorCode,
+  errorTable,
+  isStrongroomError,
+  parseError,
+  StrongroomError,
+} from "./errors.ts";
 
 const codes = Object.keys(errorTable) as ErrorCode[];
 
@@ -41,6 +47,17 @@ test("errors: the code can be checked, and the cause is kept", () => {
   expect(isStrongroomError(error, "NODE_HALTED")).toBe(false);
   expect(isStrongroomError(cause)).toBe(false);
   expect(isStrongroomError({ code: "NODE_STOPPING" })).toBe(false);
+});
+
+test("errors: the detail is the message without the code, and a reply gives both back", () => {
+  expect(new StrongroomError("NODE_STOPPING").detail).toBe(errorTable.NODE_STOPPING.what);
+  const { message, code, detail } = new StrongroomError("NODE_HALTED", "[LOG_LOST] two\nlines");
+  expect(detail).toBe("[LOG_LOST] two\nlines");
+  for (const start of ["", "ERR ", "EXECABORT Transaction discarded because of: "])
+    expect(parseError(start + message)).toMatchObject({ code, detail });
+  const quoted = [`ERR unknown command '${message}'`, `EXECABORT because of: '${message}'`];
+  for (const text of [...quoted, "ERR [OTHER] x", "ERR [toString] x"])
+    expect(parseError(text)).toBeNull();
 });
 
 test("assert: a broken invariant is not a StrongroomError", () => {

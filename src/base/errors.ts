@@ -35,10 +35,14 @@ export type ErrorCode = keyof typeof errorTable;
 export class StrongroomError extends Error {
   override readonly name = "StrongroomError";
   readonly code: ErrorCode;
+  /** The message without the code: the detail that was given, or else the code's meaning. */
+  readonly detail: string;
 
   constructor(code: ErrorCode, detail = "", options?: ErrorOptions) {
-    super(detail === "" ? `[${code}] ${errorTable[code].what}` : `[${code}] ${detail}`, options);
+    const text = detail === "" ? errorTable[code].what : detail;
+    super(`[${code}] ${text}`, options);
     this.code = code;
+    this.detail = text;
   }
 
   get retryable(): boolean {
@@ -48,14 +52,32 @@ export class StrongroomError extends Error {
   /** The text for users: `[CODE] what is wrong (detail); what is safe; what to do`. */
   explain(): string {
     const row = errorTable[this.code];
-    const detail = this.message.slice(this.code.length + 3);
-    const what = detail === row.what ? row.what : `${row.what} (${detail})`;
+    const what = this.detail === row.what ? row.what : `${row.what} (${this.detail})`;
     return `[${this.code}] ${what}; ${row.kept}; ${row.todo}`;
   }
 }
 
 /** True if `error` is a StrongroomError with one of `codes`, or with any code if none is given. */
-export function isStrongroomError(error: unknown, ...codes: ErrorCode[]): boolean {
+export function isStrongroomError<Code extends ErrorCode>(
+  error: unknown,
+  ...codes: Code[]
+): error is StrongroomError & { readonly code: Code } {
   if (!(error instanceof StrongroomError)) return false;
-  return codes.length === 0 || codes.includes(error.code);
+  return codes.length === 0 || codes.includes(error.code as Code);
+}
+
+/** False for a code that only a later version knows. */
+export function isErrorCode(code: string): code is ErrorCode {
+  return Object.hasOwn(errorTable, code);
+}
+
+/**
+ * Parses an error that has arrived as text: in an error reply, or in a field of a status. The code
+ * counts only at the start, because the rest of a reply may quote the request.
+ * @param text - `[CODE] detail`, alone or after ERR or EXECABORT.
+ * @returns null for any other text, and for an unknown code.
+ */
+export function parseError(text: string): StrongroomError | null {
+  const [, code = "", detail] = /^(?:ERR |EXECABORT [^[']*)?\[(\w+)\] (.*)$/s.exec(text) ?? [];
+  return isErrorCode(code) ? new StrongroomError(code, detail) : null;
 }

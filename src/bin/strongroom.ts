@@ -10,7 +10,8 @@ import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
-import { StrongroomError } from "../base/errors.ts";
+import type { AlarmListener } from "../base/alarm.ts";
+import { isStrongroomError } from "../base/errors.ts";
 import type { CliContext } from "../cli/context.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
 import { alarmMessages } from "../cli/serve/alarms.ts";
@@ -55,16 +56,12 @@ function homeOrNone(): string {
   }
 }
 
-/** After these errors the process must stop, because it is unknown what is on the disk. */
-const fatalCodes = /^(?:entry \d+: )?\[((?:LOG|STORE)_WRITE_FAILED)\] (.*)$/s;
-
-function alarmOf(logger: Logger): (event: string, detail: string) => void {
-  return (event, detail) => {
+function alarmOf(logger: Logger): AlarmListener {
+  return (event, detail, error) => {
     logger.error({ event, detail }, alarmMessages[event] ?? event);
-    const fatal = event === "halted" ? fatalCodes.exec(detail) : null;
-    if (fatal === null) return;
-    const error = new StrongroomError(fatal[1] as "LOG_WRITE_FAILED", fatal[2]);
-    stop.request({ kind: "fatal", error });
+    // After a failed write the process must stop, because it is unknown what is on the disk.
+    if (event === "halted" && isStrongroomError(error, "LOG_WRITE_FAILED", "STORE_WRITE_FAILED"))
+      stop.request({ kind: "fatal", error });
   };
 }
 

@@ -92,11 +92,11 @@ export class Leadership {
     const before = this.registering;
     this.registering = this.register(before, leads).catch(async (error: Error) => {
       if (!leads() || this.stopping) return;
-      if (!isStrongroomError(error) || !(error as StrongroomError).retryable) {
+      if (!isStrongroomError(error) || !error.retryable) {
         replica.applier.halt(error);
         return;
       }
-      replica.node.alarm("leadership-failed", error.message);
+      replica.node.alarm("leadership-failed", error);
       await replica.node.scheduler.delay(failedPauseMs);
       if (leads()) await log.resign();
     });

@@ -107,7 +107,7 @@ export class Membership {
     this.slotMoves?.tick();
     node.cluster?.groups?.publish(this.replica.engine.slots.text, this.log.self.incarnation);
     this.publisher.publish(node.keeper.document).catch((error: Error) => {
-      node.alarm("keyring-not-published", error.message);
+      node.alarm("keyring-not-published", error);
     });
   }
 

@@ -90,9 +90,8 @@ export class StorageRegistration {
       if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...final))) throw error;
       this.replica.knowsOldKey = isOld;
       if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
-      const { retryable, message } = error as StrongroomError;
       if (isOld) this.planned = null;
-      else if (!retryable) this.report(message);
+      else if (!error.retryable) this.report(error);
       return false;
     }
     this.isNew = false;
@@ -101,9 +100,9 @@ export class StorageRegistration {
     return true;
   }
 
-  private report(problem: string): void {
-    if (problem !== this.reported) this.replica.node.alarm("registration-waits", problem);
-    this.reported = problem;
+  private report(error: Error): void {
+    if (error.message !== this.reported) this.replica.node.alarm("registration-waits", error);
+    this.reported = error.message;
   }
 
   private async plan(): Promise<Registration> {

@@ -107,6 +107,6 @@ export function checkCluster(
  */
 export function explainStoreFailure(error: unknown): unknown {
   if (!isStrongroomError(error, "CRYPTO_KEY_UNKNOWN")) return error;
-  const detail = (error as StrongroomError).message;
+  const detail = error.message;
   return new StrongroomError("SIDECAR_OLDER", detail, { cause: error });
 }

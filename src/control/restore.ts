@@ -80,7 +80,7 @@ export function fromRecords(
 function damaged(error: unknown): unknown {
   if (!isStrongroomError(error)) return error;
   if (isStrongroomError(error, "CONTROL_RECORDS_DAMAGED", "SIDECAR_FOREIGN")) return error;
-  return new StrongroomError("CONTROL_RECORDS_DAMAGED", (error as Error).message, {
+  return new StrongroomError("CONTROL_RECORDS_DAMAGED", error.message, {
     cause: error,
   });
 }

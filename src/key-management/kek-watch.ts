@@ -4,7 +4,8 @@
  * the node runs, `keys rewrap --add` saves the data. docs/operations/keks.md.
  * @module
  */
-import { StrongroomError } from "../base/errors.ts";
+import type { Alarm } from "../base/alarm.ts";
+import { parseError, StrongroomError } from "../base/errors.ts";
 import { type Kek, wrapBinding } from "../control/deks.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekHealth } from "../crypto/kek/health.ts";
@@ -65,11 +66,7 @@ export function probeKeks(
 }
 
 /** Raises an alarm where the configured KEKs and the wraps of the keys do not match. */
-export function tellMismatch(
-  rows: Iterable<KeyRow>,
-  keks: readonly Kek[],
-  alarm: (event: string, detail: string) => void,
-): void {
+export function tellMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], alarm: Alarm): void {
   const usable = [...rows].filter(isUsable);
   const named = new Set(usable.flatMap((row) => row.wraps.map((wrap) => wrap.kekId)));
   for (const kekId of named)
@@ -96,16 +93,17 @@ export function configureKeks(replica: Replica, specs: readonly string[]): Promi
     const { control } = replica;
     if (specs.length === 0 && control.bootstrapped) throw new StrongroomError("KEK_NOT_CONFIGURED");
     await kekSet.configure(specs);
-    for (const { error } of kekSet.broken) alarm("kek-broken", error.message);
+    for (const { error } of kekSet.broken) alarm("kek-broken", error);
     tellMismatch(control.keys.values(), kekSet.keks, alarm);
   });
 }
 
-/** One line for each KEK that fails. */
-function failing(found: readonly KekHealth[]): string[] {
-  return found
-    .filter(({ healthy }) => !healthy)
-    .map(({ id, provider, reason }) => (id === `${provider}:` ? reason : `${id}: ${reason}`));
+/** Maps a line about each KEK that fails to the reason. */
+function failing(found: readonly KekHealth[]): Map<string, string> {
+  const lines = new Map<string, string>();
+  for (const { id, provider, healthy, reason } of found)
+    if (!healthy) lines.set(id === `${provider}:` ? reason : `${id}: ${reason}`, reason);
+  return lines;
 }
 
 /** Checks the KEKs periodically, and raises an alarm when a KEK starts to fail. */
@@ -115,11 +113,11 @@ export class KekWatch {
   private roundAt = 0;
   private busy = false;
   /** Failures that were reported and still last. The start has reported the first ones. */
-  private reported: ReadonlySet<string>;
+  private reported: ReadonlyMap<string, string>;
 
   constructor(replica: Replica) {
     this.replica = replica;
-    this.reported = new Set(failing(replica.node.kekSet.known()));
+    this.reported = failing(replica.node.kekSet.known());
   }
 
   /** Called often; checks only when the interval has passed. */
@@ -129,7 +127,7 @@ export class KekWatch {
     this.lookAt = now + localMs;
     const round = now >= this.roundAt;
     if (round) {
-      if (this.roundAt > 0) this.reported = new Set();
+      if (this.roundAt > 0) this.reported = new Map();
       this.roundAt = now + roundMs;
     }
     this.busy = true;
@@ -145,7 +143,8 @@ export class KekWatch {
     const { kekSet, alarm } = this.replica.node;
     if (kekSet.broken.length > 0) await this.replica.node.keyTurns.run(() => kekSet.retry());
     const found = failing(await probeKeks(this.replica, (kek) => round || isLocal(kek)));
-    for (const line of found) if (!this.reported.has(line)) alarm("kek-unhealthy", line);
-    this.reported = new Set(found);
+    for (const [line, reason] of found)
+      if (!this.reported.has(line)) alarm("kek-unhealthy", parseError(reason) ?? line, line);
+    this.reported = found;
   }
 }

@@ -46,7 +46,7 @@ async function purge(replica: Replica): Promise<void> {
     await purgeRemovedWraps(replica);
   } catch (error) {
     // If a stop interrupts the purge, the next start repeats it.
-    if (replica.phase !== "stopping") replica.node.alarm("clearing", (error as Error).message);
+    if (replica.phase !== "stopping") replica.node.alarm("clearing", error as Error);
   }
 }
 

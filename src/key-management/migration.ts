@@ -156,6 +156,6 @@ async function dropClearEntries(replica: Replica): Promise<void> {
     await replica.flusher.flush();
     await log.truncate((store.durable.appliedIndex + 1) as never);
   } catch (error) {
-    alarm("log-truncate", (error as Error).message);
+    alarm("log-truncate", error as Error);
   }
 }

@@ -121,7 +121,7 @@ export class RotationClock {
     due
       .run()
       .catch((error: Error) => {
-        replica.node.alarm("rotation-failed", `${due.name}: ${error.message}`);
+        replica.node.alarm("rotation-failed", error, `${due.name}: ${error.message}`);
         this.retryAt[due.name] = replica.node.clock.monotonicMs() + retryMs;
       })
       .finally(() => {

@@ -69,7 +69,7 @@ export async function rotateSoon(replica: Replica, purposes: readonly Purpose[])
       await rotation.because("epochs", purpose);
     } catch (error) {
       if (applier.haltedBy !== null || isStrongroomError(error, "NODE_STOPPING")) throw error;
-      node.alarm("rotation-failed", (error as Error).message);
+      node.alarm("rotation-failed", error as Error);
       // The next rotation would wait for the same KEK.
       return;
     }

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import type { Audit, AuditEvent } from "../audit/event.ts";
-import { type ErrorCode, errorTable, StrongroomError } from "../base/errors.ts";
+import { parseError, StrongroomError } from "../base/errors.ts";
 import { Queue } from "../base/queue.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import type { Client } from "../replica/api/engine-api.ts";
@@ -61,9 +61,7 @@ const noUser = "NOPERM this user does not exist any more";
 
 /** Strongroom's own errors arrive as `ERR [CODE] detail`. Convert them to StrongroomError. */
 function errorOf(reply: ReplyError): Error {
-  const match = /^(?:ERR|EXECABORT .*?:) \[([A-Z_]+)\] (.*)$/s.exec(reply.message);
-  if (match === null || !Object.hasOwn(errorTable, match[1])) return reply;
-  return new StrongroomError(match[1] as ErrorCode, match[2]);
+  return parseError(reply.message) ?? reply;
 }
 
 /**

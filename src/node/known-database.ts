@@ -8,7 +8,9 @@
  * empty directory is not a loss.
  * @module
  */
+
 import { join, resolve } from "node:path";
+import type { Alarm } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock } from "../base/ports.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
@@ -211,7 +213,7 @@ export class KnownData {
 export function claimKnown(
   disk: Disk,
   { dataDir, stateDir = defaultStateDir() }: Pick<NodeOptions, "dataDir" | "stateDir">,
-  alarm: (event: string, detail: string) => void,
+  alarm: Alarm,
 ): KnownData {
   const known = KnownData.claim(disk, stateDir, dataDir);
   try {

@@ -4,7 +4,9 @@
  * has been checked.
  * @module
  */
+
 import { type Audit, noAudit } from "../audit/event.ts";
+import type { AlarmListener } from "../base/alarm.ts";
 import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { identityOf } from "../control/planning.ts";
@@ -21,7 +23,7 @@ import { systemScheduler } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { keyringGroup } from "../replica/api/data-directory.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
-import { AlarmCounts, auditedAlarms } from "../replica/counters/alarms.ts";
+import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import { openScripts } from "../replica/scripts.ts";
@@ -59,7 +61,7 @@ export interface NodeDeps {
   /** Makes the node a member of a cluster. Without it, the node has its own log. */
   readonly cluster?: ClusterParts;
   /** Reports a problem to the operator. The text contains no keys and no user data. */
-  readonly alarm?: (event: string, detail: string) => void;
+  readonly alarm?: AlarmListener;
   /** Records halts and the rotations that the node starts by itself. */
   readonly audit?: Audit;
   /** Called when a client sends SHUTDOWN. */
@@ -88,7 +90,7 @@ export async function openNode(options: NodeOptions, deps: NodeDeps = {}): Promi
 
 function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const { clock = systemClock, audit = noAudit } = deps;
-  const alarmCounts = new AlarmCounts(deps.alarm ?? (() => {}));
+  const alarmCounts = new AlarmCounts(audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
   return {
     options,
@@ -101,7 +103,7 @@ function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     settings: new NodeSettings(options, memoryBytes(disk)),
     scripts: openScripts(),
     probe: new CommandProbe(),
-    alarm: auditedAlarms(audit, alarmCounts.alarm),
+    alarm: alarmCounts.alarm,
     alarmCounts,
     audit,
     cluster: deps.cluster ?? null,
@@ -140,7 +142,7 @@ class Opening {
     closers.push(() => (this.served ? lock.release() : lock.undo()));
     const waiting = { scheduler, alarm, stopping };
     const { keks, broken } = kekSet;
-    for (const { error } of broken) alarm("kek-broken", error.message);
+    for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
     const { cluster } = system;
     if (cluster !== null) return this.openMember({ ...own, known, root: cluster.root }, kekSet);
@@ -200,7 +202,7 @@ class Opening {
     } catch (error) {
       const why = keyringFileRebuildReason(error, options.rebuildSidecar === true);
       if (why === null) throw error;
-      alarm("sidecar-passed-over", (error as Error).message);
+      alarm("sidecar-passed-over", error as Error);
       await closeAll(closers.splice(mark));
       const known = former as KeyMaterial | null;
       const formerNodeId = why === "older" ? (known?.document.nodeId ?? null) : null;

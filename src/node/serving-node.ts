@@ -133,7 +133,7 @@ export class ServingNode implements StrongroomNode {
         return;
       } catch (error) {
         if (this.closing !== null) return;
-        node.alarm("rejoin-failed", (error as Error).message);
+        node.alarm("rejoin-failed", error as Error);
         await node.scheduler.delay(retryMs);
       }
     }

@@ -185,7 +185,7 @@ export class GroupFlush implements FlusherDeps {
     if (group.proposer.refusing !== null && group.phase === "serving" && !this.halted())
       group.proposer.refuse(group.following);
     log.truncate((index + 1) as LogIndex).catch((error: Error) => {
-      group.node.alarm("log-truncate", error.message);
+      group.node.alarm("log-truncate", error);
     });
   }
 
@@ -196,7 +196,7 @@ export class GroupFlush implements FlusherDeps {
 
   failed(error: Error): void {
     const { applier, engine, proposer, node, flusher, space } = this.group;
-    node.alarm("flush-failed", error.message);
+    node.alarm("flush-failed", error);
     this.databases.resident.deletions.changed = true;
     this.databases.limits.changed = true;
     const code = error instanceof StrongroomError ? error.code : null;

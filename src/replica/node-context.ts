@@ -3,7 +3,9 @@
  * and the settings. The node opens them before its groups, and closes them after its groups.
  * @module
  */
+
 import type { Audit } from "../audit/event.ts";
+import type { Alarm } from "../base/alarm.ts";
 import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import type { TurnQueue } from "../base/turn-queue.ts";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
@@ -35,7 +37,7 @@ export interface NodeSystem {
   /** Selects the commands that are timed. */
   readonly probe: CommandProbe;
   /** Reports a problem to the operator. The text contains no keys and no user data. */
-  readonly alarm: (event: string, detail: string) => void;
+  readonly alarm: Alarm;
   /** Counts the calls of `alarm`. */
   readonly alarmCounts: AlarmCounts;
   readonly audit: Audit;

@@ -200,7 +200,7 @@ export class Replica implements ApplyObserver {
       monotonicMs: () => clock.monotonicMs(),
       changed: (shortage) => {
         log.keepFreeFiles(shortage === "none");
-        if (shortage === "short") alarm("disk-full", new StrongroomError("NODE_DISK_FULL").message);
+        if (shortage === "short") alarm("disk-full", new StrongroomError("NODE_DISK_FULL"));
       },
     });
   }
@@ -336,9 +336,9 @@ export class Replica implements ApplyObserver {
 
   halted(error: StrongroomError): void {
     const { haltedAt, haltReason } = this.applier;
-    const told = haltedAt === 0 ? haltReason : `entry ${haltedAt}: ${error.explain()}`;
-    if (error.code === "NODE_LEFT_BEHIND") this.node.alarm("left-behind", told);
-    else if (error.code !== "NODE_STOPPING") this.node.alarm("halted", told);
+    const detail = haltedAt === 0 ? haltReason : `entry ${haltedAt}: ${error.explain()}`;
+    if (error.code === "NODE_LEFT_BEHIND") this.node.alarm("left-behind", error, detail);
+    else if (error.code !== "NODE_STOPPING") this.node.alarm("halted", error, detail);
     this.proposer.refuse(error);
     this.engine.blocked.fail(refusalText(error));
     this.engine.progressed();

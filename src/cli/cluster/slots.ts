@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
-import { type ErrorCode, errorTable, StrongroomError } from "../../base/errors.ts";
+import { parseError, StrongroomError } from "../../base/errors.ts";
 import { difference, formatSlots, parseSlots } from "../../base/slots.ts";
 import type { AdminClient, SlotGroup, SlotMove } from "../../servers/admin/client.ts";
 import { change } from "../admin/call.ts";
@@ -36,19 +36,13 @@ function describe(move: SlotMove | undefined): string {
   return `${slots} to group ${target}${state === "ended" ? "" : `: ${state}`}`;
 }
 
-/** The error that the node has noted as the problem of a move. */
-function errorOf(problem: string): StrongroomError {
-  const [, code = "", detail] = /^\[(\w+)\] (.*)$/.exec(problem) ?? [];
-  const known = Object.hasOwn(errorTable, code) ? (code as ErrorCode) : "SLOTS_MOVE_FAILED";
-  return new StrongroomError(known, detail ?? problem);
-}
-
 /** Waits for the end of a move. @throws the reason of its failure. */
 async function ended(client: AdminClient, source: number, number: number): Promise<void> {
   for (;;) {
     const move = (await client.slots()).find(({ group }) => group === source)?.move;
     if (move !== undefined && move.number > number) return;
-    if (move !== undefined && move.problem !== "") throw errorOf(move.problem);
+    if (move !== undefined && move.problem !== "")
+      throw parseError(move.problem) ?? new StrongroomError("SLOTS_MOVE_FAILED", move.problem);
     if (move?.state === "ended") return;
     await delay(pollMs);
   }

@@ -3,7 +3,9 @@
  * and, for a new key file, the advice to copy it. Never prints a password.
  * @module
  */
+
 import { isLoopback, parseBind } from "../../base/address.ts";
+import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Settings } from "../settings/resolve.ts";
 
@@ -43,7 +45,7 @@ function stateLines(facts: BannerFacts): string[] {
       "  resolve   see docs/operations/halted.md",
     ];
   if (writesRefused === undefined) return [`${name} is ready`];
-  const clock = writesRefused.startsWith("[NODE_CLOCK_");
+  const clock = parseError(writesRefused)?.code.startsWith("NODE_CLOCK_");
   const trust = `${connectLine(facts)} CONFIG SET clock trusted`;
   return [
     `${name} REFUSES WRITES; it serves reads`,

@@ -230,8 +230,7 @@ export async function serve<Node extends ServedNode>(
   noteStop(audit, reason);
   const status = await closeInTime(closers, logger);
   if (reason.kind === "fatal") {
-    const { error } = reason;
-    if (error instanceof StrongroomError) context.err(error.explain());
+    context.err(reason.error.explain());
     return status === 0 ? 1 : status;
   }
   if (status === 0) logger.info("stopped; all acknowledged writes are on disk");

@@ -3,11 +3,12 @@
  * pending until the node can stop.
  * @module
  */
+import type { StrongroomError } from "../../base/errors.ts";
 
 export type StopReason =
   | { readonly kind: "signal"; readonly name: string }
   | { readonly kind: "shutdown" }
-  | { readonly kind: "fatal"; readonly error: Error };
+  | { readonly kind: "fatal"; readonly error: StrongroomError };
 
 export class StopRequest {
   #reason: StopReason | null = null;

@@ -215,7 +215,7 @@ export async function runMove(deps: MoveDeps, move: Outgoing): Promise<void> {
     await new Move(deps, move, copies).run();
   } catch (error) {
     if (!isStrongroomError(error)) throw error;
-    await undo(deps.own, move.number, (error as StrongroomError).message);
+    await undo(deps.own, move.number, error.message);
   } finally {
     deps.unwatch(copies);
   }

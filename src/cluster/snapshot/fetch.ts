@@ -32,6 +32,7 @@ export async function fetchSnapshot(
 ): Promise<void> {
   const { scheduler, stopping, alarm } = system;
   let problem = "no other node runs";
+  let cause: Error | null = null;
   for (let attempt = 0; ; attempt++) {
     for (const member of sources(log)) {
       try {
@@ -40,12 +41,13 @@ export async function fetchSnapshot(
         return;
       } catch (error) {
         if (!isStrongroomError(error)) throw error;
-        problem = `${member.nodeId}: ${(error as Error).message}`;
+        problem = `${member.nodeId}: ${error.message}`;
+        cause = error;
         discardIncoming(receiver.disk, receiver.dataDir);
       }
     }
     needRunning(stopping);
-    if (attempt === 0) alarm("snapshot-waits", problem);
+    if (attempt === 0) alarm("snapshot-waits", cause ?? problem, problem);
     await scheduler.delay(pauseMs);
   }
 }

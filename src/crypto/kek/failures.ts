@@ -63,8 +63,7 @@ export function connectionFailure(error: unknown): Failure | null {
  * The failure without its cause, because the errors of some clients contain requests and tokens.
  */
 export function withoutCause({ error, ...rest }: Failure): Failure {
-  const detail = error.message.slice(error.code.length + 3);
-  return { ...rest, error: new StrongroomError(error.code, detail) };
+  return { ...rest, error: new StrongroomError(error.code, error.detail) };
 }
 
 /** The error code for an HTTP status other than success. */

@@ -41,7 +41,7 @@ export async function probeKek(
     return { id, provider, healthy: true, reason: "", checkedMs, latencyMs };
   } catch (error) {
     if (!isStrongroomError(error)) throw error;
-    const reason = (error as StrongroomError).message;
+    const reason = error.message;
     return { id, provider, healthy: false, reason, checkedMs, latencyMs: latency() };
   }
 }

@@ -4,6 +4,7 @@
  * cannot be stopped.
  * @module
  */
+import type { Alarm } from "../../base/alarm.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 
@@ -13,7 +14,7 @@ const waitMsMax = 10_000;
 export interface KekWaiting {
   readonly scheduler: Scheduler;
   /** Reports to the operator. The text contains no keys and no user data. */
-  readonly alarm: (event: string, detail: string) => void;
+  readonly alarm: Alarm;
   /** True once the node was asked to stop. */
   readonly stopping: () => boolean;
 }
@@ -30,7 +31,7 @@ export async function waitForKek<T>(work: () => Promise<T>, waiting?: KekWaiting
     } catch (error) {
       const passes = error instanceof StrongroomError && error.retryable;
       if (!passes || waiting === undefined) throw error;
-      waiting.alarm("kek-unavailable", `startup is waiting: ${error.message}`);
+      waiting.alarm("kek-unavailable", error, `startup is waiting: ${error.message}`);
       await pause(wait, waiting);
     }
   }

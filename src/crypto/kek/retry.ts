@@ -83,9 +83,7 @@ export class Caller {
       try {
         return await this.#attempt(work, Math.min(limits.attemptMsMax, left));
       } catch (error) {
-        const failure = isStrongroomError(error)
-          ? { error: error as StrongroomError }
-          : judge(error);
+        const failure = isStrongroomError(error) ? { error } : judge(error);
         if (!failure.error.retryable) throw failure.error;
         const pause = this.#pause(tries, failure.retryAfterMs);
         const over = clock.monotonicMs() - start + pause >= limits.callMsMax;
@@ -127,8 +125,7 @@ export class Caller {
   #exhausted(error: StrongroomError, tries: number): StrongroomError {
     const { clock, limits } = this.#deps;
     this.#restUntilMs = clock.monotonicMs() + limits.restMs;
-    const reason = error.message.slice(error.code.length + 3);
-    this.#lastReason = `${this.#name}: ${reason}`;
+    this.#lastReason = `${this.#name}: ${error.detail}`;
     const detail = `${this.#lastReason}, tried ${tries} times`;
     return new StrongroomError(error.code, detail, { cause: error });
   }

@@ -125,7 +125,7 @@ export class ChangesTarget {
     if (failed < 0) return { isDone: true, owner };
     // The other commands were applied, so the data of both sides differs.
     await this.target.call("DEL", recordKey);
-    const detail = this.refused(inner[failed], result[failed]).message.replace(/^\[\w+\] /, "");
+    const { detail } = this.refused(inner[failed], result[failed]);
     throw new StrongroomError("IMPORT_TARGET_FAILED", `${detail}; begin again with --flush`);
   }
 

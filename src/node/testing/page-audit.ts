@@ -82,7 +82,7 @@ export function damagePages(node: StrongroomNode, disk: MemoryDisk): void {
  */
 export async function reclaimAll(node: StrongroomNode): Promise<void> {
   const { databases, source } = partsOf(node);
-  const fail = (event: string, detail: string): never => {
+  const fail = (event: string, detail: Error | string): never => {
     throw new Error(`${event}: ${detail}`);
   };
   const reclaimer = new PageReclaimer(databases, source, fail);

@@ -173,7 +173,7 @@ export async function verifyHistory(input: HistoryInput, findings: Findings): Pr
   try {
     await new HistoryCheck(input).run();
   } catch (error) {
-    if (isStrongroomError(error) && (error as StrongroomError).code.startsWith("KEK_")) throw error;
+    if (isStrongroomError(error) && error.code.startsWith("KEK_")) throw error;
     findings.addWhole(error);
   }
 }

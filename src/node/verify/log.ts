@@ -177,7 +177,7 @@ class LogCheck {
       checkPayload(index, entry, entryTextAt, entryTextAt + length);
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
-      const { code } = error as StrongroomError;
+      const { code } = error;
       throw new StrongroomError(code, `log entry ${index}`, { cause: error });
     } finally {
       entry.fill(0, entryHeaderBytes);

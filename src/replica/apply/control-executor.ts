@@ -6,6 +6,7 @@
  * full. Every other error halts the group.
  * @module
  */
+import type { Alarm } from "../../base/alarm.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
@@ -42,7 +43,6 @@ const fullCodes = {
 } as const;
 
 /** Reports to the operator. The text never contains keys or user data. */
-export type Alarm = (event: string, detail: string) => void;
 
 export interface ControlExecutorDeps {
   readonly state: ControlState;
@@ -168,7 +168,8 @@ export class ControlExecutor implements ControlApplier {
     if (result === null) return;
     const { outcome, effects } = result;
     if (outcome.kind === "noop" && outcome.alarm) deps.alarm("control-noop", outcome.reason);
-    if (outcome.kind === "refused") deps.alarm("control-refused", `[${outcome.code}]`);
+    if (outcome.kind === "refused")
+      deps.alarm("control-refused", new StrongroomError(outcome.code), `[${outcome.code}]`);
     for (const { registration, code, detail } of effects.refusedLoads)
       if (
         this.own.some(
@@ -238,9 +239,9 @@ export class ControlExecutor implements ControlApplier {
       } catch (error) {
         const coded = isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL");
         if (!coded && !isDiskFull(error)) throw error;
-        const full = coded ? (error as StrongroomError) : new StrongroomError(fullCodes[of]);
+        const full = coded ? error : new StrongroomError(fullCodes[of]);
         const what = of === "keyringFile" ? "encryption/keys.json" : `enabling ${of} encryption`;
-        this.deps.alarm("disk-full", `${what} waits for free disk space: ${full.explain()}`);
+        this.deps.alarm("disk-full", full, `${what} waits for free disk space: ${full.explain()}`);
         await this.wait(wait);
       }
     }
@@ -286,8 +287,8 @@ export class ControlExecutor implements ControlApplier {
         moveToKeystore([{ keyId: key.keyId, purpose: key.purpose, raw }], keystore);
         return;
       } catch (error) {
-        if (!isStrongroomError(error) || !(error as StrongroomError).retryable) throw error;
-        alarm("kek-unavailable", `key ${key.keyId}: ${(error as Error).message}`);
+        if (!isStrongroomError(error) || !error.retryable) throw error;
+        alarm("kek-unavailable", error, `key ${key.keyId}: ${error.message}`);
         await this.wait(wait);
       }
     }

@@ -3,10 +3,9 @@
  * @module
  */
 
-import { type Audit, type AuditEvent, codeIn } from "../../audit/event.ts";
-import { errorTable } from "../../base/errors.ts";
-
-export type Alarm = (event: string, detail: string) => void;
+import { type Audit, type AuditEvent, codeOf } from "../../audit/event.ts";
+import type { Alarm, AlarmListener } from "../../base/alarm.ts";
+import { errorTable, isStrongroomError } from "../../base/errors.ts";
 
 /** All events. A test compares them with the calls in the source code. */
 export const alarmEvents = [
@@ -50,39 +49,26 @@ const audited: Readonly<Record<string, Pick<AuditEvent, "event" | "what">>> = {
   "sidecar-rebuilt": { event: "keys", what: "rebuild-sidecar" },
 };
 
-/** Passes every alarm on, and writes some of them to the audit log. */
-export function auditedAlarms(audit: Audit, tell: Alarm): Alarm {
-  return (event, detail) => {
-    const known = audited[event];
-    const failure = event === "sidecar-rebuilt" ? {} : { code: codeOf(detail) ?? codeIn(detail) };
-    if (known !== undefined) audit.note({ ...known, ...failure });
-    tell(event, detail);
-  };
-}
-
-function codeOf(detail: string): string | undefined {
-  return /\[([A-Z][A-Z0-9_]+)\]/.exec(detail)?.[1];
-}
-
-/** Limit of different names. All names are constants, so only a bug can reach it. */
-const kindsMax = 1024;
-
 function bump(counts: Map<string, number>, name: string): void {
-  if (counts.size < kindsMax || counts.has(name)) counts.set(name, (counts.get(name) ?? 0) + 1);
+  counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 
 export class AlarmCounts {
   /** Each counter exists from the start. Prometheus misses an increase from nothing to 1. */
   readonly events = new Map<string, number>(alarmEvents.map((event) => [event, 0]));
   readonly codes = new Map<string, number>(Object.keys(errorTable).map((code) => [code, 0]));
+  /** Counts an alarm, writes some events to the audit log, and calls the listener. */
   readonly alarm: Alarm;
 
-  constructor(tell: Alarm) {
-    this.alarm = (event, detail) => {
+  constructor(audit: Audit, listener?: AlarmListener) {
+    this.alarm = (event, cause, detail) => {
+      const [error, text] = typeof cause === "string" ? [null, cause] : [cause, cause.message];
+      const known = audited[event];
+      if (known !== undefined)
+        audit.note(error === null ? known : { ...known, code: codeOf(error) });
       bump(this.events, event);
-      const code = codeOf(detail);
-      if (code !== undefined) bump(this.codes, code);
-      tell(event, detail);
+      if (isStrongroomError(error)) bump(this.codes, error.code);
+      listener?.(event, detail ?? text, error);
     };
   }
 }

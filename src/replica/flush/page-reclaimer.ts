@@ -4,6 +4,7 @@
  * continues with the collections that the store still lists as dropped.
  * @module
  */
+import type { Alarm } from "../../base/alarm.ts";
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { treesForm } from "../../state/keyspace/pages/page/layout.ts";
@@ -27,18 +28,14 @@ export interface RootReader {
 export class PageReclaimer {
   private readonly databases: Databases;
   private readonly source: RootReader;
-  private readonly alarm: (event: string, detail: string) => void;
+  private readonly alarm: Alarm;
   private readonly store: ResidentPages;
   /** Pages of the first waiting collection. */
   private pages: DroppedPages | null = null;
   private current: DroppedCollection | null = null;
   private replacedRows: DroppedRow[] = [];
 
-  constructor(
-    databases: Databases,
-    source: RootReader,
-    alarm: (event: string, detail: string) => void,
-  ) {
+  constructor(databases: Databases, source: RootReader, alarm: Alarm) {
     this.databases = databases;
     this.source = source;
     this.alarm = alarm;
@@ -101,7 +98,6 @@ export class PageReclaimer {
   /** Pages below a damaged page cannot be found. They stay until the database is flushed. */
   private failed(error: unknown): void {
     if (!isStrongroomError(error)) throw error;
-    const { message } = error as Error;
-    this.alarm("pages-lost", `a deleted collection still uses disk space: ${message}`);
+    this.alarm("pages-lost", error, `a deleted collection still uses disk space: ${error.message}`);
   }
 }

@@ -5,6 +5,7 @@
  * docs/decisions/0039.
  * @module
  */
+import type { Alarm } from "../../base/alarm.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { ControlState } from "../../control/state.ts";
@@ -20,7 +21,7 @@ const windowMs = 5000;
 export interface RewritesDeps extends ClearingDeps {
   readonly state: ControlState;
   readonly clock: Clock;
-  readonly alarm: (event: string, detail: string) => void;
+  readonly alarm: Alarm;
 }
 
 interface Sample {

@@ -36,7 +36,7 @@ function guardOf(clock: HandClock, last = clock.wall) {
     clock,
     machineMs: () => state.last,
     trusted: () => state.trusted,
-    alarm: (_, detail) => void alarms.push(detail),
+    alarm: (_, cause) => void alarms.push((cause as Error).message),
   });
   return { guard, alarms, state };
 }

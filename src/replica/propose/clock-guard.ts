@@ -11,6 +11,7 @@
  * otherwise.
  * @module
  */
+import type { Alarm } from "../../base/alarm.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { SteadyClock } from "./steady-clock.ts";
@@ -35,7 +36,7 @@ export interface ClockGuardDeps {
   /** True if the operator trusts the clock. */
   readonly trusted: () => boolean;
   /** Called once when the guard begins to refuse. */
-  readonly alarm: (event: string, detail: string) => void;
+  readonly alarm: Alarm;
 }
 
 export class ClockGuard implements Clock {
@@ -94,7 +95,7 @@ export class ClockGuard implements Clock {
     if (problem !== null) {
       // Check every call until the clock is right again.
       this.seenMs = Number.POSITIVE_INFINITY;
-      if (!this.alarmed) alarm("clock", problem.message);
+      if (!this.alarmed) alarm("clock", problem);
       this.alarmed = true;
       throw problem;
     }

@@ -5,7 +5,8 @@
  * log entry.
  * @module
  */
-import { isStrongroomError, type StrongroomError } from "../../base/errors.ts";
+import type { Alarm } from "../../base/alarm.ts";
+import { isStrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
@@ -30,7 +31,7 @@ export interface DirectoryDeps {
   readonly keys: PhysicalKeys;
   readonly random: Random;
   /** Reports damaged records to the operator. */
-  readonly alarm: (event: string, detail: string) => void;
+  readonly alarm: Alarm;
 }
 
 export class NodeKeyCatalog implements KeyCatalog {
@@ -161,16 +162,16 @@ export class NodeKeyCatalog implements KeyCatalog {
       return this.nameOf(keyspace, physical);
     } catch (error) {
       if (!isStrongroomError(error, ...damageCodes)) throw error;
-      this.noteDamage(physical, (error as StrongroomError).message);
+      this.noteDamage(physical, error);
       return null;
     }
   }
 
-  private noteDamage(physical: Buffer, message: string): void {
+  private noteDamage(physical: Buffer, error: Error): void {
     const key = physical.toString("latin1", 0, 16);
     if (this.damaged.has(key) || this.damaged.size >= damagedMax) return;
     this.damaged.add(key);
-    this.deps.alarm("record-damaged", message);
+    this.deps.alarm("record-damaged", error);
   }
 
   /** Number of damaged records found by scans, up to `damagedMax`. */

@@ -235,7 +235,7 @@ export class BatchReplies implements BatchSink {
  */
 export function refusalText(error: unknown): string {
   if (isStrongroomError(error, "NODE_NOT_LEADER"))
-    return `CLUSTERDOWN ${(error as Error).message}; the command was not executed, try again`;
+    return `CLUSTERDOWN ${error.message}; the command was not executed, try again`;
   const text = error instanceof StrongroomError ? error.message : "[NODE_HALTED] a bug";
   return `ERR ${text}`;
 }

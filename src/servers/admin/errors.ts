@@ -5,7 +5,7 @@
  * @module
  */
 import { Code, ConnectError } from "@connectrpc/connect";
-import { type ErrorCode, errorTable, StrongroomError } from "../../base/errors.ts";
+import { type ErrorCode, errorTable, isErrorCode, StrongroomError } from "../../base/errors.ts";
 import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 
 const words: Partial<Record<ErrorCode, Code>> = {
@@ -19,12 +19,6 @@ const words: Partial<Record<ErrorCode, Code>> = {
   ADMIN_OUTCOME_UNKNOWN: Code.DeadlineExceeded,
   ADMIN_GATE_SIDECAR_UNUSABLE: Code.FailedPrecondition,
 };
-
-/** The detail of an error: its message without the code. */
-function detailOf(error: StrongroomError): string {
-  const detail = error.message.slice(error.code.length + 3);
-  return detail === errorTable[error.code].what ? "" : detail;
-}
 
 /** Converts any error to a StrongroomError. For a bug, it contains only the kind of the error. */
 function codedError(error: unknown): StrongroomError {
@@ -42,12 +36,9 @@ export function wireError(error: unknown, requestId = ""): ConnectError {
   const { code, retryable } = coded;
   const { what, kept, todo } = errorTable[code];
   const word = words[code] ?? (retryable ? Code.Unavailable : Code.FailedPrecondition);
-  const value = { code, detail: detailOf(coded), what, kept, todo, retryable, requestId };
+  const detail = coded.detail === what ? "" : coded.detail;
+  const value = { code, detail, what, kept, todo, retryable, requestId };
   return new ConnectError(coded.explain(), word, undefined, [{ desc: RefusalSchema, value }]);
-}
-
-function isCode(code: string): code is ErrorCode {
-  return Object.hasOwn(errorTable, code);
 }
 
 /** The error if no node, or another program, listens at the address. */
@@ -62,7 +53,7 @@ export function errorFromWire(thrown: unknown): StrongroomError {
   if (thrown instanceof StrongroomError) return thrown;
   const error = ConnectError.from(thrown);
   const [refusal] = error.findDetails(RefusalSchema);
-  if (refusal !== undefined && isCode(refusal.code))
+  if (refusal !== undefined && isErrorCode(refusal.code))
     return new StrongroomError(refusal.code, refusal.detail, { cause: error });
   if (refusal !== undefined)
     return new StrongroomError("ADMIN_INTERNAL", `${refusal.code}: ${refusal.what}`);

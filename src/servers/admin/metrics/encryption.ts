@@ -3,7 +3,7 @@
  * rewrites, and health of the KEKs. Labels are ids of keys and KEKs, states and error codes.
  * @module
  */
-import { type ErrorCode, errorTable } from "../../../base/errors.ts";
+import { errorTable, parseError } from "../../../base/errors.ts";
 import type { KekInfo, KeyInfo, RewriteInfo } from "../../../replica/api/key-api.ts";
 import {
   counter,
@@ -38,8 +38,8 @@ const rewritten = (read: (rewrite: RewriteInfo) => number) => (snapshot: Snapsho
 
 /** True for a permanent failure: a deleted key file, or a KMS that refuses access. */
 function isLost({ healthy, reason }: KekInfo): boolean {
-  const code = /^\[([A-Z0-9_]+)\]/.exec(reason)?.[1] ?? "";
-  return !healthy && Object.hasOwn(errorTable, code) && !errorTable[code as ErrorCode].retryable;
+  const failure = healthy ? null : parseError(reason);
+  return failure !== null && !errorTable[failure.code].retryable;
 }
 
 const noFailure = ({ id }: KekInfo): [string, number] => [id, 0];

@@ -20,7 +20,8 @@ async function flush(store: Store, name: string, text: string): Promise<void> {
 }
 
 function open(disk: MemoryDisk, keys: TestKeys, alarms: string[], automatic = false) {
-  const alarm = (event: string, detail: string) => void alarms.push(`${event}: ${detail}`);
+  const alarm = (event: string, cause: Error | string) =>
+    void alarms.push(`${event}: ${(cause as Error).message}`);
   const pace = { bytesPerSecond: Number.POSITIVE_INFINITY, idleBytes: 0 };
   const compactor = { automatic, alarm, ...pace };
   return openTestStore(disk, keys, { segmentBytes: 64 * 1024, compactor });

@@ -102,7 +102,7 @@ export class Compaction {
       } catch (error) {
         await this.abandon();
         if (!isStrongroomError(error, ...quarantineCodes)) throw error;
-        this.pace.quarantine(victim, error as StrongroomError);
+        this.pace.quarantine(victim, error);
         return "aside";
       }
       await this.abandon();

@@ -2,6 +2,7 @@
  * Settings of the compactor.
  * @module
  */
+import type { Alarm } from "../../../../base/alarm.ts";
 
 export interface CompactorOptions {
   /** If false, compactions run only on request: `rewrite`, `order`, `compact`, `clearControls`. */
@@ -22,7 +23,7 @@ export interface CompactorOptions {
   /** Maximum live bytes copied by one compaction, unless a single segment holds more. */
   readonly outputBytes: number;
   /** Reports a problem that needs an operator. */
-  readonly alarm: (event: string, detail: string) => void;
+  readonly alarm: Alarm;
 }
 
 /** Limits of compactions while disk space is scarce. */

@@ -5,6 +5,7 @@
  * descriptors or too little memory) the segment is retried at growing intervals.
  * @module
  */
+import type { Alarm } from "../../../../base/alarm.ts";
 import type { StrongroomError } from "../../../../base/errors.ts";
 import type { Segment } from "../state/store-state.ts";
 
@@ -20,9 +21,9 @@ interface Unread {
 
 export class Quarantine {
   private readonly unread = new Map<number, Unread>();
-  private readonly alarm: (event: string, detail: string) => void;
+  private readonly alarm: Alarm;
 
-  constructor(alarm: (event: string, detail: string) => void) {
+  constructor(alarm: Alarm) {
     this.alarm = alarm;
   }
 
@@ -30,7 +31,7 @@ export class Quarantine {
   add(segment: Segment, error: StrongroomError): void {
     const { number } = segment.header;
     segment.damage = error.message;
-    this.alarm("segment-set-aside", error.message);
+    this.alarm("segment-set-aside", error);
     const before = this.unread.get(number);
     this.unread.delete(number);
     if (error.code !== "STORE_READ_FAILED") return;

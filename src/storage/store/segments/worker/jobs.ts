@@ -162,7 +162,7 @@ export class StoreJobs {
         ok: false,
         full: isDiskFull(error),
         code: ours ? error.code : null,
-        detail: error instanceof Error ? error.message : String(error),
+        detail: ours ? error.detail : error instanceof Error ? error.message : String(error),
         end: image.end,
       };
     }
@@ -383,7 +383,5 @@ export class InlineExecutor implements JobExecutor {
 /** Converts a failed outcome into an error. */
 export function errorOf(outcome: Extract<JobOutcome, { ok: false }>): StrongroomError {
   if (outcome.full) return new StrongroomError("STORE_DISK_FULL");
-  if (outcome.code !== null)
-    return new StrongroomError(outcome.code, outcome.detail.replace(`[${outcome.code}] `, ""));
-  return new StrongroomError("STORE_WRITE_FAILED", outcome.detail);
+  return new StrongroomError(outcome.code ?? "STORE_WRITE_FAILED", outcome.detail);
 }
