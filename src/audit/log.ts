@@ -32,7 +32,7 @@ export class AuditLog implements Audit {
   private readonly scheduler: Scheduler;
   private readonly file: AuditFile;
   private readonly repeats = new Repeats();
-  /** True if a call of `tellRepeats` is scheduled. */
+  /** True if a call of `reportRepeats` is scheduled. */
   private awaited = false;
 
   constructor(options: AuditLogOptions) {
@@ -53,25 +53,25 @@ export class AuditLog implements Audit {
   note(event: AuditEvent): void {
     const monotonicMs = this.clock.monotonicMs();
     const nowMs = this.clock.nowMs();
-    this.tellRepeats(monotonicMs);
+    this.reportRepeats(monotonicMs);
     if (this.repeats.admits(event, monotonicMs, nowMs)) this.file.add(this.line(event, nowMs));
-    else this.tellLater();
+    else this.reportLater();
   }
 
-  private tellLater(): void {
+  private reportLater(): void {
     if (this.awaited) return;
     this.awaited = true;
     this.scheduler.delay(windowMs).then(
       () => {
         this.awaited = false;
-        this.tellRepeats(this.clock.monotonicMs());
-        if (this.repeats.counting) this.tellLater();
+        this.reportRepeats(this.clock.monotonicMs());
+        if (this.repeats.counting) this.reportLater();
       },
       () => {},
     );
   }
 
-  private tellRepeats(monotonicMs: number): void {
+  private reportRepeats(monotonicMs: number): void {
     for (const { event, count, sinceMs, untilMs } of this.repeats.due(monotonicMs))
       this.file.add(this.line(event, untilMs, { since: iso(sinceMs), count }));
   }
@@ -96,7 +96,7 @@ export class AuditLog implements Audit {
 
   /** Writes all pending events, including the counted ones. */
   async close(): Promise<void> {
-    this.tellRepeats(Number.POSITIVE_INFINITY);
+    this.reportRepeats(Number.POSITIVE_INFINITY);
     await this.file.close();
   }
 }

@@ -19,17 +19,17 @@ test("repeats: password guesses are counted; other events are still written", ()
   expect(repeats.admits(flush, 10_000, 0)).toBe(true);
   expect(repeats.due(windowMs - 1)).toEqual([]);
   expect(repeats.counting).toBe(true);
-  const [told, ...more] = repeats.due(windowMs);
+  const [summary, ...more] = repeats.due(windowMs);
   expect(more).toEqual([]);
-  expect(told).toMatchObject({
+  expect(summary).toMatchObject({
     event: { event: "login", what: "auth", code: "WRONGPASS", from: "10.0.0.1" },
     count: 100_000 - singleMax,
     sinceMs: 1000 + singleMax,
     untilMs: 1000 + 99_999,
   });
   // Ports and clients differ between the combined events.
-  expect(told?.event).not.toHaveProperty("port");
-  expect(told?.event).not.toHaveProperty("who");
+  expect(summary?.event).not.toHaveProperty("port");
+  expect(summary?.event).not.toHaveProperty("who");
   expect(repeats.counting).toBe(false);
 });
 

@@ -60,15 +60,15 @@ export class Repeats {
   }
 
   private rowOf(event: AuditEvent, beganMs: number): Row {
-    let told = common(event);
-    let key = JSON.stringify(told);
+    let shared = common(event);
+    let key = JSON.stringify(shared);
     if (!this.rows.has(key) && this.rows.size >= rowsMax) {
-      told = anywhere(event);
-      key = JSON.stringify(told);
+      shared = anywhere(event);
+      key = JSON.stringify(shared);
     }
     const known = this.rows.get(key);
     if (known !== undefined) return known;
-    const row = { event: told, beganMs, singles: 0, count: 0, sinceMs: 0, untilMs: 0 };
+    const row = { event: shared, beganMs, singles: 0, count: 0, sinceMs: 0, untilMs: 0 };
     this.rows.set(key, row);
     return row;
   }

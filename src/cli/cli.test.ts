@@ -371,10 +371,10 @@ test("help: every command has an example, and serve lists the settings", async (
 
 test("logger: the text of an unexpected error is not logged", () => {
   const error = new TypeError("cannot read 'customer secret'");
-  const told = JSON.stringify(loggableFields(error));
-  expect(told).toMatch(/TypeError/);
-  expect(told).toMatch(/cli\.test\.ts/);
-  expect(told).not.toMatch(/customer/);
+  const logged = JSON.stringify(loggableFields(error));
+  expect(logged).toMatch(/TypeError/);
+  expect(logged).toMatch(/cli\.test\.ts/);
+  expect(logged).not.toMatch(/customer/);
   expect(loggableFields(new StrongroomError("NODE_HALTED"))).toMatchObject({ code: "NODE_HALTED" });
   expect(loggableFields("customer secret")).toEqual({ kind: "string" });
   expect(openLogger("silent").level).toBe("silent");

@@ -127,7 +127,7 @@ function filesBelow(directory: string): string[] {
   return files.sort();
 }
 
-export interface ScanResult {
+export interface PlaintextScan {
   readonly files: number;
   readonly findings: readonly Finding[];
 }
@@ -137,7 +137,7 @@ export function scanDirectory(
   disk: Disk,
   directory: string,
   patterns: readonly Pattern[],
-): ScanResult {
+): PlaintextScan {
   const findings: Finding[] = [];
   let files = 0;
   for (const path of filesBelow(directory)) {

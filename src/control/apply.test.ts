@@ -18,17 +18,17 @@ import {
   key,
   nodeA,
   nodeB,
+  outcomeText,
   registrationOf,
   salt,
   sessionOf,
-  told,
 } from "./testing/cluster.ts";
 
 let world: Cluster;
 
 beforeEach(() => {
   world = new Cluster();
-  expect(told(world.bootstrap())).toBe("accepted");
+  expect(outcomeText(world.bootstrap())).toBe("accepted");
 });
 
 describe("bootstrap", () => {
@@ -43,22 +43,22 @@ describe("bootstrap", () => {
     expect(world.row(2)).toEqual([1, 1]);
   });
   test("the same bytes again are a no-op, other bytes an error", () => {
-    expect(world.unchanged(() => told(world.apply(bootstrapEntry())))).toBe("replayed");
-    expect(world.unchanged(() => told(world.apply(bootstrapEntry(9))))).toBe(
+    expect(world.unchanged(() => outcomeText(world.apply(bootstrapEntry())))).toBe("replayed");
+    expect(world.unchanged(() => outcomeText(world.apply(bootstrapEntry(9))))).toBe(
       "refused CONTROL_ALREADY_BOOTSTRAPPED",
     );
   });
   test("unreadable bytes halt only before the keys exist", () => {
     const body = Buffer.from("ff", "hex");
     const garbage = entryOf(controlOpcodes.bootstrap, body, { session: 1n, seq: 0 });
-    expect(told(new Cluster().apply(garbage))).toBe("halt CONTROL_ENTRY_UNDECODABLE");
-    expect(world.unchanged(() => told(world.apply(garbage)))).toBe(
+    expect(outcomeText(new Cluster().apply(garbage))).toBe("halt CONTROL_ENTRY_UNDECODABLE");
+    expect(world.unchanged(() => outcomeText(world.apply(garbage)))).toBe(
       "refused CONTROL_ALREADY_BOOTSTRAPPED",
     );
   });
   test("requires the log key: copied wraps are not enough to write one", () => {
     const whole = bootstrapEntry();
-    const forge = (entry: Entry): string => told(new Cluster().apply(entry));
+    const forge = (entry: Entry): string => outcomeText(new Cluster().apply(entry));
     expect(forge({ ...whole, body: Buffer.alloc(35, 1) })).toBe("halt LOG_ENTRY_FORGED");
     const { session, seq } = whole.header;
     const body = bootstrapBody([registrationOf(2, nodeA, 1, 1)]);
@@ -76,7 +76,7 @@ describe("bootstrap", () => {
     const at = { session: sessionOf(1), seq: 0 };
     const body = bootstrapBody([registrationOf(2, nodeA, 1, 1)], 1, true);
     const fresh = new Cluster();
-    expect(told(fresh.apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe("accepted");
+    expect(outcomeText(fresh.apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe("accepted");
     expect(fresh.state).toMatchObject({ storageCutover: 1, logCutover: 1, bornEncrypted: true });
     expect(classify(fresh.state, { keyId: 0, session: sessionOf(1), seq: 1 }, 2)).toBe(
       "clear-after-cutover",
@@ -87,7 +87,7 @@ describe("bootstrap", () => {
     body.writeUInt32BE(2, 17 + 24);
     const at = { session: sessionOf(1), seq: 0 };
     const entry = entryOf(controlOpcodes.bootstrap, body, at);
-    expect(told(new Cluster().apply(entry))).toBe("refused CONTROL_KEY_IDS_NOT_DISTINCT");
+    expect(outcomeText(new Cluster().apply(entry))).toBe("refused CONTROL_KEY_IDS_NOT_DISTINCT");
   });
   test("each registration is under the new storage or log key, and no slot is repeated", () => {
     const at = { session: sessionOf(1), seq: 0 };
@@ -101,7 +101,7 @@ describe("bootstrap", () => {
     for (const [other, code] of cases) {
       const fresh = new Cluster();
       const body = bootstrapBody([own, registrationOf(...other)]);
-      expect(told(fresh.apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe(
+      expect(outcomeText(fresh.apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe(
         `refused ${code}`,
       );
       expect(fresh.state.keys.size + fresh.state.writers.size).toBe(0);
@@ -110,13 +110,13 @@ describe("bootstrap", () => {
   test("of another cluster, or outside the session that it opens: a no-op", () => {
     const other = new Cluster();
     other.state.cluster = Buffer.alloc(16, 9);
-    expect(told(other.apply(bootstrapEntry()))).toBe("alarm other-cluster");
+    expect(outcomeText(other.apply(bootstrapEntry()))).toBe("alarm other-cluster");
     const body = bootstrapBody([registrationOf(2, nodeA, 1, 1)]);
     for (const at of [
       { session: 5n, seq: 0 },
       { session: sessionOf(1), seq: 1 },
     ])
-      expect(told(new Cluster().apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe(
+      expect(outcomeText(new Cluster().apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe(
         "alarm out-of-session",
       );
   });
@@ -140,7 +140,7 @@ describe("registry", () => {
   });
   test("a repeated registration changes nothing, not even the sequence number", () => {
     expect(admit(world.state, { keyId: 0, session: sessionOf(1), seq: 1 }, 9)).toBe("apply");
-    expect(world.unchanged(() => told(world.register(2, nodeA, 1, 1)))).toBe("replayed");
+    expect(world.unchanged(() => outcomeText(world.register(2, nodeA, 1, 1)))).toBe("replayed");
     expect(world.next(1)).toBe(2);
   });
   test("clone: an equal epoch with another salt is refused, and the result names the salt", () => {
@@ -148,14 +148,14 @@ describe("registry", () => {
     const { outcome, effects } = act();
     expect(outcome).toMatchObject({ kind: "refused", code: "WRITER_CLONED" });
     expect(effects.refusedLoads[0]?.registration.salt).toEqual(salt(22));
-    expect(world.unchanged(() => told(act()))).toBe("refused WRITER_CLONED");
+    expect(world.unchanged(() => outcomeText(act()))).toBe("refused WRITER_CLONED");
   });
   test("rollback: a smaller epoch is refused, even with the salt it once had", () => {
     world.register(2, nodeA, 5, 23);
-    expect(world.unchanged(() => told(world.register(2, nodeA, 4, 24)))).toBe(
+    expect(world.unchanged(() => outcomeText(world.register(2, nodeA, 4, 24)))).toBe(
       "refused WRITER_ROLLED_BACK",
     );
-    expect(world.unchanged(() => told(world.register(2, nodeA, 1, 1)))).toBe(
+    expect(world.unchanged(() => outcomeText(world.register(2, nodeA, 1, 1)))).toBe(
       "refused WRITER_ROLLED_BACK",
     );
   });
@@ -163,13 +163,13 @@ describe("registry", () => {
     let n = 0;
     let twin = identityOf("x0");
     while (twin.node16 !== nodeA.node16) twin = identityOf(`x${++n}`);
-    expect(world.unchanged(() => told(world.register(2, twin, 9, 25)))).toBe(
+    expect(world.unchanged(() => outcomeText(world.register(2, twin, 9, 25)))).toBe(
       "refused NODE_ID_COLLISION",
     );
   });
   test("epoch 65535 is the last one", () => {
-    expect(told(world.register(2, nodeA, 0xffff, 26))).toBe("accepted");
-    expect(told(world.register(2, nodeA, 0xffff, 27))).toBe("refused WRITER_CLONED");
+    expect(outcomeText(world.register(2, nodeA, 0xffff, 26))).toBe("accepted");
+    expect(outcomeText(world.register(2, nodeA, 0xffff, 27))).toBe("refused WRITER_CLONED");
   });
   test("a refused node does not stop the others", () => {
     world.register(2, nodeB, 1, 28);
@@ -185,15 +185,15 @@ describe("registry", () => {
     expect(effects.opened).toEqual([]);
     expect(world.row(1)).toEqual([1, 2]);
     expect(world.next(1)).toBe(2);
-    expect(told(world.register(1, nodeA, 3, 31))).toBe("alarm stale-session");
+    expect(outcomeText(world.register(1, nodeA, 3, 31))).toBe("alarm stale-session");
   });
   test("under an unknown key, an index key or no key it is refused", () => {
-    expect(told(world.register(9, nodeA, 2, 32, 1))).toBe("refused CONTROL_KEY_UNKNOWN");
-    expect(told(world.register(3, nodeA, 2, 32, 1))).toBe("refused CONTROL_KEY_PURPOSE");
-    expect(told(world.register(0, nodeA, 2, 32))).toBe("refused CONTROL_KEY_UNKNOWN");
+    expect(outcomeText(world.register(9, nodeA, 2, 32, 1))).toBe("refused CONTROL_KEY_UNKNOWN");
+    expect(outcomeText(world.register(3, nodeA, 2, 32, 1))).toBe("refused CONTROL_KEY_PURPOSE");
+    expect(outcomeText(world.register(0, nodeA, 2, 32))).toBe("refused CONTROL_KEY_UNKNOWN");
   });
   test("a session id that is already in use is refused", () => {
-    expect(told(world.register(2, nodeB, 1, 1))).toBe("refused WRITER_SESSION_TAKEN");
+    expect(outcomeText(world.register(2, nodeB, 1, 1))).toBe("refused WRITER_SESSION_TAKEN");
   });
 });
 
@@ -204,15 +204,17 @@ describe("authenticity", () => {
     for (let bit = 0; bit < entry.body.length * 8; bit++) {
       const body = Buffer.from(entry.body);
       body[bit >> 3]! ^= 1 << (bit & 7);
-      expect(world.unchanged(() => told(world.apply({ ...entry, body })))).toBe(
+      expect(world.unchanged(() => outcomeText(world.apply({ ...entry, body })))).toBe(
         "halt LOG_ENTRY_FORGED",
       );
     }
     for (let size = 0; size < entry.body.length; size++)
       expect(
-        world.unchanged(() => told(world.apply({ ...entry, body: entry.body.subarray(0, size) }))),
+        world.unchanged(() =>
+          outcomeText(world.apply({ ...entry, body: entry.body.subarray(0, size) })),
+        ),
       ).toBe("halt LOG_ENTRY_FORGED");
-    expect(told(world.apply(entry))).toBe("accepted");
+    expect(outcomeText(world.apply(entry))).toBe("accepted");
   });
   test("in another history, cluster, group, session, number or opcode it halts", () => {
     const body = encodeKeyChange(fence);
@@ -227,51 +229,55 @@ describe("authenticity", () => {
       { ...entry, opcode: registration },
     ];
     for (const one of moved)
-      expect(world.unchanged(() => told(world.apply(one)))).toBe("halt LOG_ENTRY_FORGED");
+      expect(world.unchanged(() => outcomeText(world.apply(one)))).toBe("halt LOG_ENTRY_FORGED");
     const foreign = new Cluster();
     foreign.bootstrap();
     foreign.state.cluster = Buffer.alloc(16, 9);
-    expect(told(foreign.apply(entryOf(keyChange, body, at)))).toBe("halt LOG_ENTRY_FORGED");
+    expect(outcomeText(foreign.apply(entryOf(keyChange, body, at)))).toBe("halt LOG_ENTRY_FORGED");
   });
   test("signed under a storage, unknown or fenced key it is not authentic", () => {
     world.change(add(4, "log", 2));
     world.change(activate(4, "log", 2));
-    expect(told(world.change({ kind: "fence", keyId: key(2) }, 10, 4))).toBe("accepted");
+    expect(outcomeText(world.change({ kind: "fence", keyId: key(2) }, 10, 4))).toBe("accepted");
     for (const macKey of [1, 2, 3, 9])
-      expect(world.unchanged(() => told(world.change({ kind: "enable-log" }, 10, macKey)))).toBe(
-        "halt LOG_ENTRY_FORGED",
-      );
+      expect(
+        world.unchanged(() => outcomeText(world.change({ kind: "enable-log" }, 10, macKey))),
+      ).toBe("halt LOG_ENTRY_FORGED");
   });
   test("repeated or reordered it is a no-op with an alarm", () => {
     const first = world.entry({ kind: "enable-storage" });
-    expect(told(world.apply(first))).toBe("accepted");
-    expect(world.unchanged(() => told(world.apply(first)))).toBe("alarm gap");
+    expect(outcomeText(world.apply(first))).toBe("accepted");
+    expect(world.unchanged(() => outcomeText(world.apply(first)))).toBe("alarm gap");
     const body = encodeKeyChange({ kind: "enable-log" });
     const late = entryOf(controlOpcodes.keyChange, body, { session: sessionOf(1), seq: 3 });
-    expect(world.unchanged(() => told(world.apply(late)))).toBe("alarm gap");
+    expect(world.unchanged(() => outcomeText(world.apply(late)))).toBe("alarm gap");
     world.register(2, nodeA, 2, 40);
-    expect(world.unchanged(() => told(world.change({ kind: "enable-log" })))).toBe(
+    expect(world.unchanged(() => outcomeText(world.change({ kind: "enable-log" })))).toBe(
       "alarm stale-session",
     );
   });
   test("a registration in another session than it opens is a no-op", () => {
     const body = encodeRegistration(registrationOf(2, nodeA, 2, 41));
     const entry = entryOf(controlOpcodes.registration, body, { session: sessionOf(1), seq: 1 });
-    expect(world.unchanged(() => told(world.apply(entry)))).toBe("alarm out-of-session");
+    expect(world.unchanged(() => outcomeText(world.apply(entry)))).toBe("alarm out-of-session");
   });
   test("authentic but unreadable, or sealed: halts and changes nothing", () => {
     const at = { session: sessionOf(1), seq: 1 };
     const odd = entryOf(controlOpcodes.keyChange, Buffer.from("01ff", "hex"), at);
-    expect(world.unchanged(() => told(world.apply(odd)))).toBe("halt CONTROL_ENTRY_UNDECODABLE");
+    expect(world.unchanged(() => outcomeText(world.apply(odd)))).toBe(
+      "halt CONTROL_ENTRY_UNDECODABLE",
+    );
     const sealed = { ...odd, header: { ...odd.header, keyId: 2 } };
-    expect(world.unchanged(() => told(world.apply(sealed)))).toBe("halt CONTROL_ENTRY_UNDECODABLE");
+    expect(world.unchanged(() => outcomeText(world.apply(sealed)))).toBe(
+      "halt CONTROL_ENTRY_UNDECODABLE",
+    );
   });
   test("under a log key that the node does not hold it halts; with the key it is applied", () => {
     const entry = world.entry({ kind: "enable-storage" });
     const none = { hmac: () => null };
-    expect(world.unchanged(() => told(world.apply(entry, none)))).toBe(
+    expect(world.unchanged(() => outcomeText(world.apply(entry, none)))).toBe(
       "halt CONTROL_KEY_UNAVAILABLE",
     );
-    expect(told(world.apply(entry))).toBe("accepted");
+    expect(outcomeText(world.apply(entry))).toBe("accepted");
   });
 });

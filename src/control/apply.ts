@@ -172,8 +172,8 @@ function applyRegistration(
   // The history records only requested registrations. The registry has those of ordinary starts.
   if (isAsked(stamp)) {
     const { dek, epoch, fullNodeId: proposer } = registration;
-    const told = { kind: "register", keyId: dek, purpose: key?.purpose ?? null } as const;
-    keepEvent(state, { index, stamp, proposer }, { ...told, detail: `epoch ${epoch}` });
+    const event = { kind: "register", keyId: dek, purpose: key?.purpose ?? null } as const;
+    keepEvent(state, { index, stamp, proposer }, { ...event, detail: `epoch ${epoch}` });
   }
   return accepted;
 }

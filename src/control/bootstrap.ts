@@ -120,8 +120,8 @@ export function applyBootstrap(
   if (refusal !== null) return refusal;
   enterBootstrap(state, bootstrap, rows, index, draft);
   const detail = [...rows.values()].map((row) => `${row.purpose} key ${row.id}`).join(", ");
-  const told = { kind: "bootstrap", keyId: 0, purpose: null, detail } as const;
-  keepEvent(state, { index, stamp, proposer: proposerOf(state, header) }, told);
+  const event = { kind: "bootstrap", keyId: 0, purpose: null, detail } as const;
+  keepEvent(state, { index, stamp, proposer: proposerOf(state, header) }, event);
   state.bootstrapDigest = digest;
   return accepted;
 }

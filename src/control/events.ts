@@ -16,14 +16,14 @@ export interface EventFacts {
   readonly proposer: FullNodeId;
 }
 
-type Told = Pick<ControlEvent, "kind" | "keyId" | "purpose" | "detail">;
+type EventContent = Pick<ControlEvent, "kind" | "keyId" | "purpose" | "detail">;
 
 /** Adds the event of an accepted entry to the history. */
-export function keepEvent(state: ControlState, facts: EventFacts, told: Told): void {
+export function keepEvent(state: ControlState, facts: EventFacts, content: EventContent): void {
   const { index, stamp, proposer } = facts;
   const { request, timeMs } = stamp;
-  const detail = detailText(told.detail);
-  state.history.add({ index, timeMs, proposer, request: Buffer.from(request), ...told, detail });
+  const detail = detailText(content.detail);
+  state.history.add({ index, timeMs, proposer, request: Buffer.from(request), ...content, detail });
   state.touchedMeta = true;
 }
 
@@ -41,7 +41,7 @@ export function describeChange(
   change: KeyChange,
   key: KeyRow | null,
   before: readonly Wrap[],
-): Told {
+): EventContent {
   const { kind } = change;
   switch (change.kind) {
     case "add":

@@ -9,7 +9,7 @@ import { newestKek } from "./events.ts";
 import { detailMax, detailText, eventsMax, History } from "./history.ts";
 import { stateBytes, takeChangedRecords, toRecords } from "./records.ts";
 import { fromRecords } from "./restore.ts";
-import { add, Cluster, entryOf, key, sessionOf, told, wrapsOf } from "./testing/cluster.ts";
+import { add, Cluster, entryOf, key, outcomeText, sessionOf, wrapsOf } from "./testing/cluster.ts";
 import { deps } from "./testing/world.ts";
 
 const request = (n: number): Buffer => {
@@ -32,7 +32,7 @@ const event = (index: number) => ({
 function ask(world: Cluster, change: KeyChange, n: number, timeMs = 1000): string {
   const at = { session: sessionOf(1), seq: world.next(1) };
   const body = encodeKeyChange(change, { request: request(n), timeMs });
-  return told(world.apply(entryOf(controlOpcodes.keyChange, body, at)));
+  return outcomeText(world.apply(entryOf(controlOpcodes.keyChange, body, at)));
 }
 
 test("history: the oldest events are deleted together with their requests", () => {

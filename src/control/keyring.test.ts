@@ -18,10 +18,10 @@ import {
   macs,
   nodeA,
   nodeB,
+  outcomeText,
   registrationEntry,
   registrationOf,
   sessionOf,
-  told,
   wrapsOf,
 } from "./testing/cluster.ts";
 import { deps } from "./testing/world.ts";
@@ -30,7 +30,7 @@ let world: Cluster;
 
 beforeEach(() => {
   world = new Cluster();
-  expect(told(world.bootstrap())).toBe("accepted");
+  expect(outcomeText(world.bootstrap())).toBe("accepted");
 });
 
 describe("rotation", () => {
@@ -65,59 +65,63 @@ describe("rotation", () => {
   });
   test("an id is used once, whatever the purpose; the same content is a no-op", () => {
     world.change(add(4, "storage", 1));
-    expect(told(world.change(add(4, "storage", 1)))).toBe("replayed");
-    expect(told(world.change({ ...add(4, "storage", 1), wraps: wrapsOf(5) } as KeyChange))).toBe(
-      "refused CONTROL_KEY_ID_TAKEN",
-    );
+    expect(outcomeText(world.change(add(4, "storage", 1)))).toBe("replayed");
+    expect(
+      outcomeText(world.change({ ...add(4, "storage", 1), wraps: wrapsOf(5) } as KeyChange)),
+    ).toBe("refused CONTROL_KEY_ID_TAKEN");
     for (const purpose of ["storage", "log"] as const)
-      expect(told(world.change(add(2, purpose, purpose === "log" ? 2 : 1)))).toBe(
+      expect(outcomeText(world.change(add(2, purpose, purpose === "log" ? 2 : 1)))).toBe(
         "refused CONTROL_KEY_ID_TAKEN",
       );
   });
   test("replaces only the key for which it was planned", () => {
-    expect(told(world.change(add(4, "storage", 2)))).toBe("refused CONTROL_ACTIVE_CHANGED");
+    expect(outcomeText(world.change(add(4, "storage", 2)))).toBe("refused CONTROL_ACTIVE_CHANGED");
     world.change(add(4, "storage", 1));
     world.change(add(5, "storage", 1));
-    expect(told(world.change(activate(4, "storage", 1)))).toBe("accepted");
-    expect(told(world.change(activate(5, "storage", 1, 11)))).toBe(
+    expect(outcomeText(world.change(activate(4, "storage", 1)))).toBe("accepted");
+    expect(outcomeText(world.change(activate(5, "storage", 1, 11)))).toBe(
       "refused CONTROL_ACTIVE_CHANGED",
     );
-    expect(told(world.change(activate(4, "storage", 1)))).toBe("already-active");
-    expect(told(world.change(activate(4, "storage", 1, 12)))).toBe(
+    expect(outcomeText(world.change(activate(4, "storage", 1)))).toBe("already-active");
+    expect(outcomeText(world.change(activate(4, "storage", 1, 12)))).toBe(
       "refused CONTROL_ACTIVE_CHANGED",
     );
-    expect(told(world.change(activate(1, "storage", 4, 13)))).toBe(
+    expect(outcomeText(world.change(activate(1, "storage", 4, 13)))).toBe(
       "refused CONTROL_KEY_NOT_ACTIVE",
     );
   });
   test("activate is refused for unknown keys, other purposes and foreign registrations", () => {
-    expect(told(world.change(activate(9, "log", 2)))).toBe("refused CONTROL_KEY_UNKNOWN");
+    expect(outcomeText(world.change(activate(9, "log", 2)))).toBe("refused CONTROL_KEY_UNKNOWN");
     world.change(add(4, "storage", 1));
-    expect(told(world.change(activate(4, "log", 2)))).toBe("refused CONTROL_KEY_PURPOSE");
+    expect(outcomeText(world.change(activate(4, "log", 2)))).toBe("refused CONTROL_KEY_PURPOSE");
     const foreign = {
       ...activate(4, "storage", 1),
       registrations: [registrationOf(1, nodeA, 2, 9)],
     };
-    expect(told(world.change(foreign as KeyChange))).toBe("refused CONTROL_REGISTRATION_FOREIGN");
+    expect(outcomeText(world.change(foreign as KeyChange))).toBe(
+      "refused CONTROL_REGISTRATION_FOREIGN",
+    );
     expect(world.state.active("storage")?.id).toBe(1);
   });
   test("a refused registration leaves the old key active", () => {
     world.change(add(4, "log", 2));
     world.register(4, nodeA, 3, 60, null, 2);
     const act = world.change(activate(4, "log", 2, 61), 60);
-    expect(told(act)).toBe("refused WRITER_ROLLED_BACK");
+    expect(outcomeText(act)).toBe("refused WRITER_ROLLED_BACK");
     expect(act.effects.refusedLoads.length).toBe(1);
     expect(world.state.active("log")?.id).toBe(2);
   });
   test("afterwards no incarnation can register under the old key", () => {
     world.change(add(4, "log", 2));
     world.change(activate(4, "log", 2));
-    expect(told(world.register(2, nodeB, 1, 62, null, 4))).toBe("refused CONTROL_KEY_NOT_ACTIVE");
-    expect(told(world.register(4, nodeB, 1, 62, null, 2))).toBe("accepted");
+    expect(outcomeText(world.register(2, nodeB, 1, 62, null, 4))).toBe(
+      "refused CONTROL_KEY_NOT_ACTIVE",
+    );
+    expect(outcomeText(world.register(4, nodeB, 1, 62, null, 2))).toBe("accepted");
   });
   test("the index key is not rotated", () => {
     const change = { ...add(4, "storage", 3), purpose: "index" } as KeyChange;
-    expect(told(world.change(change))).toBe("refused CONTROL_KEY_PURPOSE");
+    expect(outcomeText(world.change(change))).toBe("refused CONTROL_KEY_PURPOSE");
   });
 });
 
@@ -130,24 +134,24 @@ describe("rewrap, fence, retire", () => {
   });
   test("rewrap compares content: repeated it is a no-op, over other wraps it is refused", () => {
     expect(world.change(rewrap(1, 1, 7)).effects).toMatchObject({ keyringFile: true, unwrap: [] });
-    expect(told(world.change(rewrap(1, 1, 7)))).toBe("replayed");
-    expect(told(world.change(rewrap(1, 1, 8)))).toBe("refused CONTROL_WRAPS_CHANGED");
-    expect(told(world.change(rewrap(1, 7, 8)))).toBe("accepted");
-    expect(told(world.change(rewrap(9, 7, 8)))).toBe("refused CONTROL_KEY_UNKNOWN");
+    expect(outcomeText(world.change(rewrap(1, 1, 7)))).toBe("replayed");
+    expect(outcomeText(world.change(rewrap(1, 1, 8)))).toBe("refused CONTROL_WRAPS_CHANGED");
+    expect(outcomeText(world.change(rewrap(1, 7, 8)))).toBe("accepted");
+    expect(outcomeText(world.change(rewrap(9, 7, 8)))).toBe("refused CONTROL_KEY_UNKNOWN");
   });
   test("fence closes the sessions under the key; retire drops its rows and its wraps", () => {
     world.register(2, nodeB, 1, 70);
     world.change(add(4, "log", 2));
     world.change(activate(4, "log", 2));
     world.change({ kind: "enable-log" }, 10, 4);
-    expect(told(world.change({ kind: "retire", keyId: key(2) }, 10, 4))).toBe(
+    expect(outcomeText(world.change({ kind: "retire", keyId: key(2) }, 10, 4))).toBe(
       "refused CONTROL_KEY_NOT_FENCED",
     );
     const fenced = world.change({ kind: "fence", keyId: key(2) }, 10, 4);
     expect(fenced.effects.closed).toEqual([sessionOf(70)]);
     const header = { keyId: 2, session: sessionOf(70), seq: 1 };
     expect(classify(world.state, header, world.index + 1)).toBe("fenced-key");
-    expect(told(world.change(rewrap(2, 1, 7), 10, 4))).toBe("accepted");
+    expect(outcomeText(world.change(rewrap(2, 1, 7), 10, 4))).toBe("accepted");
     const retired = world.change({ kind: "retire", keyId: key(2) }, 10, 4);
     expect(retired.effects).toMatchObject({ forget: [2], keyringFile: true });
     expect(world.row(2)).toBeNull();
@@ -156,14 +160,16 @@ describe("rewrap, fence, retire", () => {
       [...world.state.incarnations.values()].some((incarnation) => incarnation.dek === 2),
     ).toBe(false);
     for (const kind of ["retire", "fence"] as const)
-      expect(told(world.change({ kind, keyId: key(2) }, 10, 4))).toBe("replayed");
-    expect(told(world.change(rewrap(2, 7, 8), 10, 4))).toBe("refused CONTROL_KEY_FENCED");
-    expect(told(world.change(add(2, "log", 4), 10, 4))).toBe("refused CONTROL_KEY_ID_TAKEN");
-    expect(told(world.register(2, nodeB, 2, 71, null, 4))).toBe("refused CONTROL_KEY_FENCED");
+      expect(outcomeText(world.change({ kind, keyId: key(2) }, 10, 4))).toBe("replayed");
+    expect(outcomeText(world.change(rewrap(2, 7, 8), 10, 4))).toBe("refused CONTROL_KEY_FENCED");
+    expect(outcomeText(world.change(add(2, "log", 4), 10, 4))).toBe("refused CONTROL_KEY_ID_TAKEN");
+    expect(outcomeText(world.register(2, nodeB, 2, 71, null, 4))).toBe(
+      "refused CONTROL_KEY_FENCED",
+    );
   });
   test("the active key is never fenced", () => {
     for (const id of [1, 2, 3])
-      expect(told(world.change({ kind: "fence", keyId: key(id) }))).toBe(
+      expect(outcomeText(world.change({ kind: "fence", keyId: key(id) }))).toBe(
         "refused CONTROL_KEY_ACTIVE",
       );
   });
@@ -176,7 +182,7 @@ describe("cutovers", () => {
     const at = world.index;
     expect([world.state.storageCutover, world.state.logCutover]).toEqual([at - 1, at]);
     expect([world.state.logSealedAt(at), world.state.logSealedAt(at + 1)]).toEqual([false, true]);
-    expect(told(world.change({ kind: "enable-log" }))).toBe("already-active");
+    expect(outcomeText(world.change({ kind: "enable-log" }))).toBe("already-active");
     expect(world.state.logCutover).toBe(at);
     const clear = { keyId: 0, session: sessionOf(1), seq: world.next(1) };
     expect(classify(world.state, clear, at + 2)).toBe("clear-after-cutover");
@@ -214,10 +220,10 @@ describe("skip and feature level", () => {
     expect(readSkip(world.state, forged, verifierOf(macs))).toBeNull();
     const other = { ...world.entry({ kind: "enable-log" }), index: 9 };
     expect(readSkip(world.state, other, verifierOf(macs))).toBeNull();
-    expect(told(world.apply(entry))).toBe("accepted");
+    expect(outcomeText(world.apply(entry))).toBe("accepted");
   });
   test("a level this build does not have halts; a lower one is refused", () => {
-    const level = (n: number) => told(world.change({ kind: "feature-level", level: n }));
+    const level = (n: number) => outcomeText(world.change({ kind: "feature-level", level: n }));
     expect(world.unchanged(() => level(2))).toBe("halt CONTROL_FEATURE_UNKNOWN");
     expect(level(1)).toBe("replayed");
     expect(level(0)).toBe("refused CONTROL_FEATURE_BACKWARDS");
@@ -241,7 +247,7 @@ describe("an unencrypted log", () => {
     const { outcome, effects } = clear.apply(entry);
     expect(outcome.kind).toBe("accepted");
     expect(effects).toMatchObject({ keyringFile: true, clearIndexKey: { keyId: 3, raw } });
-    expect(told(clear.apply(entry))).toBe("alarm unauthenticated");
+    expect(outcomeText(clear.apply(entry))).toBe("alarm unauthenticated");
     return clear;
   };
   test("its first entry has the index key and opens the session; later ones are no-ops", () => {
@@ -250,14 +256,14 @@ describe("an unencrypted log", () => {
   });
   test("registrations count epochs under key 0; changes of the keyring are not accepted", () => {
     const clear = begin();
-    expect(told(clear.register(0, nodeA, 2, 80, null, null))).toBe("accepted");
-    expect(told(clear.register(0, nodeA, 2, 81, null, null))).toBe("refused WRITER_CLONED");
-    expect(told(clear.register(1, nodeA, 2, 82, null, null))).toBe(
+    expect(outcomeText(clear.register(0, nodeA, 2, 80, null, null))).toBe("accepted");
+    expect(outcomeText(clear.register(0, nodeA, 2, 81, null, null))).toBe("refused WRITER_CLONED");
+    expect(outcomeText(clear.register(1, nodeA, 2, 82, null, null))).toBe(
       "refused CONTROL_NOT_BOOTSTRAPPED",
     );
     const body = encodeKeyChange({ kind: "enable-log" });
     const at = { session: sessionOf(80), seq: 1 };
-    expect(told(clear.apply(entryOf(controlOpcodes.keyChange, body, at, null)))).toBe(
+    expect(outcomeText(clear.apply(entryOf(controlOpcodes.keyChange, body, at, null)))).toBe(
       "alarm unauthenticated",
     );
   });
@@ -268,11 +274,11 @@ describe("an unencrypted log", () => {
     const at = { session: sessionOf(84), seq: 0 };
     const wrong = bootstrapBody(registrations);
     wrong.writeUInt32BE(4, 17 + 24 + 72 + 72);
-    expect(told(clear.apply(entryOf(controlOpcodes.bootstrap, wrong, at)))).toBe(
+    expect(outcomeText(clear.apply(entryOf(controlOpcodes.bootstrap, wrong, at)))).toBe(
       "refused CONTROL_KEY_ID_TAKEN",
     );
     const body = bootstrapBody(registrations);
-    expect(told(clear.apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe("accepted");
+    expect(outcomeText(clear.apply(entryOf(controlOpcodes.bootstrap, body, at)))).toBe("accepted");
     expect(clear.state.clearIndexKey).toBeNull();
     expect(clear.state.bornEncrypted).toBe(false);
     const other = { keyId: 0, session: sessionOf(83), seq: 1 };
@@ -281,8 +287,8 @@ describe("an unencrypted log", () => {
     const { effects } = clear.change({ kind: "enable-log" }, 84);
     expect(effects.closed).toEqual([sessionOf(83)]);
     expect(clear.state.writer(0, nodeB.node16)).toBeNull();
-    expect(told(clear.apply(registrationEntry(registrationOf(0, nodeB, 2, 86), 86, clear)))).toBe(
-      "refused CONTROL_KEY_UNKNOWN",
-    );
+    expect(
+      outcomeText(clear.apply(registrationEntry(registrationOf(0, nodeB, 2, 86), 86, clear))),
+    ).toBe("refused CONTROL_KEY_UNKNOWN");
   });
 });

@@ -66,7 +66,7 @@ export function probeKeks(
 }
 
 /** Raises an alarm where the configured KEKs and the wraps of the keys do not match. */
-export function tellMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], alarm: Alarm): void {
+export function reportMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], alarm: Alarm): void {
   const usable = [...rows].filter(isUsable);
   const named = new Set(usable.flatMap((row) => row.wraps.map((wrap) => wrap.kekId)));
   for (const kekId of named)
@@ -94,7 +94,7 @@ export function configureKeks(replica: Replica, specs: readonly string[]): Promi
     if (specs.length === 0 && control.bootstrapped) throw new StrongroomError("KEK_NOT_CONFIGURED");
     await kekSet.configure(specs);
     for (const { error } of kekSet.broken) alarm("kek-broken", error);
-    tellMismatch(control.keys.values(), kekSet.keks, alarm);
+    reportMismatch(control.keys.values(), kekSet.keks, alarm);
   });
 }
 

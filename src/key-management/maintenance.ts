@@ -5,10 +5,10 @@
  * @module
  */
 import type { Replica } from "../replica/replica.ts";
-import { KekWatch, tellMismatch } from "./kek-watch.ts";
-import { KeyRequests } from "./operation.ts";
+import { KekWatch, reportMismatch } from "./kek-watch.ts";
 import { parsePolicy, RotationClock } from "./policy.ts";
 import { purgeRemovedWraps } from "./removed-wraps.ts";
+import { KeyRequests } from "./requests.ts";
 import { purgeRetiredKeys } from "./retirement.ts";
 import { Rotation } from "./rotation.ts";
 
@@ -21,7 +21,7 @@ export function startKeyMaintenance(replica: Replica): () => void {
   const { options, alarm, kekSet } = replica.node;
   const { control } = replica;
   const policy = parsePolicy(options.rotateAfter ?? []);
-  tellMismatch(control.keys.values(), kekSet.keks, alarm);
+  reportMismatch(control.keys.values(), kekSet.keks, alarm);
   const requests = new KeyRequests(replica);
   const rotation = new Rotation(requests);
   const rotations = new RotationClock(requests, rotation, policy);

@@ -11,8 +11,8 @@ import type { KeyRow } from "../control/state.ts";
 import { envelopesMax } from "../crypto/envelope.ts";
 import { usageOf } from "../replica/keystate/key-usage.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { KeyRequests } from "./operation.ts";
 import { renewIncarnation } from "./registration.ts";
+import type { KeyRequests } from "./requests.ts";
 import type { RotatedPurpose, Rotation } from "./rotation.ts";
 
 export interface Limits {

@@ -11,7 +11,7 @@ import { nextStep, proposalOf } from "../control/start.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
 import type { Purpose } from "../formats/codec/wraps.ts";
 import type { Replica } from "../replica/replica.ts";
-import { KeyRequests } from "./operation.ts";
+import { KeyRequests } from "./requests.ts";
 import { Rotation } from "./rotation.ts";
 
 /** @throws the reason if the registration is refused. This node must not write then. */

@@ -10,7 +10,7 @@
 import { planIncarnation } from "../control/planning.ts";
 import { proposeRegistration } from "../control/start.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import { doneBefore, type KeyRequests } from "./operation.ts";
+import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** KeyOperations.registerWriter. If the registration is refused, only this node stops. */
 export function registerWriter(requests: KeyRequests, request: RequestId): Promise<Applied> {

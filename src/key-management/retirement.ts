@@ -15,7 +15,7 @@ import { evidenceOf } from "../replica/keystate/key-usage.ts";
 import { type ClearingDeps, purgeLog, purgeWraps } from "../replica/keystate/purge.ts";
 import type { Replica } from "../replica/replica.ts";
 import { flushMembers, needUnusedByMembers } from "./members.ts";
-import { doneBefore, type KeyRequests } from "./operation.ts";
+import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** Long, because the operation copies old segments and empties the log. */
 const retireMsMax = 600_000;
@@ -93,11 +93,11 @@ async function needNothingLeft(replica: Replica, keyId: number): Promise<void> {
     await needUnusedByMembers(replica, keyId);
     return;
   }
-  const told = left.map(({ surface, count, bytes, files }) => {
+  const places = left.map(({ surface, count, bytes, files }) => {
     const named = files.length === 0 ? "" : ` in ${files.slice(0, 3).join(", ")}`;
     return `${count} ${surface}${count === 1 ? "" : "s"} of ${bytes} bytes${named}`;
   });
-  throw new StrongroomError("KEY_IN_USE", `key ${keyId}: ${told.join("; ")}`);
+  throw new StrongroomError("KEY_IN_USE", `key ${keyId}: ${places.join("; ")}`);
 }
 
 /** Completes an interrupted purge: removes wraps of retired keys from older files. */

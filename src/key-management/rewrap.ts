@@ -17,8 +17,8 @@ import { type Wrap, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { whyNotOpen } from "./kek-watch.ts";
 import { needKekAtMembers } from "./members.ts";
-import { doneBefore, type KeyRequests } from "./operation.ts";
 import { purgeRemovedWraps } from "./removed-wraps.ts";
+import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** Long, because rewrapping calls KEK services for every key, and the purge copies old segments. */
 const rewrapMsMax = 600_000;

@@ -17,7 +17,7 @@ import type { KeyRow } from "../control/state.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { needHeld } from "./members.ts";
-import { doneBefore, type KeyRequests, reused } from "./operation.ts";
+import { doneBefore, type KeyRequests, reused } from "./requests.ts";
 
 export type RotatedPurpose = "storage" | "log";
 export type Rotated = Applied & { readonly keyId: number };
@@ -101,7 +101,7 @@ export class Rotation {
     // A missing key file may have come back since the start.
     if (kekIds.some((id) => kekSet.of(id) === null)) await kekSet.retry();
     const keks = kekIds.map((id) => kekSet.of(id) ?? refuseMissing(id, kekSet));
-    const plan = await planRotation(control, purpose, keks, random).catch(tellNeeded);
+    const plan = await planRotation(control, purpose, keks, random).catch(throwKekNeeded);
     executor.prepare(plan.keyId, plan.add.wraps, plan.dek.raw);
     try {
       // The step's id includes the key id. An earlier attempt of this request may have added a key
@@ -165,7 +165,7 @@ function refuseMissing(kekId: string, { broken }: KekSet): never {
  * Turns a permanent KEK error into KEK_NEEDED, which names the solution. Rethrows temporary errors.
  * @throws KEK_NEEDED, or `error`.
  */
-function tellNeeded(error: unknown): never {
+function throwKekNeeded(error: unknown): never {
   const lasting = error instanceof StrongroomError && /^KEK_/.test(error.code) && !error.retryable;
   if (!lasting) throw error;
   throw new StrongroomError("KEK_NEEDED", error.message, { cause: error });

@@ -46,8 +46,8 @@ test("skip: a bad entry halts the start, and an operator can skip it", async () 
   const next = await openTestNode(disk);
   expect(next.node.status().state).toBe("serving");
   expect(next.alarms).toContain(`entry-skipped: entry ${index}`);
-  const told = next.node.keys.history().filter(({ kind }) => kind === "skip");
-  expect(told).toMatchObject([
+  const skips = next.node.keys.history().filter(({ kind }) => kind === "skip");
+  expect(skips).toMatchObject([
     {
       index: index + 1,
       detail: `entry ${index}: the disk had rotted`,
@@ -156,7 +156,7 @@ async function defective(): Promise<{ disk: MemoryDisk; index: number; live: Tes
   return { disk, index, live };
 }
 
-const told = (index: number): RegExp =>
+const haltPattern = (index: number): RegExp =>
   new RegExp(`^entry ${index}: \\[NODE_APPLY_DEFECT\\] .*: RangeError at skip.test.ts:\\d+$`);
 
 test("skip: a bug in the program halts the node; the report omits the error's text", async () => {
@@ -165,7 +165,7 @@ test("skip: a bug in the program halts the node; the report omits the error's te
   try {
     expect(await live.run("append", "k0", "w")).toMatch(/^-ERR \[NODE_APPLY_DEFECT\]/);
     expect(live.node.keys.keyring()).toMatchObject({ state: "halted", appliedIndex: index - 1 });
-    expect(live.node.keys.keyring().haltReason).toMatch(told(index));
+    expect(live.node.keys.keyring().haltReason).toMatch(haltPattern(index));
     expect(live.alarms.join()).not.toContain(secret);
   } finally {
     broken.mockRestore();
@@ -181,7 +181,7 @@ test("skip: a bug halts the start; a fixed version or a skip resolves it", async
     await live.node.close().catch(() => {});
     const node = await openTestNode(disk);
     expect(node.node.status()).toMatchObject({ state: "halted", appliedIndex: index - 1 });
-    expect(node.node.keys.keyring().haltReason).toMatch(told(index));
+    expect(node.node.keys.keyring().haltReason).toMatch(haltPattern(index));
     const alarms = node.alarms.join("\n");
     expect(alarms).toMatch(/^halted: entry .*; the entry was not applied.*; .*keys skip/m);
     expect(alarms).not.toContain(secret);

@@ -25,7 +25,7 @@ import { markIncoming } from "../replica/api/data-directory.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import { appliedByMembers } from "./members.ts";
-import { doneBefore, type KeyRequests, requestBytesOf } from "./operation.ts";
+import { doneBefore, type KeyRequests, requestBytesOf } from "./requests.ts";
 
 /**
  * KeyOperations.skip.

@@ -19,7 +19,7 @@ interface World {
   readonly proposer: Proposer;
   readonly appended: AppendDone[];
   /** Value, seq and key of each entry, and its outcome. */
-  readonly told: string[];
+  readonly outcomes: string[];
   write(value: string): void;
   /** Completes the oldest pending append, at the index after the cluster's last entry. */
   durable(): void;
@@ -34,7 +34,7 @@ function world(): World {
   cluster.change({ kind: "enable-storage" }, 3);
   const turns: (() => void)[] = [];
   const appended: AppendDone[] = [];
-  const told: string[] = [];
+  const outcomes: string[] = [];
   const log = { append: (_: Uint8Array, done: AppendDone) => void appended.push(done) };
   const proposer: Proposer = new Proposer({
     log: log as unknown as ReplicatedLog,
@@ -51,16 +51,16 @@ function world(): World {
     defer: (run) => void turns.push(run),
     applier: {
       settling: false,
-      failed: (_, error) => void told.push(error.message),
+      failed: (_, error) => void outcomes.push(error.message),
       committed: (batch, index) => {
         const admission = classify(state, batch, index);
         const value = batch.payload().subarray(-2).toString();
         const what = `${value} seq ${batch.seq} key ${batch.keyId}`;
         if (admission === "apply") {
           advance(state, batch);
-          told.push(`${what}: applied`);
-        } else if (proposer.retry(batch, admission)) told.push(`${what}: again`);
-        else told.push(`${what}: ${admission}`);
+          outcomes.push(`${what}: applied`);
+        } else if (proposer.retry(batch, admission)) outcomes.push(`${what}: again`);
+        else outcomes.push(`${what}: ${admission}`);
         proposer.release(batch);
       },
     },
@@ -73,7 +73,7 @@ function world(): World {
     cluster,
     proposer,
     appended,
-    told,
+    outcomes,
     write(value) {
       proposer.write(null as unknown as Client, set.code, 0, Args.of("k", value));
       for (const run of turns.splice(0)) run();
@@ -85,7 +85,7 @@ function world(): World {
 }
 
 test("cutover: plaintext batches behind it are sealed and proposed again in order", () => {
-  const { cluster, proposer, appended, told, write, durable } = world();
+  const { cluster, proposer, appended, outcomes, write, durable } = world();
   write("v1");
   durable();
   write("v2");
@@ -97,7 +97,7 @@ test("cutover: plaintext batches behind it are sealed and proposed again in orde
   durable();
   // All earlier appends have completed: the proposer now retries both batches, then sends v4.
   while (appended.length > 0) durable();
-  expect(told).toEqual([
+  expect(outcomes).toEqual([
     "v1 seq 1 key 0: applied",
     "v2 seq 2 key 0: again",
     "v3 seq 3 key 0: again",
@@ -109,12 +109,12 @@ test("cutover: plaintext batches behind it are sealed and proposed again in orde
 });
 
 test("cutover: a sealed batch behind a rejected plaintext batch is retried after it", () => {
-  const { cluster, appended, told, write, durable } = world();
+  const { cluster, appended, outcomes, write, durable } = world();
   write("v1");
   cluster.change({ kind: "enable-log" }, 3);
   write("v2");
   while (appended.length > 0) durable();
-  expect(told).toEqual([
+  expect(outcomes).toEqual([
     "v1 seq 1 key 0: again",
     "v2 seq 2 key 2: again",
     "v1 seq 1 key 2: applied",
@@ -123,12 +123,12 @@ test("cutover: a sealed batch behind a rejected plaintext batch is retried after
 });
 
 test("cutover: a stop refuses batches that wait for a retry, like unproposed ones", () => {
-  const { cluster, proposer, appended, told, write, durable } = world();
+  const { cluster, proposer, appended, outcomes, write, durable } = world();
   write("v1");
   cluster.change({ kind: "enable-log" }, 3);
   proposer.refuse(new Error("stopping"));
   durable();
-  expect(told).toEqual(["v1 seq 1 key 0: again", "stopping"]);
+  expect(outcomes).toEqual(["v1 seq 1 key 0: again", "stopping"]);
   expect(appended).toEqual([]);
   expect(proposer.bytes).toBe(0);
 });

@@ -265,8 +265,8 @@ test("faults: a start that waits for disk space says so and can be stopped", asy
   };
   const start = openTestNode(disk, {}, { stopping: () => stopping, alarm });
   await expect(start).rejects.toMatchObject({ code: "NODE_STOPPING" });
-  const told = /^disk-full: encryption\/keys.json waits for free .*: \[SIDECAR_DISK_FULL\] /;
-  for (const text of alarms) expect(text).toMatch(told);
+  const expected = /^disk-full: encryption\/keys.json waits for free .*: \[SIDECAR_DISK_FULL\] /;
+  for (const text of alarms) expect(text).toMatch(expected);
   disk.clearFaults();
   const again = await openTestNode(disk);
   expect(await again.run("set", "a", "1")).toBe("+OK\r\n");

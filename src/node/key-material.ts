@@ -31,7 +31,7 @@ import {
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";
 import { clusterOfStore } from "../storage/store/segments/recovery/salvage.ts";
-import type { Database, KnownData } from "./known-database.ts";
+import type { DatabaseIdentity, KnownData } from "./known-database.ts";
 import { rebuildDocument } from "./rebuild-keyring-file.ts";
 
 export interface KeyMaterialDeps {
@@ -143,7 +143,7 @@ export async function openKeyMaterial(
   });
   const keystore = new Keystore(primitives);
   const macs = macSource(keystore, primitives);
-  const confirm = (database: Database): void => {
+  const confirm = (database: DatabaseIdentity): void => {
     if (known === undefined) return;
     known.confirm(database);
     markUsed(disk, dataDir);

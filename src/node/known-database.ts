@@ -23,7 +23,7 @@ const recordBytesMax = 64 * 1024;
 const othersWrite = 0o022;
 
 /** Identity of the database that a node opened or is about to create. */
-export interface Database {
+export interface DatabaseIdentity {
   /** Authenticated by the KEK, or by a key that the KEK opened. */
   readonly cluster: Uint8Array;
   readonly nodeId: string;
@@ -31,7 +31,7 @@ export interface Database {
   readonly clear: object | null;
 }
 
-type CheckedDatabase = Pick<Database, "cluster" | "clear">;
+type CheckedDatabase = Pick<DatabaseIdentity, "cluster" | "clear">;
 
 interface KnownRecord {
   /** Hexadecimal. */
@@ -166,7 +166,7 @@ export class KnownData {
   }
 
   /** Called before the first file of a new database is written. */
-  begin(database: Database): void {
+  begin(database: DatabaseIdentity): void {
     this.write(recordOf(database, true));
   }
 
@@ -174,7 +174,7 @@ export class KnownData {
    * Compares the directory's database with the known one, and remembers it if none is known.
    * @throws DATA_DIR_EXCHANGED.
    */
-  confirm(database: Database): void {
+  confirm(database: DatabaseIdentity): void {
     const { record, dataDir } = this;
     checkSame(record, dataDir, database);
     const found = recordOf(database, false);
@@ -226,7 +226,7 @@ export function claimKnown(
   }
 }
 
-function recordOf({ cluster, nodeId, clear }: Database, fresh: boolean): KnownRecord {
+function recordOf({ cluster, nodeId, clear }: DatabaseIdentity, fresh: boolean): KnownRecord {
   return { cluster: hexOf(cluster), nodeId, new: fresh, encrypted: clear === null };
 }
 

@@ -35,14 +35,14 @@ test("waiting: writers wait for room, and resume as soon as a flush finishes", a
     const writes = Array.from({ length: 40 }, (_, n) => node.run("set", `b${n % 20}`, large));
     await Promise.all(writes);
     if (engine.busy && !flushed) waited++;
-    let told = false;
+    let answered = false;
     engine.onReady = () => {
-      told = true;
+      answered = true;
     };
     await flush;
     slow = false;
     for (let turn = 0; turn < 3; turn++) await new Promise((done) => setImmediate(done));
-    expect([told || !engine.busy, engine.busy]).toEqual([true, false]);
+    expect([answered || !engine.busy, engine.busy]).toEqual([true, false]);
     await node.node.checkpoint();
   }
   expect(waited).toBeGreaterThan(0);

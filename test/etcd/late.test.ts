@@ -6,9 +6,9 @@ import type { LogIndex } from "../../src/base/brand.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import {
+  type EtcdTransaction,
   encodeTransaction,
   method,
-  type Transaction,
 } from "../../src/storage/log/etcd/client/requests.ts";
 import {
   decodeTransaction,
@@ -30,7 +30,7 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-async function transact(transaction: Transaction): Promise<TransactionResult> {
+async function transact(transaction: EtcdTransaction): Promise<TransactionResult> {
   const message = encodeTransaction(transaction).finish();
   return decodeTransaction(await raw.unary({ path: method.transaction, message }, 5000));
 }

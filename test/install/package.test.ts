@@ -58,7 +58,7 @@ async function useIt(environment: Record<string, string>): Promise<Record<string
   return JSON.parse(used.printed);
 }
 
-const told = {
+const expected = {
   ...{ done: "OK", greeting: "hello", count: 41, wrong: "41", kept: "hello", next: 42, script: 2 },
   ...{ bytes: true, refused: true, closed: "NODE_STOPPING" },
 };
@@ -82,8 +82,8 @@ test("package: the library opens, stores data and closes", async () => {
   const addon = "native/build/strongroom.node";
   const built = existsSync(join(installed, addon));
   if (existsSync(join(root, addon))) expect(built).toBe(true);
-  expect(await useIt({})).toEqual({ ...told, primitives: built ? "native" : "node" });
-  expect(await useIt({ STRONGROOM_NATIVE: "off" })).toEqual({ ...told, primitives: "node" });
+  expect(await useIt({})).toEqual({ ...expected, primitives: built ? "native" : "node" });
+  expect(await useIt({ STRONGROOM_NATIVE: "off" })).toEqual({ ...expected, primitives: "node" });
 });
 
 test("package: a TypeScript program compiles with the declarations", async () => {

@@ -211,7 +211,7 @@ class Lives {
   }
 }
 
-function tell(tallies: ReadonlyMap<string, Tally>): void {
+function printTallies(tallies: ReadonlyMap<string, Tally>): void {
   for (const [name, { answered, landed, repeated, refused, ms }] of tallies)
     console.log(
       `${name}: ${answered} answered before the kill, ${landed} done and not answered, ` +
@@ -234,7 +234,7 @@ test(`mutators: kill -9 in each change of an encrypted node (seed ${seed})`, {
       for (const mutator of chosen(mutators)) await lives.trial(mutator, nth);
     await lives.end();
   }
-  tell(tallies);
+  printTallies(tallies);
 });
 
 test(`mutators: kill -9 in each step to encryption (seed ${seed})`, {
@@ -247,7 +247,7 @@ test(`mutators: kill -9 in each step to encryption (seed ${seed})`, {
     for (const mutator of chosen(cutovers)) await lives.trial(mutator, nth);
     await lives.end();
   }
-  tell(tallies);
+  printTallies(tallies);
 });
 
 /** Starts a node that may be halted afterwards. */
@@ -271,8 +271,8 @@ test(`mutators: kill -9 in the skip of an entry (seed ${seed})`, { timeout: limi
     const step: Step = {
       ask: (to, request) => to.skip(index, "spoiled by a test", request),
       check: async (from) => {
-        const told = (await from.history()).filter(({ kind }) => kind === "skip");
-        const of = told.filter(({ detail }) => detail.startsWith(`entry ${index}:`));
+        const skips = (await from.history()).filter(({ kind }) => kind === "skip");
+        const of = skips.filter(({ detail }) => detail.startsWith(`entry ${index}:`));
         const serving = (await from.status()).keyring.state === "serving";
         expect(of).toHaveLength(serving ? 1 : 0);
       },
@@ -291,5 +291,5 @@ test(`mutators: kill -9 in the skip of an entry (seed ${seed})`, { timeout: limi
     await lives.verified();
   }
   await lives.end();
-  tell(tallies);
+  printTallies(tallies);
 });

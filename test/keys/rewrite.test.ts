@@ -137,13 +137,13 @@ test(
     const { rewrite } = await client.startRewrite(old);
     const during = await load.rate(measureMs, () => isDone(client, old));
     const { keyring } = await client.status();
-    const told = keyring.rewrites.find(({ keyId }) => keyId === old);
+    const progress = keyring.rewrites.find(({ keyId }) => keyId === old);
     await client.throttleRewrite(old, 0).catch(() => {});
     await untilDone(client, old);
     load.close();
     expect(under(old)).toBe(0);
     const ratio = during / calm;
-    const rate = Math.round((told?.currentBytesPerSecond ?? 0) / 1e6);
+    const rate = Math.round((progress?.currentBytesPerSecond ?? 0) / 1e6);
     console.log(
       `${keys} keys, ${Math.round(rewrite.bytesTotal / 1e6)} MB under the old key: ` +
         `${Math.round(calm)} SET/s undisturbed, ${Math.round(during)} SET/s during a rewrite ` +

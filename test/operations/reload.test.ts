@@ -58,8 +58,8 @@ test("reload: /readyz reports a deleted key file while the node runs", async () 
   expect((await ready()).warnings).toEqual([]);
   const key = readFileSync(server.kek);
   renameSync(server.kek, `${server.kek}.gone`);
-  const told = await server.run("keys", "rewrap");
-  expect([told.status, told.output]).toEqual([3, expect.stringMatching(/KEK_MISSING/)]);
+  const result = await server.run("keys", "rewrap");
+  expect([result.status, result.output]).toEqual([3, expect.stringMatching(/KEK_MISSING/)]);
   expect((await ready()).warnings.join()).toMatch(/no KEK can open all data after a restart/);
   expect(await (await fetch(`${url}/metrics`)).text()).toMatch(/kek_lost\{[^}]*\} 1/);
   writeKek(server.kek, key);

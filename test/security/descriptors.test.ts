@@ -25,7 +25,7 @@ function limited(descriptors: number, flags: readonly string[] = []): Server {
 
 /** Opens idle connections and returns what the server sends them. */
 async function crowd(port: number): Promise<string[]> {
-  const told = Array.from({ length: 200 }, (_, n) => {
+  const replies = Array.from({ length: 200 }, (_, n) => {
     const socket = connect(port, "127.0.0.1");
     sockets.push(socket);
     const said: string[] = [];
@@ -35,7 +35,7 @@ async function crowd(port: number): Promise<string[]> {
     return said;
   });
   await pause(1000);
-  return told.map((said) => said.join(" "));
+  return replies.map((said) => said.join(" "));
 }
 
 /** Writes enough data for many log files and segments. */
@@ -54,8 +54,8 @@ test("descriptors: idle clients leave the node enough descriptors", async () => 
   const first = await server.client();
   expect(server.process?.output).toMatch(/"asked":10000,"maxclients":40,"msg":"maxclients was low/);
   expect(await first.call("CONFIG", "GET", "maxclients")).toEqual(["maxclients", "40"]);
-  const told = await crowd(server.port);
-  const refused = told.filter((said) => said !== "");
+  const replies = await crowd(server.port);
+  const refused = replies.filter((said) => said !== "");
   expect(refused.length).toBe(200 - 39);
   expect(new Set(refused)).toEqual(new Set(["-ERR max number of clients reached\r\n closed"]));
   for (const socket of sockets.splice(0, 2)) socket.destroy();
@@ -70,8 +70,8 @@ test("descriptors: unfinished TLS handshakes count as clients", async () => {
   const tls = ["--tls-port", `${tlsPort}`, "--tls-cert", pem("cert"), "--tls-key", pem("key")];
   const server = await limited(120, [...tls, "--maxclients", "5"]).start();
   const client = await server.client();
-  const told = await crowd(tlsPort);
-  expect(told.filter((said) => said === "closed").length).toBe(196);
+  const replies = await crowd(tlsPort);
+  expect(replies.filter((said) => said === "closed").length).toBe(196);
   await client.call("CONFIG", "SET", "maxclients", "10");
   await work(server);
   client.close();

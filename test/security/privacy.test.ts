@@ -89,19 +89,19 @@ function problemsOf(server: Server): string[] {
   const { findings, files } = scanDirectory(disk, server.dataDir, patterns);
   expect(files).toBeGreaterThan(2);
   const names = Object.keys(canaries);
-  const told = findings.map((one) => `${names[one.text - 1]} as ${one.form} in ${one.path}`);
+  const places = findings.map((one) => `${names[one.text - 1]} as ${one.form} in ${one.path}`);
   const output = join(server.folder, "output");
   writeFileSync(output, server.process?.output ?? "", "latin1");
   const printed = scanFile(disk, output, patterns);
-  told.push(...printed.map(({ pattern }) => `${names[pattern.text - 1]} in the output`));
+  places.push(...printed.map(({ pattern }) => `${names[pattern.text - 1]} in the output`));
   for (const entry of readdirSync(server.dataDir, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
     const mode = lstatSync(path).mode & 0o777;
     if (mode !== (entry.isDirectory() ? 0o700 : 0o600))
-      told.push(`${relative(server.dataDir, path)} has mode ${mode.toString(8)}`);
+      places.push(`${relative(server.dataDir, path)} has mode ${mode.toString(8)}`);
   }
-  if ((lstatSync(server.dataDir).mode & 0o777) !== 0o700) told.push("mode of the data directory");
-  return told;
+  if ((lstatSync(server.dataDir).mode & 0o777) !== 0o700) places.push("mode of the data directory");
+  return places;
 }
 
 const small = ["--segment-bytes", "1mb", "--log-file-bytes", "512kb", "--cache-bytes", "4mb"];

@@ -11,9 +11,9 @@ export type State = readonly (string | null)[];
 const same = (one: State, other: State) => one.every((value, at) => value === other[at]);
 
 function describe(state: State): string {
-  const tell = (value: string | null) =>
+  const report = (value: string | null) =>
     value === null ? "none" : value.length <= 12 ? `"${value}"` : `${value.length} bytes`;
-  return state.map(tell).join(" ");
+  return state.map(report).join(" ");
 }
 
 /** Keys that only change together. One connection writes them. */

@@ -270,7 +270,7 @@ static void *run(void *data) {
 }
 
 /* Calls JavaScript: done(step, code, output). */
-static void tell(napi_env env, napi_value done, void *context, void *data) {
+static void reply(napi_env env, napi_value done, void *context, void *data) {
   (void)context;
   struct job *job = data;
   napi_value arguments[3], self;
@@ -320,7 +320,7 @@ napi_value pkcs11_call(napi_env env, napi_callback_info info) {
   job->operation = (enum operation)operation;
   if (!parse(job)) return job_free(job), throw_range(env, "a request of another form"), NULL;
   if (napi_create_string_utf8(env, "pkcs11", NAPI_AUTO_LENGTH, &name) != napi_ok ||
-      napi_create_threadsafe_function(env, call.argv[2], NULL, name, 0, 1, NULL, NULL, NULL, tell,
+      napi_create_threadsafe_function(env, call.argv[2], NULL, name, 0, 1, NULL, NULL, NULL, reply,
                                       &job->answer) != napi_ok)
     return job_free(job), throw_type(env, "a function is needed"), NULL;
   napi_threadsafe_function answer = job->answer;

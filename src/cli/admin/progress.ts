@@ -27,7 +27,7 @@ function renderBar(part: number): string {
 
 export class Progress {
   readonly #context: CliContext;
-  #told = -1;
+  #printedTenth = -1;
   #drawn = 0;
 
   constructor(context: CliContext) {
@@ -48,8 +48,8 @@ export class Progress {
       return;
     }
     const tenth = Math.floor(part * 10);
-    if (tenth <= this.#told) return;
-    this.#told = tenth;
+    if (tenth <= this.#printedTenth) return;
+    this.#printedTenth = tenth;
     this.#context.err(line);
   }
 

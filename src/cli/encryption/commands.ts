@@ -16,7 +16,7 @@ interface Step {
   readonly summary: string;
   readonly description: string;
   /** Printed when the step is complete. */
-  readonly told: string;
+  readonly doneText: string;
   readonly call: (client: AdminClient, requestId: string) => Promise<Done>;
 }
 
@@ -27,7 +27,7 @@ const steps: readonly Step[] = [
     description:
       "Creates the storage, log and index keys, wrapped by every KEK. This does not encrypt any " +
       "data yet; continue with `encryption enable-storage`.",
-    told: "the first keys were created",
+    doneText: "the first keys were created",
     call: (client, requestId) => client.bootstrap(requestId),
   },
   {
@@ -36,7 +36,7 @@ const steps: readonly Step[] = [
     description:
       "From now on, all data that is written to the store is encrypted. This cannot be undone. " +
       "Then run `keys rewrite 0 --wait` to encrypt the existing data.",
-    told: "the store is encrypted",
+    doneText: "the store is encrypted",
     call: (client, requestId) => client.enableStorage(requestId),
   },
   {
@@ -45,7 +45,7 @@ const steps: readonly Step[] = [
     description:
       "From now on, every log entry is encrypted, and old plaintext entries are deleted. This " +
       "cannot be undone. This is the last step: the store must not contain plaintext any more.",
-    told: "the log is encrypted",
+    doneText: "the log is encrypted",
     call: (client, requestId) => client.enableLog(requestId),
   },
 ];
@@ -60,7 +60,7 @@ function addStep(encryption: Command, context: CliContext, step: Step): void {
       await inGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
         const answer = await change(context, options, (id) => step.call(client, id));
-        print(context, options, answer, (view) => [`${step.told}, ${since(view)}`]);
+        print(context, options, answer, (view) => [`${step.doneText}, ${since(view)}`]);
       });
     });
 }

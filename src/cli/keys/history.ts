@@ -16,8 +16,8 @@ function rewrapText(detail: string): string {
   const [now, then] = [after.split(", "), before.split(", ")];
   const came = now.filter((id) => !then.includes(id)).map((id) => `added ${id}`);
   const went = then.filter((id) => !now.includes(id)).map((id) => `removed ${id}`);
-  const told = [...came, ...went].join(", ");
-  return told === "" ? `wrapped again by ${now.at(-1)}` : told;
+  const changes = [...came, ...went].join(", ");
+  return changes === "" ? `wrapped again by ${now.at(-1)}` : changes;
 }
 
 export function addKeysHistory(keys: Command, context: CliContext): void {

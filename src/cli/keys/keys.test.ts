@@ -154,9 +154,9 @@ test("rewrap: a KEK that does not respond gives status 3, and is listed once", a
 
 test("status: lists a KEK that wraps keys but is not configured", async () => {
   const { keyring } = port.node;
-  const told = keyring.call(port.node);
-  const keys = told.keys.map((key) => ({ ...key, kekIds: [...key.kekIds, "gone:kek"] }));
-  port.node.keyring = () => ({ ...told, keys });
+  const info = keyring.call(port.node);
+  const keys = info.keys.map((key) => ({ ...key, kekIds: [...key.kekIds, "gone:kek"] }));
+  port.node.keyring = () => ({ ...info, keys });
   await here("keys", "status");
   const text = out.join("\n");
   expect(text).toMatch(/ storage .* A B /);

@@ -37,10 +37,10 @@ test("confidentiality: no new token goes to the address of a killed node", async
   const other = stateFolderOf(stateDir, join(folder, "link"));
   for (const path of [dataDir, own, other]) disk.makeDirectory(path);
   for (const one of [own, other]) writeRunFile(disk, one, dataDir, { pid: 1, url: stale });
-  const told: unknown[] = [];
+  const warnings: unknown[] = [];
   const random: Random = {
     bytes(count) {
-      told.push(readRunFile(disk, own));
+      warnings.push(readRunFile(disk, own));
       return systemRandom.bytes(count);
     },
   };
@@ -59,7 +59,7 @@ test("confidentiality: no new token goes to the address of a killed node", async
   };
   const port = await openAdminPort(context, input, openLogger("silent"));
   onTestFinished(() => port.close());
-  expect(told).toEqual([null, null]);
+  expect(warnings).toEqual([null, null]);
   expect(readRunFile(disk, other)).toBeNull();
 
   // A command that read the old address finds the new token.

@@ -18,9 +18,9 @@ test("banner: ready only if writes are served; else the reason and a way out", (
     [{ writesRefused: "[LOG_DISK_FULL] free space" }, /REFUSES WRITES/, /free space/],
     [{ state: "halted", haltReason: "entry 5: …" }, /HALTED/, /halted\.md/],
   ] as const) {
-    const told = lines(change);
-    expect(told[0]).toMatch(first);
-    expect(told.join("\n")).toMatch(resolve);
-    expect(told.join("\n")).not.toMatch(/ready/);
+    const printed = lines(change);
+    expect(printed[0]).toMatch(first);
+    expect(printed.join("\n")).toMatch(resolve);
+    expect(printed.join("\n")).not.toMatch(/ready/);
   }
 });

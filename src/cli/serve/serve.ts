@@ -178,8 +178,8 @@ async function closeAll(closers: Close[]): Promise<Error | null> {
 
 async function closeInTime(closers: Close[], logger: Logger): Promise<number> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<"late">((tell) => {
-    timer = setTimeout(() => tell("late"), closeMsMax);
+  const late = new Promise<"late">((resolve) => {
+    timer = setTimeout(() => resolve("late"), closeMsMax);
   });
   const failure = await Promise.race([closeAll(closers), late]);
   clearTimeout(timer);
@@ -190,7 +190,7 @@ async function closeInTime(closers: Close[], logger: Logger): Promise<number> {
   return 1;
 }
 
-function tellStop(reason: StopReason, logger: Logger): void {
+function logStop(reason: StopReason, logger: Logger): void {
   if (reason.kind === "fatal")
     logger.fatal(loggableFields(reason.error), "a fatal error stopped the node");
   else logger.info({ reason: reason.kind === "signal" ? reason.name : "SHUTDOWN" }, "stopping");
@@ -222,11 +222,11 @@ export async function serve<Node extends ServedNode>(
     noteFailedStart(audit, request.version, error);
     await closeAll(closers);
     if (stop.reason === null || !isStrongroomError(error, "NODE_STOPPING")) throw error;
-    tellStop(stop.reason, logger);
+    logStop(stop.reason, logger);
     return 0;
   }
   const reason = await stop.requested;
-  tellStop(reason, logger);
+  logStop(reason, logger);
   noteStop(audit, reason);
   const status = await closeInTime(closers, logger);
   if (reason.kind === "fatal") {

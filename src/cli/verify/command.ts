@@ -10,7 +10,7 @@ import type { VerifyResult } from "../../node/verify/findings.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
 import type { CliContext } from "../context.ts";
 import { defaultKeyPath } from "../key-file.ts";
-import { patternsOf, type ScanResult, scanDirectory } from "../scan.ts";
+import { type PlaintextScan, patternsOf, scanDirectory } from "../scan.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { renderTable } from "../table.ts";
 import { verifyOnline } from "./online.ts";
@@ -66,7 +66,7 @@ async function opened(
   }
 }
 
-function tellScan(context: CliContext, scan: ScanResult): void {
+function printScan(context: CliContext, scan: PlaintextScan): void {
   for (const { text, form, path, offset } of scan.findings)
     context.out(
       `FOUND text ${text} (${form}) in ${path} ${offset < 0 ? "(name)" : `at ${offset}`}`,
@@ -74,7 +74,7 @@ function tellScan(context: CliContext, scan: ScanResult): void {
   context.out(`searched ${scan.files} files: found ${scan.findings.length}`);
 }
 
-function tellOpened(context: CliContext, result: VerifyResult | null): void {
+function printOpened(context: CliContext, result: VerifyResult | null): void {
   if (result === null) {
     context.out("a node uses the directory: its records were not checked");
     return;
@@ -114,10 +114,10 @@ async function verifyExisting(
   const dataDir = settings["data-dir"];
   const patterns = patternsOf(texts);
   const scan = texts.length === 0 ? null : scanDirectory(context.disk, dataDir, patterns);
-  if (!json && scan !== null) tellScan(context, scan);
+  if (!json && scan !== null) printScan(context, scan);
   const result = await opened(context, parts, settings, texts);
   if (json) context.out(JSON.stringify({ ...result, scan }, null, 2));
-  else tellOpened(context, result);
+  else printOpened(context, result);
   const damaged = (result?.damage.length ?? 0) > 0;
   const found = (scan?.findings.length ?? 0) > 0;
   if (damaged) context.err(new StrongroomError("VERIFY_DAMAGED").explain());

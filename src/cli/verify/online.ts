@@ -16,9 +16,9 @@ function resultOf({ records, entries, failures, findings }: VerifyProgress): Ver
     offset: -1,
     problem: `[${code}] found by the running node`,
   }));
-  const untold = failures - findings.length;
-  if (untold > 0)
-    damage.push({ path: ".", offset: -1, problem: `[VERIFY_DAMAGED] and ${untold} more` });
+  const unlisted = failures - findings.length;
+  if (unlisted > 0)
+    damage.push({ path: ".", offset: -1, problem: `[VERIFY_DAMAGED] and ${unlisted} more` });
   return { counts: { records, "log entries": entries }, damage };
 }
 

@@ -6,14 +6,13 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { difference } from "../../base/slots.ts";
 import type { PeerNetwork } from "../../replica/api/peer-api.ts";
-import type { Outgoing } from "../../state/keyspace/slots/state.ts";
+import type { OutgoingMove } from "../../state/keyspace/slots/state.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
-import type { OtherGroups } from "./slot-moves.ts";
 
 const pollMs = 5;
 
-export class GroupCalls implements OtherGroups {
+export class GroupCalls implements GroupCalls {
   private readonly groups: ClusterGroups;
   private readonly peers: PeerNetwork;
   private readonly scheduler: Scheduler;
@@ -51,7 +50,7 @@ export class GroupCalls implements OtherGroups {
     return found.leader;
   }
 
-  async isKnown({ target, slots }: Outgoing): Promise<void> {
+  async isKnown({ target, slots }: OutgoingMove): Promise<void> {
     for (;;) {
       const found = this.groups.all.find(({ group }) => group === target);
       if (found !== undefined && !difference(slots, found.slots).includes(1)) return;

@@ -13,8 +13,8 @@ import type { Scheduler } from "../../base/ports.ts";
 import { difference, formatSlots, haveCommon } from "../../base/slots.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import {
-  type Incoming,
-  type Outgoing,
+  type IncomingMove,
+  type OutgoingMove,
   SlotState,
   type SlotTable,
 } from "../../state/keyspace/slots/state.ts";
@@ -33,7 +33,7 @@ export interface MoveDeps {
   /** Lets all clients of this node wait until the returned function is called. */
   readonly hold: () => () => void;
   /** Resolves when this node would send clients to the new owner. */
-  readonly isKnown: (move: Outgoing) => Promise<void>;
+  readonly isKnown: (move: OutgoingMove) => Promise<void>;
   readonly scheduler: Scheduler;
   readonly monotonicMs: () => number;
 }
@@ -57,15 +57,15 @@ const newLeader = (): StrongroomError => failed("the leader of the group has cha
 /** One move, from its first step to its last. */
 class Move {
   private readonly deps: MoveDeps;
-  private readonly move: Outgoing;
+  private readonly move: OutgoingMove;
   private readonly target: GroupSide;
   private readonly copies: SlotCopies;
   /** The row of the target while it accepts keys of this move. */
-  private incoming: Incoming;
+  private incoming: IncomingMove;
   /** True once the clients do not wait any more. */
   private isOver = false;
 
-  constructor(deps: MoveDeps, move: Outgoing, copies: SlotCopies) {
+  constructor(deps: MoveDeps, move: OutgoingMove, copies: SlotCopies) {
     this.deps = deps;
     this.move = move;
     this.target = deps.group(move.target);
@@ -179,7 +179,7 @@ class Move {
   /** Resolves when the target owns the slots, and this node can send clients there. */
   private async taken(): Promise<void> {
     const { deps } = this;
-    const given = (await deps.own.state()).outgoing as Outgoing;
+    const given = (await deps.own.state()).outgoing as OutgoingMove;
     while (!(await isSettled(deps, given))) await deps.scheduler.delay(pauseMs);
     await deps.isKnown(given);
   }
@@ -193,7 +193,7 @@ export async function beginMove(
   { own }: MoveDeps,
   target: number,
   slots: SlotTable,
-): Promise<Outgoing> {
+): Promise<OutgoingMove> {
   const state = await own.state();
   const { outgoing, owned } = state;
   if (outgoing !== null && outgoing.state !== "ended")
@@ -202,14 +202,14 @@ export async function beginMove(
   if (missing.includes(1)) throw new StrongroomError("SLOTS_NOT_OWNED", formatSlots(missing));
   if (!(await own.change(steps.beginMove(state, target, slots))))
     throw new StrongroomError("SLOTS_MOVE_RUNNING");
-  return (await own.state()).outgoing as Outgoing;
+  return (await own.state()).outgoing as OutgoingMove;
 }
 
 /**
  * Carries out a move that has begun. If it fails, the source keeps the slots and notes the reason.
  * @throws NODE_NOT_LEADER: the next leader completes the move or undoes it.
  */
-export async function runMove(deps: MoveDeps, move: Outgoing): Promise<void> {
+export async function runMove(deps: MoveDeps, move: OutgoingMove): Promise<void> {
   const copies = deps.watch(move.slots);
   try {
     await new Move(deps, move, copies).run();
@@ -250,7 +250,7 @@ export async function finishMove(deps: MoveDeps): Promise<void> {
 }
 
 /** Tells the target the result. @returns whether the target has noted it. */
-async function isSettled({ group, source }: MoveDeps, move: Outgoing): Promise<boolean> {
+async function isSettled({ group, source }: MoveDeps, move: OutgoingMove): Promise<boolean> {
   try {
     const side = group(move.target);
     const state = await side.state();

@@ -8,7 +8,7 @@ import type { Replica } from "../../replica/replica.ts";
 import { databaseCount } from "../../state/keyspace/databases.ts";
 import {
   leftoverRow,
-  type Outgoing,
+  type OutgoingMove,
   SlotState,
   type SlotTable,
 } from "../../state/keyspace/slots/state.ts";
@@ -21,13 +21,13 @@ import { answer, RemoteSide } from "./wire.ts";
 const pauseMs = 1;
 
 /** The other groups. */
-export interface OtherGroups {
+export interface GroupCalls {
   /** Number of this group. */
   readonly own: number;
   /** Sends a request to the leader of a group, whose `SlotMoves` answers it. */
   call(group: number, request: Buffer): Promise<Buffer>;
   /** Resolves when this node knows that the target of the move owns the slots. */
-  isKnown(move: Outgoing): Promise<void>;
+  isKnown(move: OutgoingMove): Promise<void>;
 }
 
 export class SlotMoves {
@@ -40,7 +40,7 @@ export class SlotMoves {
   private isMoving = false;
   private isDeleting = false;
 
-  constructor(replica: Replica, groups: OtherGroups) {
+  constructor(replica: Replica, groups: GroupCalls) {
     const { engine, node, databases } = replica;
     const { scheduler, clock } = node;
     const { changeObservers } = databases.resident;

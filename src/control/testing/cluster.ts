@@ -177,7 +177,7 @@ export function admit(state: ControlState, header: EntryTurn, index: number): Ad
 }
 
 /** The outcome as a short text. */
-export function told({ outcome }: ControlResult): string {
+export function outcomeText({ outcome }: ControlResult): string {
   switch (outcome.kind) {
     case "accepted":
       return "accepted";

@@ -30,10 +30,10 @@ test("keks: a KEK removed during a probe causes no error and is not reported", a
   const set = await openKeks(["test:a", "test:b"], async (spec) => {
     return (spec === "test:a" ? slow[0] : slow[1]).kek;
   });
-  const told = set.probe({ clock: systemClock, random: systemRandom });
+  const probing = set.probe({ clock: systemClock, random: systemRandom });
   set.remove("a");
   for (const { answer } of slow) answer();
-  expect((await told).map(({ id }) => id)).toEqual(["b"]);
+  expect((await probing).map(({ id }) => id)).toEqual(["b"]);
   expect(set.known().map(({ id }) => id)).toEqual(["b"]);
 });
 

@@ -193,8 +193,9 @@ export class KekSet {
       try {
         const health = await probeKek(kek, deps);
         const error = health.healthy ? ((await deps.examine?.(kek)) ?? null) : null;
-        const told = error === null ? health : { ...health, healthy: false, reason: error.message };
-        if (this.keks.includes(kek)) this.healths.set(kek.id, told);
+        const result =
+          error === null ? health : { ...health, healthy: false, reason: error.message };
+        if (this.keks.includes(kek)) this.healths.set(kek.id, result);
       } catch (error) {
         if (this.keks.includes(kek)) throw error;
       }

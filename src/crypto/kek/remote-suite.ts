@@ -177,8 +177,8 @@ function lasting(on: On): void {
           const error = await failure(work());
           expect(error, `${fault}: ${error.message}`).toMatchObject({ code, retryable: false });
           const text = `${error.stack} ${String(error.cause)}`;
-          const told = [...peer.secrets, dek().toString("base64"), dek().toString("hex")];
-          for (const secret of told) expect(text.includes(secret), fault).toBe(false);
+          const secrets = [...peer.secrets, dek().toString("base64"), dek().toString("hex")];
+          for (const secret of secrets) expect(text.includes(secret), fault).toBe(false);
         }
         await peer.calm();
       }

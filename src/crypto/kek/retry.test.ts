@@ -121,9 +121,9 @@ test("failures: every status has its code", () => {
 });
 
 test("failures: broken connections are temporary, untrusted certificates are permanent", () => {
-  const judged = (code: string) => connectionFailure({ code })?.error.code;
+  const codeFor = (code: string) => connectionFailure({ code })?.error.code;
   for (const code of ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "ETIMEDOUT", "ECONNRESET"])
-    expect(judged(code), code).toBe("KEK_UNAVAILABLE");
+    expect(codeFor(code), code).toBe("KEK_UNAVAILABLE");
   for (const code of [
     "CERT_HAS_EXPIRED",
     "DEPTH_ZERO_SELF_SIGNED_CERT",
@@ -131,8 +131,8 @@ test("failures: broken connections are temporary, untrusted certificates are per
     "ERR_TLS_CERT_ALTNAME_INVALID",
     "SELF_SIGNED_CERT_IN_CHAIN",
   ])
-    expect(judged(code), code).toBe("KEK_UNTRUSTED");
-  expect(judged("ERR_INVALID_ARG_TYPE")).toBeUndefined();
+    expect(codeFor(code), code).toBe("KEK_UNTRUSTED");
+  expect(codeFor("ERR_INVALID_ARG_TYPE")).toBeUndefined();
   expect(connectionFailure(new Error("outer", { cause: { code: "EPIPE" } }))).not.toBeNull();
   expect(connectionFailure(new AggregateError([{ code: "ECONNREFUSED" }]))).not.toBeNull();
 });

@@ -116,10 +116,10 @@ describe.each(kinds)("encryption with %s primitives", (kind) => {
       expect(() => open(record, record.length, other)).toThrow(/CRYPTO_TAG_MISMATCH/);
     const many = new RecordsOpener(primitives, 2);
     const both = Buffer.alloc(2 * (recordPlaceBytes + record.length));
-    for (const [n, told] of [offset, offset + 1].entries()) {
+    for (const [n, position] of [offset, offset + 1].entries()) {
       const at = n * (recordPlaceBytes + record.length) + recordPlaceBytes;
       record.copy(both, at);
-      many.add(opener, both, at, record.length, told);
+      many.add(opener, both, at, record.length, position);
     }
     many.openAll(both);
     expect([many.opened(0), many.opened(1)]).toEqual([true, false]);

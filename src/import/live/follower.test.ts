@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, test, vi } from "vitest";
 import type { ChangesTarget } from "./changes-target.ts";
-import { Follower } from "./follower.ts";
+import { SourceFollower } from "./follower.ts";
 
 test("follower: it closes each connection on which the source refuses INFO", async () => {
   const sockets = new Set<Socket>();
@@ -15,7 +15,7 @@ test("follower: it closes each connection on which the source refuses INFO", asy
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   let looks = 0;
-  const follower = new Follower({
+  const follower = new SourceFollower({
     source: { host: "127.0.0.1", port, tls: null, login: [] },
     target: { record: { position: 0 }, checkOwner: async () => {} } as ChangesTarget,
     takesFunctions: true,

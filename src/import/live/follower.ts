@@ -33,7 +33,7 @@ async function newestPosition(source: RedisClient): Promise<number> {
   return Number(found[1]);
 }
 
-export class Follower {
+export class SourceFollower {
   functionsLeftOut = 0;
   private readonly request: FollowRequest;
   private commands = 0;

@@ -14,7 +14,7 @@ import { type ImportRecord, recordKey, recordText } from "../record.ts";
 import { checkStop, mebibytes, type Outcome, type Report, stoppable } from "../report.ts";
 import { ChangesTarget } from "./changes-target.ts";
 import { expiryShiftMs } from "./expiry.ts";
-import { Follower } from "./follower.ts";
+import { SourceFollower } from "./follower.ts";
 import { restoreExpiries } from "./restore-expiries.ts";
 import { ReplicationSource } from "./source.ts";
 
@@ -154,7 +154,7 @@ class LiveImport {
   private async followInto(target: ChangesTarget, source: ReplicationSource | null): Promise<void> {
     const { request, takesFunctions } = this;
     const { finishes, report } = request;
-    const follower = new Follower({
+    const follower = new SourceFollower({
       ...{ source: request.source, target, takesFunctions, finishes, report },
     });
     await follower.run(source).finally(() => {

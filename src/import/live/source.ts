@@ -55,7 +55,7 @@ export class ReplicationSource {
   async sync(since: StreamPlace | null): Promise<Sync> {
     const place = since === null ? ["?", "-1"] : [since.stream, String(since.position + 1)];
     const [word, stream = "", position = ""] = (await this.ask("PSYNC", ...place)).split(" ");
-    this.timer = setInterval(() => this.tell(), reportMs);
+    this.timer = setInterval(() => this.acknowledge(), reportMs);
     if (word === "FULLRESYNC") return { isFull: true, stream, position: Number(position) };
     if (word !== "CONTINUE" || since === null) throw sideError("source", "unknown reply to PSYNC");
     this.applied = since.position;
@@ -81,7 +81,7 @@ export class ReplicationSource {
   /** Reports that everything up to this position is in the target. */
   report(position: number): void {
     this.applied = position;
-    this.tell();
+    this.acknowledge();
   }
 
   /** The next received bytes. */
@@ -103,7 +103,7 @@ export class ReplicationSource {
     this.connection.close();
   }
 
-  private tell(): void {
+  private acknowledge(): void {
     const position = String(this.applied);
     const text = this.applied < 0 ? Buffer.from("\n") : encodeRequest("REPLCONF", "ACK", position);
     // `read` reports a broken connection.

@@ -53,7 +53,7 @@ export interface LogInput {
 }
 
 /** The inputs of a session's subkey. */
-interface Session {
+interface SubkeyInputs {
   readonly keyId: number;
   readonly node16: number;
   readonly epoch: number;
@@ -65,7 +65,7 @@ const sha256 = (data: Uint8Array): Buffer => createHash("sha256").update(data).d
 class LogCheck {
   private readonly input: LogInput;
   private readonly findings: Findings;
-  private readonly sessions = new Map<bigint, Session>();
+  private readonly sessions = new Map<bigint, SubkeyInputs>();
   private readonly openers = new Map<bigint, LogOpener>();
   /** Index of the bootstrap entry; 0: it is no longer in the log. */
   private bootstrapAt = 0;
@@ -113,7 +113,7 @@ class LogCheck {
     this.add({ keyId, node16, epoch, salt: Buffer.from(reader.bytes(32)) });
   }
 
-  private add(session: Session): void {
+  private add(session: SubkeyInputs): void {
     this.sessions.set(sessionIdOf(session.salt, sha256), session);
   }
 

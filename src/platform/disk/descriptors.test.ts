@@ -16,6 +16,6 @@ test("descriptors: Node has raised the soft limit to the hard one", () => {
   const module = new URL("descriptors.ts", import.meta.url).href;
   const script = `import("${module}").then((m) => console.log(m.descriptorsMax()))`;
   const shell = `ulimit -Sn 300; ulimit -Hn 700; exec "$0" -e '${script}'`;
-  const told = execFileSync("sh", ["-c", shell, process.execPath]).toString().trim();
-  expect(told).toBe(process.platform === "linux" ? "700" : "Infinity");
+  const output = execFileSync("sh", ["-c", shell, process.execPath]).toString().trim();
+  expect(output).toBe(process.platform === "linux" ? "700" : "Infinity");
 });

@@ -56,7 +56,7 @@ export class NativeSocket {
   readonly events: SocketEvents;
   /** Events to watch, and the events that epoll watches at present. */
   private wanted = 0;
-  private told = 0;
+  private watched = 0;
   private listed = false;
   closed = false;
 
@@ -87,17 +87,17 @@ export class NativeSocket {
   private watch(wanted: number): void {
     if (this.closed) return;
     this.wanted = wanted;
-    if ((wanted & ~this.told) !== 0) this.tell();
-    else if (wanted !== this.told && !this.listed) {
+    if ((wanted & ~this.watched) !== 0) this.updateWatch();
+    else if (wanted !== this.watched && !this.listed) {
       this.listed = true;
-      this.set.tellLater(this);
+      this.set.updateWatchLater(this);
     }
   }
 
   /** Passes the wanted events to epoll. */
-  tell(): void {
+  updateWatch(): void {
     this.listed = false;
-    if (this.closed || this.wanted === this.told) return;
+    if (this.closed || this.wanted === this.watched) return;
     const failed = this.set.calls.socketsWatch(this.slot, this.wanted);
     if (failed !== 0) {
       // No memory or no epoll watch is left. The addon had removed the socket from epoll for direct
@@ -108,7 +108,7 @@ export class NativeSocket {
       });
       return;
     }
-    this.told = this.wanted;
+    this.watched = this.wanted;
   }
 
   /** Bytes sent of `data[at, +length)`; below 0 if the connection is broken. */
@@ -189,7 +189,7 @@ export class NativeSockets {
   private readonly sockets: (NativeSocket | null)[] = [];
   private readonly input = Buffer.allocUnsafeSlow(inputBytes);
   private readonly rows = new Int32Array(rowsMax * row);
-  private readonly untold: NativeSocket[] = [];
+  private readonly watchChanges: NativeSocket[] = [];
 
   constructor(calls: NativeSocketCalls) {
     this.calls = calls;
@@ -242,13 +242,13 @@ export class NativeSockets {
     this.sockets[slot] = null;
   }
 
-  tellLater(socket: NativeSocket): void {
-    this.untold.push(socket);
+  updateWatchLater(socket: NativeSocket): void {
+    this.watchChanges.push(socket);
   }
 
   private turn(): void {
-    const { untold, input, rows } = this;
-    if (untold.length > 0) for (const socket of untold.splice(0)) socket.tell();
+    const { watchChanges, input, rows } = this;
+    if (watchChanges.length > 0) for (const socket of watchChanges.splice(0)) socket.updateWatch();
     const count = this.calls.socketsReceive(input, rows, socketBytesMax);
     beginTick();
     try {

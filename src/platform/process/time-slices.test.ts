@@ -11,9 +11,9 @@ const native = loadNative();
 test("slices: a thread keeps its nice value, and errors of the kernel are returned", () => {
   if (native === null) return expect(requestShortTimeSlices()).toBe(0);
   const nice = getPriority(process.pid);
-  const told = native.setSlice(process.pid, 200_000);
+  const result = native.setSlice(process.pid, 200_000);
   // Below zero: a sandbox refuses the call.
-  if (told > 0) expect(told).toBe(200_000);
+  if (result > 0) expect(result).toBe(200_000);
   expect(getPriority(process.pid)).toBe(nice);
   expect(native.setSlice(0x7fff_fffe, 200_000)).toBeLessThan(0);
   expect(() => native.setSlice(2 ** 31, 200_000)).toThrow(RangeError);

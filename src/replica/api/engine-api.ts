@@ -84,10 +84,10 @@ export interface BlockedClientsApi {
   /**
    * Ends the wait of a client whose blocking command has no reply yet. Its reply follows, unless it
    * is closed. If the log serves the client first, it gets its element.
-   * @param told - Called when the end was applied. False: the client was served first.
+   * @param onResult - Called when the end was applied. False: the client was served first.
    * @returns false if the client does not wait, or its wait is ending already.
    */
-  end(client: Client, end: WaitEnd, told?: (ended: boolean) => void): boolean;
+  end(client: Client, end: WaitEnd, onResult?: (ended: boolean) => void): boolean;
 }
 
 /** One command of a transaction. It owns its copy of `args`. */

@@ -7,9 +7,11 @@
  * id returns the first result, also after a restart.
  * @module
  */
-import type { KekHealth } from "../../crypto/kek/health.ts";
 
-export type KeyPurpose = "storage" | "log" | "index";
+import type { KekHealth } from "../../crypto/kek/health.ts";
+import type { KeyPurpose } from "../../crypto/keystore.ts";
+
+export type { KeyPurpose };
 /** `clear` is key 0: records written before the storage cutover, unencrypted. */
 export type KeyLife = "active" | "decrypt-only" | "fenced" | "retired" | "clear";
 

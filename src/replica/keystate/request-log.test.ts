@@ -40,8 +40,8 @@ test("requests: a repeated step of a rewrite has no effect after a kill", async 
   const next = await openTestNode(killed(disk, node), calm);
   const again = next.node.keys;
   const now = { changed: false, state: "running", bytesPerSecond: 3000 };
-  const told = await again.pauseRewrite(paused, 1);
-  expect(told).toMatchObject({ ...now, appliedIndex: pause.appliedIndex });
+  const repeated = await again.pauseRewrite(paused, 1);
+  expect(repeated).toMatchObject({ ...now, appliedIndex: pause.appliedIndex });
   expect(await again.startRewrite(started, 1, 1000)).toMatchObject(now);
   expect(await again.throttleRewrite(throttled, 1, 2000)).toMatchObject(now);
   expect(await again.resumeRewrite(resumed, 1)).toMatchObject(now);
@@ -63,8 +63,8 @@ test("requests: a keyring file is repaired once, and the repeated request says s
   const after = killed(disk, node);
   const next = await openTestNode(after, calm);
   const { appliedIndex } = mended;
-  const told = { steps: [], done: true, changed: false, appliedIndex };
-  expect(await next.node.keys.resync(id, true)).toEqual(told);
+  const expected = { steps: [], done: true, changed: false, appliedIndex };
+  expect(await next.node.keys.resync(id, true)).toEqual(expected);
   await next.node.close();
 });
 

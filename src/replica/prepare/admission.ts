@@ -43,8 +43,9 @@ export function readError(error: unknown): unknown {
 export function commandErrorOf(error: unknown, prefix: string): unknown {
   if (!(error instanceof StrongroomError)) return error;
   if (error.code !== "STORE_RECORD_DAMAGED") return new CommandError(prefix + error.explain());
-  const place = error.message.slice(error.code.length + 3);
-  return new CommandError(prefix + new StrongroomError("NODE_RECORD_NEEDED", place).explain());
+  return new CommandError(
+    prefix + new StrongroomError("NODE_RECORD_NEEDED", error.detail).explain(),
+  );
 }
 
 export function halted(error: StrongroomError): CommandError {

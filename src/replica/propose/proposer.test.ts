@@ -10,7 +10,7 @@ import { CommandProbe } from "../counters/latency-probe.ts";
 import { Proposer } from "./proposer.ts";
 
 test("proposer: a batch that cannot be sealed is answered after the earlier one", () => {
-  const told: string[] = [];
+  const events: string[] = [];
   const turns: (() => void)[] = [];
   const appended: AppendDone[] = [];
   let sealing = 0;
@@ -31,10 +31,10 @@ test("proposer: a batch that cannot be sealed is answered after the earlier one"
     applier: {
       settling: false,
       committed: (batch, index) => {
-        told.push(`durable ${index}`);
+        events.push(`durable ${index}`);
         proposer.release(batch);
       },
-      failed: (_, error) => void told.push(error.message),
+      failed: (_, error) => void events.push(error.message),
     },
     machine: { timeMs: 0 },
     flusher: { backpressure: false },
@@ -45,9 +45,9 @@ test("proposer: a batch that cannot be sealed is answered after the earlier one"
     proposer.write(null as unknown as Client, set.code, 0, Args.of("k", String(n)));
     for (const run of turns.splice(0)) run();
   }
-  expect(told).toEqual([]);
+  expect(events).toEqual([]);
   appended[0]?.(null, 1 as never);
-  expect(told).toEqual(["durable 1", "sealed out"]);
+  expect(events).toEqual(["durable 1", "sealed out"]);
   appended[1]?.(null, 2 as never);
-  expect(told).toEqual(["durable 1", "sealed out", "durable 2"]);
+  expect(events).toEqual(["durable 1", "sealed out", "durable 2"]);
 });

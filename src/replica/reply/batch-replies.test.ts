@@ -14,10 +14,10 @@ class Listener implements Client {
   readonly reply = new RespWriter();
   closed = false;
   hasDeferredReads = false;
-  readonly told: number[] = [];
+  readonly reported: number[] = [];
 
   completed(count: number): void {
-    this.told.push(count);
+    this.reported.push(count);
   }
   readReady(): void {}
 
@@ -51,11 +51,11 @@ test("sink: each client gets its OKs, and one notice for its consecutive writes"
   sink.replyOk(0, 7);
   sink.end();
   expect(one.text()).toBe("+OK\r\n".repeat(3));
-  expect(one.told).toEqual([2, 1]);
+  expect(one.reported).toEqual([2, 1]);
   expect(other.text()).toBe("+OK\r\n");
-  expect(other.told).toEqual([1]);
+  expect(other.reported).toEqual([1]);
   expect(gone.text()).toBe("");
-  expect(gone.told).toEqual([2]);
+  expect(gone.reported).toEqual([2]);
 });
 
 test("sink: a client with deferred reads and a timed command end the bulk", () => {
@@ -66,10 +66,10 @@ test("sink: a client with deferred reads and a timed command end the bulk", () =
   sink.replyOk(0, 2);
   expect(sink.plainSetsMax(2, 5)).toBe(0);
   sink.replyFor(2).ok();
-  expect(waiting.told).toEqual([]);
+  expect(waiting.reported).toEqual([]);
   // The client of the last command is notified before the next commands are applied.
   expect(sink.plainSetsMax(3, 4)).toBe(2);
-  expect(waiting.told).toEqual([1]);
+  expect(waiting.reported).toEqual([1]);
   sink.replyOk(3, 2);
   expect(sink.plainSetsMax(5, 2)).toBe(0);
   sink.replyFor(5).ok();
@@ -77,7 +77,7 @@ test("sink: a client with deferred reads and a timed command end the bulk", () =
   sink.replyOk(6, 1);
   sink.end();
   expect(one.text()).toBe("+OK\r\n".repeat(6));
-  expect(one.told).toEqual([2, 2, 1, 1]);
+  expect(one.reported).toEqual([2, 2, 1, 1]);
 });
 
 test("sink: after a bulk, a command that could not be applied has no reply yet", () => {
@@ -86,5 +86,5 @@ test("sink: after a bulk, a command that could not be applied has no reply yet",
   sink.replyOk(0, 3);
   expect(sink.abort(3, "ERR no")).toBe(3);
   expect(one.text()).toBe("+OK\r\n".repeat(3));
-  expect(one.told).toEqual([3]);
+  expect(one.reported).toEqual([3]);
 });

@@ -72,12 +72,12 @@ test("blocked: a refused end is proposed again", () => {
 
 test("blocked: a client that is served before the end of its wait gets its element", () => {
   const bench = new Bench(0);
-  const told: boolean[] = [];
-  expect(bench.blocked.end(bench.client, "error", (ended) => told.push(ended))).toBe(true);
+  const results: boolean[] = [];
+  expect(bench.blocked.end(bench.client, "error", (ended) => results.push(ended))).toBe(true);
   bench.blocked.replyTo(bench.waiter).bulkText("element");
   bench.blocked.served(bench.waiter);
   bench.blocked.ended(bench.waiter);
   bench.proposed[0]?.completed(1);
-  expect([bench.text, bench.completed, told]).toEqual(["$7\r\nelement\r\n", 1, [false]]);
+  expect([bench.text, bench.completed, results]).toEqual(["$7\r\nelement\r\n", 1, [false]]);
   expect(bench.blocked.end(bench.client, "error")).toBe(false);
 });

@@ -103,22 +103,22 @@ export class BlockedClients implements BlockedClientsApi {
   }
 
   /** With `closed`, the blocking command may still be on its way into the log. */
-  end(client: Client, end: WaitEnd, told: (ended: boolean) => void = () => {}): boolean {
+  end(client: Client, end: WaitEnd, onResult: (ended: boolean) => void = () => {}): boolean {
     const wait = this.last.get(client);
     if (wait === undefined || wait.end !== null) return false;
     if (end !== "closed" && !this.parked.has(wait.number)) return false;
     wait.end = end;
-    this.proposeEnd(wait, told);
+    this.proposeEnd(wait, onResult);
     return true;
   }
 
-  private proposeEnd(wait: Wait, told: (ended: boolean) => void): void {
+  private proposeEnd(wait: Wait, onResult: (ended: boolean) => void): void {
     const again = (): void => {
       if (this.parked.has(wait.number)) this.proposeEnd(wait, () => {});
     };
     const done = (refusal: string | null): void => {
       if (refusal !== null) wait.timer = setTimeout(again, retryMs).unref();
-      told(wait.hasEnded);
+      onResult(wait.hasEnded);
     };
     this.proposer.write(new Ending(done), endWaitCode, 0, Args.of(bytesOf(wait.number)));
   }

@@ -10,7 +10,7 @@ import { type Audit, type AuditDetail, type AuditEvent, codeOf } from "../../aud
 import type { ErrorCode } from "../../base/errors.ts";
 import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { groupHeader } from "./find.ts";
-import type { HttpRequest } from "./http-server.ts";
+import type { AdminRequest } from "./http-server.ts";
 
 export type Caller = Pick<AuditEvent, "who" | "from" | "port">;
 export type Credential = "certificate" | "token" | "read token";
@@ -20,7 +20,7 @@ export const callerKey = createContextKey<Caller>({});
 const subjectMax = 200;
 
 /** @param credential - Null if the client sent none. */
-export function callerOf({ socket }: HttpRequest, credential: Credential | null): Caller {
+export function callerOf({ socket }: AdminRequest, credential: Credential | null): Caller {
   const { remoteAddress = "", remotePort = 0 } = socket;
   const from = { from: remoteAddress, port: remotePort };
   if (credential === null) return from;
@@ -43,12 +43,12 @@ export function noteRefusal(
 }
 
 function detailOf(request: object): { readonly detail?: AuditDetail } {
-  const told = Object.entries(request).flatMap(([name, value]) => {
+  const fields = Object.entries(request).flatMap(([name, value]) => {
     if (typeof value === "bigint") return [[name, Number(value)]];
     if (typeof value === "number" || typeof value === "boolean") return [[name, value]];
     return name === "purpose" && (value === "storage" || value === "log") ? [[name, value]] : [];
   });
-  return told.length === 0 ? {} : { detail: Object.fromEntries(told) };
+  return fields.length === 0 ? {} : { detail: Object.fromEntries(fields) };
 }
 
 type Changed = { readonly applied?: { readonly requestId: string } };

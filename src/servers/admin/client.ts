@@ -172,8 +172,8 @@ async function change<M extends MessageShape<DescMessage> & AppliedMessage>(
     };
     return { ...applied, ...rest } as Done & Omit<Plain<M>, "applied">;
   } catch (error) {
-    const told = errorFromWire(error);
-    if (told.code !== "ADMIN_NOT_RUNNING" || !maybeSent(error)) throw told;
+    const coded = errorFromWire(error);
+    if (coded.code !== "ADMIN_NOT_RUNNING" || !maybeSent(error)) throw coded;
     throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${requestId}`, { cause: error });
   }
 }
@@ -186,8 +186,8 @@ async function* stream<M, T>(messages: AsyncIterable<M>, one: (message: M) => T)
       yield one(message);
     }
   } catch (error) {
-    const told = errorFromWire(error);
-    if (!begun || told.code !== "ADMIN_NOT_RUNNING") throw told;
+    const coded = errorFromWire(error);
+    if (!begun || coded.code !== "ADMIN_NOT_RUNNING") throw coded;
     throw new StrongroomError("ADMIN_STREAM_BROKEN", "", { cause: error });
   }
 }
@@ -200,7 +200,7 @@ function statusOf(message: Plain<GetStatusResponse>): AdminStatus {
   const keys = keyring.keys.flatMap(({ id, purpose, state, bytes, records }) =>
     state === "clear" ? [] : [{ id, purpose, state, bytes, records }],
   );
-  const told: NodeStatus = {
+  const status: NodeStatus = {
     nodeId: node.nodeId,
     clusterId: node.clusterId,
     encryption: node.encryption,
@@ -224,7 +224,7 @@ function statusOf(message: Plain<GetStatusResponse>): AdminStatus {
     keys,
     primitives: node.primitives as NodeStatus["primitives"],
   };
-  return { node: told, keyring };
+  return { node: status, keyring };
 }
 
 type Rewriting = Pick<

@@ -30,26 +30,26 @@ async function unready(source: HealthSource, listens: () => boolean): Promise<st
  * memory and the data can still be saved; after a restart it cannot.
  */
 function kekWarnings({ keks, keys }: KeyringInfo): string[] {
-  const told = keks
+  const lines = keks
     .filter(({ healthy }) => !healthy)
     .map(({ id, reason }) => `KEK ${id} fails: ${reason}`);
   const sealing = keys.filter(({ kekIds }) => kekIds.length > 0);
   const wrapping = new Set(sealing.flatMap(({ kekIds }) => kekIds));
   for (const id of wrapping)
     if (!keks.some((kek) => kek.id === id))
-      told.push(`KEK ${id} wraps keys but is not configured: key rotations fail without it`);
+      lines.push(`KEK ${id} wraps keys but is not configured: key rotations fail without it`);
   const working = keks.filter(({ healthy }) => healthy);
   for (const { id } of working) {
     const closed = sealing.filter(({ kekIds }) => !kekIds.includes(id)).map((key) => key.id);
     if (closed.length > 0)
-      told.push(`KEK ${id} does not wrap key ${closed.join(", ")}: run keys rewrap --add ${id}`);
+      lines.push(`KEK ${id} does not wrap key ${closed.join(", ")}: run keys rewrap --add ${id}`);
   }
   const opensAll = working.some(({ id }) => sealing.every(({ kekIds }) => kekIds.includes(id)));
   if (sealing.length > 0 && !opensAll)
-    told.push(
+    lines.push(
       "no KEK can open all data after a restart: do not stop the node; run keys rewrap --add",
     );
-  return told;
+  return lines;
 }
 
 /** Problems that need attention but do not stop the node from serving. */
@@ -57,10 +57,10 @@ function warnings({ keys }: HealthSource): string[] {
   const keyring = keys.keyring();
   const { bootstrapped } = keyring;
   const { encryption, sidecarUsable } = keys.capability();
-  const told = kekWarnings(keyring);
-  if (encryption === "off" && !bootstrapped) told.push("encryption is off");
-  if (!sidecarUsable) told.push("the keyring file is not up to date");
-  return told;
+  const lines = kekWarnings(keyring);
+  if (encryption === "off" && !bootstrapped) lines.push("encryption is off");
+  if (!sidecarUsable) lines.push("the keyring file is not up to date");
+  return lines;
 }
 
 /** @param listens - True once clients can connect. */

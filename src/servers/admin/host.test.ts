@@ -44,11 +44,11 @@ test("host: the same over HTTP/2", async () => {
     session.on("error", () => {});
     const stream = session.request({ ":path": "/metrics", ":authority": authority });
     stream.on("error", () => {}).resume();
-    const told = await new Promise((resolve) =>
+    const response = await new Promise((resolve) =>
       stream.on("response", (headers) => resolve(headers[":status"])),
     );
     session.close();
-    expect(told).toBe(status);
+    expect(response).toBe(status);
   }
 });
 

@@ -80,7 +80,7 @@ test("hostile: pings do not keep a connection without credentials open", async (
 test("hostile: the body of a request without credentials is not read", async () => {
   const socket = open();
   socket.write(post("RotateKey", `content-length: ${10 ** 12}\r\n`));
-  const told = ending(socket);
+  const ended = ending(socket);
   let sent = 0;
   const block = Buffer.alloc(64 * 1024, 0x20);
   while (!socket.destroyed && sent < 256 * 2 ** 20) {
@@ -90,16 +90,16 @@ test("hostile: the body of a request without credentials is not read", async () 
   // Part of the data fits into the kernel's buffers. The response may be lost when the connection
   // breaks.
   expect(sent).toBeLessThan(64 * 2 ** 20);
-  expect(await told).toMatch(/^(HTTP\/1.1 401 |$)/);
+  expect(await ended).toMatch(/^(HTTP\/1.1 401 |$)/);
   expect(port.node.calls).toEqual([]);
   await answers();
 });
 
 test("hostile: a client without credentials gets no 100 Continue", async () => {
   const socket = open();
-  const told = ending(socket);
+  const ended = ending(socket);
   socket.write(post("RotateKey", "content-length: 2\r\nexpect: 100-continue\r\n"));
-  expect(await told).toMatch(/^HTTP\/1.1 401 /);
+  expect(await ended).toMatch(/^HTTP\/1.1 401 /);
   const friend = open();
   const heard = ending(friend);
   const bearer = `authorization: Bearer ${port.token}\r\nconnection: close\r\n`;
@@ -128,9 +128,9 @@ test("hostile: bodies that are too large or too late are refused for all clients
 
 test("hostile: endless headers are refused", async () => {
   const socket = open();
-  const told = ending(socket);
+  const ended = ending(socket);
   socket.write(`GET / HTTP/1.1\r\nx: ${"y".repeat(64 * 1024)}`);
-  expect(await told).toMatch(/^HTTP\/1.1 431 /);
+  expect(await ended).toMatch(/^HTTP\/1.1 431 /);
 });
 
 test("hostile: invalid requests never crash the server", async () => {
@@ -146,10 +146,10 @@ test("hostile: invalid requests never crash the server", async () => {
   const bearer = `authorization: Bearer ${port.token}\r\nconnection: close\r\n`;
   for (const text of [...odd, ...odd.map((one) => one.replace("\r\n\r\n", `\r\n${bearer}\r\n`))]) {
     const socket = open();
-    const told = ending(socket);
+    const ended = ending(socket);
     socket.write(Buffer.from(text, "latin1"));
     setTimeout(() => socket.end(), 200);
-    await told;
+    await ended;
   }
   await answers();
 });
@@ -207,9 +207,9 @@ test("hostile: connections that only read health are closed", async () => {
   await ended;
   expect(performance.now() - begun).toBeLessThan(limits.requestMsMax);
   const plain = open();
-  const told = ending(plain);
+  const answer = ending(plain);
   plain.write("GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n");
-  expect(await told).toMatch(/^HTTP\/1.1 200 [\s\S]*connection: close[\s\S]*"ok"/i);
+  expect(await answer).toMatch(/^HTTP\/1.1 200 [\s\S]*connection: close[\s\S]*"ok"/i);
 });
 
 test("hostile: limits for other clients do not end an authenticated stream", async () => {

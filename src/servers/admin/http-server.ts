@@ -49,12 +49,12 @@ export interface HttpTls {
   readonly ca?: Buffer;
 }
 
-export type HttpRequest = IncomingMessage | Http2ServerRequest;
+export type AdminRequest = IncomingMessage | Http2ServerRequest;
 export type DoorResponse = ServerResponse | Http2ServerResponse;
 /** `stranger`: no valid credential. `reader`: the read token. `operator`: full access. */
 export type Access = "stranger" | "reader" | "operator";
 /** @returns the access of the client. The connection of a stranger ends with the answer. */
-export type HttpListener = (request: HttpRequest, response: DoorResponse) => Access;
+export type HttpListener = (request: AdminRequest, response: DoorResponse) => Access;
 
 export interface HttpServer {
   readonly port: number;
@@ -97,7 +97,7 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
 }
 
 /** Ends a request whose body does not arrive in time. */
-function bounded(request: HttpRequest, limits: HttpLimits, work: () => Access): Access {
+function bounded(request: AdminRequest, limits: HttpLimits, work: () => Access): Access {
   const late = setTimeout(() => request.destroy(), limits.requestMsMax);
   const arrived = (): void => clearTimeout(late);
   request.once("end", arrived);

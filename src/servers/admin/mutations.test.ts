@@ -154,19 +154,19 @@ test("preconditions: an unmet one refuses the change before it reaches the node"
   const { node } = port;
   const client = connectAdmin({ url: port.url, token: port.token });
   for (const [name, change] of Object.entries({ ...changes, ...firsts })) {
-    const told: string[] = [];
+    const codes: string[] = [];
     node.kekConfigured = false;
-    told.push(await codeOf(change(client)));
+    codes.push(await codeOf(change(client)));
     node.kekConfigured = true;
     broken = true;
-    told.push(await codeOf(change(client)));
+    codes.push(await codeOf(change(client)));
     broken = false;
     node.bootstrapped = false;
-    if (name in changes) told.push(await codeOf(change(client)));
+    if (name in changes) codes.push(await codeOf(change(client)));
     node.bootstrapped = true;
     const wanted = ["ADMIN_GATE_KEK_MISSING", "ADMIN_GATE_SIDECAR_UNUSABLE"];
     if (name in changes) wanted.push("ADMIN_GATE_ENCRYPTION_OFF");
-    expect([name, told]).toEqual([name, wanted]);
+    expect([name, codes]).toEqual([name, wanted]);
   }
   expect(node.calls).toEqual([]);
 });

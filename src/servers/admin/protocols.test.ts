@@ -123,8 +123,8 @@ test("protocols: curl gets JSON with all fields", async () => {
 test("protocols: curl gets errors as JSON with our code", async () => {
   port.node.bootstrapped = false;
   const bearer = ["-H", `authorization: Bearer ${port.token}`];
-  const told = await curl(...bearer, ...json, "-d", "{}", `${port.url}${path}RegisterWriter`);
-  const { code, message, details } = JSON.parse(told);
+  const response = await curl(...bearer, ...json, "-d", "{}", `${port.url}${path}RegisterWriter`);
+  const { code, message, details } = JSON.parse(response);
   expect(code).toBe("failed_precondition");
   expect(message).toMatch(/^\[ADMIN_GATE_ENCRYPTION_OFF\] /);
   expect(details[0].debug).toMatchObject({ code: "ADMIN_GATE_ENCRYPTION_OFF", retryable: false });
@@ -134,8 +134,8 @@ test("protocols: curl gets errors as JSON with our code", async () => {
 });
 
 test("protocols: curl over HTTP/2 without TLS", async () => {
-  const told = await curl("--http2-prior-knowledge", "-i", `${port.url}/healthz`);
-  expect(told).toMatch(/^HTTP\/2 200[\s\S]*\{"status":"ok"\}/);
+  const response = await curl("--http2-prior-knowledge", "-i", `${port.url}/healthz`);
+  expect(response).toMatch(/^HTTP\/2 200[\s\S]*\{"status":"ok"\}/);
 });
 
 test("protocols: an unknown path has another status than a forbidden one", async () => {

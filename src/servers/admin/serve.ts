@@ -33,10 +33,10 @@ import { adminHandlers, type HandlerDeps } from "./handlers.ts";
 import { hostCheck } from "./host.ts";
 import {
   type Access,
+  type AdminRequest,
   type DoorResponse,
   doorLimits,
   type HttpLimits,
-  type HttpRequest,
   type HttpServer,
   type HttpTls,
   openHttpServer,
@@ -79,7 +79,7 @@ export interface AdminServer {
  * True if the client has a certificate from the CA. Node also calls a resumed TLS 1.3 session
  * without a certificate authorized, so this checks that there is a certificate.
  */
-function hasCertificate({ socket }: HttpRequest): boolean {
+function hasCertificate({ socket }: AdminRequest): boolean {
   const { authorized, getPeerX509Certificate } = socket as Partial<TLSSocket>;
   if (authorized !== true || getPeerX509Certificate === undefined) return false;
   return getPeerX509Certificate.call(socket as TLSSocket) !== undefined;
@@ -128,7 +128,7 @@ function routesOf(deps: HandlerDeps, audit: Audit): Map<string, Route> {
 
 async function callRoute(
   route: Route,
-  request: HttpRequest,
+  request: AdminRequest,
   response: DoorResponse,
   refusal: StrongroomError | null,
   caller: Caller,
@@ -176,7 +176,7 @@ class Desk {
     this.#isOwnName = own;
   }
 
-  #credentialOf(request: HttpRequest): Credential | null {
+  #credentialOf(request: AdminRequest): Credential | null {
     const { authorization } = request.headers;
     if (hasCertificate(request)) return "certificate";
     if (this.#isAdmin(authorization)) return "token";
@@ -184,7 +184,7 @@ class Desk {
   }
 
   /** Answers one request. Never throws. @returns the access of the client. */
-  readonly answer = (request: HttpRequest, response: DoorResponse): Access => {
+  readonly answer = (request: AdminRequest, response: DoorResponse): Access => {
     response.on("error", () => {});
     const { host, ":authority": authority } = request.headers;
     if (!this.#isOwnName(host) || !this.#isOwnName(authority as string | undefined)) {
@@ -198,7 +198,7 @@ class Desk {
     const page = pageOf(this.#pages, path);
     if (page !== null && (admitted || isLoopback(request.socket.remoteAddress ?? ""))) {
       page(request.method ?? "").then(
-        (told) => sendPage(response, told),
+        (answer) => sendPage(response, answer),
         () => sendError(response, 500, new StrongroomError("ADMIN_INTERNAL")),
       );
       return accessOf(credential);

@@ -9,7 +9,7 @@ import type {
   MoveSlotsRequest,
   SlotGroupSchema,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
-import type { Outgoing } from "../../state/keyspace/slots/state.ts";
+import type { OutgoingMove } from "../../state/keyspace/slots/state.ts";
 import type { AdminBackend } from "./backend.ts";
 
 /** @throws CLUSTER_NONE. */
@@ -36,7 +36,7 @@ export async function slotGroups({
   );
 }
 
-function messageOf({ number, state, target, slots, problem }: Outgoing) {
+function messageOf({ number, state, target, slots, problem }: OutgoingMove) {
   return { number: BigInt(number), state, target, slots: formatSlots(slots), problem };
 }
 

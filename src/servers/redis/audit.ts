@@ -9,7 +9,7 @@ import type { User } from "../../state/acl/user.ts";
 import type { Call, ClientConnection, TableEntry } from "./context.ts";
 
 /** Receives the text of the error reply; null if the command succeeded. */
-export type TellOutcome = (error: string | null) => void;
+export type AuditOutcome = (error: string | null) => void;
 
 /** @param user - Null if nobody has logged in. */
 function sourceOf(client: ClientConnection, user: User | null = userOf(client)) {
@@ -58,7 +58,7 @@ export class ClientAudit {
   }
 
   /** Prepares the record of a server command and reads its arguments. Null: it is not recorded. */
-  begins({ name, server }: TableEntry, call: Omit<Call, "reply">): TellOutcome | null {
+  begins({ name, server }: TableEntry, call: Omit<Call, "reply">): AuditOutcome | null {
     if (server?.audited === undefined) return null;
     const found = server.audited(call);
     const detail = found === null ? {} : { detail: found };

@@ -15,9 +15,9 @@ test("prefetch: up to 16 leading GETs are announced together", () => {
   const text = Buffer.from(keys.map((key, n) => encoded(n % 2 ? "GET" : "get", key)).join(""));
   const at = prefetch.look(text, 0, text.length, 3);
   expect(prefetch.full).toBe(true);
-  prefetch.tell();
+  prefetch.announce();
   expect(prefetch.look(text, at, text.length, 3)).toBe(text.length);
-  prefetch.tell();
+  prefetch.announce();
   expect(engine.prefetched).toEqual([keys.slice(0, 16), keys.slice(16)]);
 });
 
@@ -41,7 +41,7 @@ test("prefetch: a single GET and other commands are not announced", () => {
     one + one.replace("$1\r", "$1x"),
   ]) {
     prefetch.look(Buffer.from(text), 0, text.length, 0);
-    prefetch.tell();
+    prefetch.announce();
     expect(engine.prefetched, text).toEqual([]);
   }
 });
@@ -59,19 +59,19 @@ test("prefetch: no input causes a read outside the received bytes", () => {
   );
   fc.assert(
     fc.property(fc.array(piece, { maxLength: 30 }), fc.nat(40), fc.nat(40), (pieces, skip, cut) => {
-      const told: number[] = [];
+      const announced: number[] = [];
       const engine = new FakeEngine();
       const text = Buffer.from(pieces.join(""));
       const [from, to] = [Math.min(skip, text.length), Math.max(0, text.length - cut)];
       engine.prefetch = (_, starts, ends, __, count) => {
-        for (let n = 0; n < count; n++) told.push(starts[n]!, ends[n]!);
+        for (let n = 0; n < count; n++) announced.push(starts[n]!, ends[n]!);
       };
       const prefetch = new PipelinePrefetch({ engine });
       const at = prefetch.look(text, from, to, 0);
-      prefetch.tell();
+      prefetch.announce();
       expect(at).toBeGreaterThanOrEqual(from);
-      expect(told).toEqual([...told].sort((a, b) => a - b));
-      for (const place of told) expect(place >= from && place <= to).toBe(true);
+      expect(announced).toEqual([...announced].sort((a, b) => a - b));
+      for (const place of announced) expect(place >= from && place <= to).toBe(true);
     }),
   );
 });

@@ -35,11 +35,11 @@ export class PipelinePrefetch {
 
   /**
    * Takes the GETs at the start of `buffer[from, to)`, as many as fit. The buffer must not change
-   * before `tell`.
+   * before `announce`.
    * @returns the position behind them.
    */
   look(buffer: Buffer, from: number, to: number, database: number): number {
-    if (this.buffer !== buffer) this.tell();
+    if (this.buffer !== buffer) this.announce();
     this.buffer = buffer;
     let at = from;
     while (this.count < pipelinePrefetchMax) {
@@ -77,7 +77,7 @@ export class PipelinePrefetch {
   }
 
   /** Announces the collected GETs to the engine. A single GET gains nothing. */
-  tell(): void {
+  announce(): void {
     const { buffer, count } = this;
     this.count = 0;
     this.buffer = null;

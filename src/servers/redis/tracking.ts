@@ -132,18 +132,18 @@ export class ClientTracking implements TrackingTable {
   private forgetOldest(): void {
     for (const key of this.readers.keys()) {
       if (this.readers.size <= this.keysMax) return;
-      this.tellReaders(key, null);
+      this.invalidateReaders(key, null);
     }
   }
 
   private changed(keys: ReadonlySet<string> | null, by: Client | null): void {
     if (keys === null) {
       this.clearReaders();
-      for (const client of this.clients) this.tell(client, null);
+      for (const client of this.clients) this.invalidate(client, null);
       return;
     }
     for (const key of keys) {
-      if (this.readers.size > 0) this.tellReaders(key, by);
+      if (this.readers.size > 0) this.invalidateReaders(key, by);
       for (const [prefix, { changed }] of this.prefixes)
         if (key.startsWith(prefix)) changed.set(key, by);
     }
@@ -152,7 +152,7 @@ export class ClientTracking implements TrackingTable {
     this.server.host.tick(() => this.broadcast());
   }
 
-  private tellReaders(key: string, by: Client | null): void {
+  private invalidateReaders(key: string, by: Client | null): void {
     const found = this.readers.get(key);
     if (found === undefined) return;
     this.readers.delete(key);
@@ -163,7 +163,7 @@ export class ClientTracking implements TrackingTable {
       if (client === undefined || tracking === null || tracking.mode === "broadcast") continue;
       // Others may change the key later, and the client may have kept its own value.
       if (tracking.ignoresOwn && isSame(client, by)) this.addReader(key, id);
-      else this.tell(client, [key]);
+      else this.invalidate(client, [key]);
     }
   }
 
@@ -182,17 +182,17 @@ export class ClientTracking implements TrackingTable {
           .filter(([, by]) => tracking?.ignoresOwn !== true || !isSame(client, by))
           .map(([key]) => key)
           .filter((key) => user.unrestricted || user.allowsName(Buffer.from(key, "latin1")));
-        if (keys.length > 0) this.tell(client, keys);
+        if (keys.length > 0) this.invalidate(client, keys);
       }
     }
   }
 
   report(client: ClientConnection, keys: readonly string[] | null): void {
-    if (client.session.tracking !== null) this.tell(client, keys);
+    if (client.session.tracking !== null) this.invalidate(client, keys);
   }
 
   /** @param keys - Null: all keys. */
-  private tell(client: ClientConnection, keys: readonly string[] | null): void {
+  private invalidate(client: ClientConnection, keys: readonly string[] | null): void {
     if (client.relayed) {
       client.changed(keys);
       return;
@@ -202,7 +202,7 @@ export class ClientTracking implements TrackingTable {
     const target = isRedirected ? this.server.clients.get(tracking.redirect) : client;
     if (target === undefined) {
       tracking.isBroken = true;
-      this.tellBroken(client, tracking.redirect);
+      this.reportBrokenRedirect(client, tracking.redirect);
       return;
     }
     if (target.protocol === 2 && !(isRedirected && typeOf(target) === "pubsub")) return;
@@ -216,7 +216,7 @@ export class ClientTracking implements TrackingTable {
     target.wake();
   }
 
-  private tellBroken(client: ClientConnection, redirect: number): void {
+  private reportBrokenRedirect(client: ClientConnection, redirect: number): void {
     if (client.protocol === 2) return;
     client.out.unmuted((out) => {
       out.push(2);

@@ -56,7 +56,7 @@ test("databases: only keys that are not resident are prefetched from the store",
   expect([resident.bytes, databases.hits, databases.misses, shelf.loads]).toEqual(before);
   // Keys in separate buffers: at most 16, none from a long key on, and no single key.
   const one = databases.database(0);
-  for (const [keys, from, told] of [
+  for (const [keys, from, expected] of [
     [names, 0, 2],
     [names, 2, 2],
     [names, 3, 0],
@@ -66,7 +66,7 @@ test("databases: only keys that are not resident are prefetched from the store",
   ] as const) {
     shelf.prefetched = 0;
     one.prefetch(keys, from);
-    expect(shelf.prefetched).toBe(told);
+    expect(shelf.prefetched).toBe(expected);
   }
   expect([resident.bytes, databases.hits, databases.misses, shelf.loads]).toEqual(before);
   // Prefetch ignores errors: the read of the key reports them.

@@ -98,11 +98,11 @@ test("gcp: old wraps open after a rotation, unless their version is disabled", a
 test("gcp layout: a wrap is exactly the ciphertext of the service", async () => {
   const server = await serve();
   const kek = await open(specOf(server, server.createKey().name));
-  let told = "";
+  let reported = "";
   server.spoil = (body) => {
-    told = String(body.ciphertext ?? told);
+    reported = String(body.ciphertext ?? reported);
   };
-  expect((await kek.wrap(dek(), binding)).toString("base64")).toBe(told);
+  expect((await kek.wrap(dek(), binding)).toString("base64")).toBe(reported);
 });
 
 test("gcp: a damaged response, or one from another key, is discarded", async () => {

@@ -136,7 +136,7 @@ function damaged(what: string): StrongroomError {
   return new StrongroomError("KEK_UNAVAILABLE", `${what} was damaged in transit`);
 }
 
-function checkSum(bytes: Uint8Array, told: unknown, what: string): void {
-  const { value } = Object(told) as { value?: unknown };
+function checkSum(bytes: Uint8Array, expected: unknown, what: string): void {
+  const { value } = Object(expected) as { value?: unknown };
   if (String(value) !== String(crc32c(bytes))) throw damaged(what);
 }

@@ -62,8 +62,8 @@ export function answerError(
       const known = meanings[code];
       const name = known?.name ?? `code 0x${code.toString(16)}`;
       const wrong = known?.code === "KEK_WRONG" && (operation !== "decrypt" || step !== "crypt");
-      const told = known === undefined || wrong ? "KEK_UNAVAILABLE" : known.code;
-      return { code: told, detail: `${step}: ${name}` };
+      const errorCode = known === undefined || wrong ? "KEK_UNAVAILABLE" : known.code;
+      return { code: errorCode, detail: `${step}: ${name}` };
     }
   }
 }

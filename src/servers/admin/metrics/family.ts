@@ -44,8 +44,8 @@ function family(type: Family["type"], name: string, help: string, collect: Colle
     help,
     type,
     collect: (snapshot) => {
-      const told = collect(snapshot);
-      return typeof told === "number" ? [{ labels: {}, value: told }] : told;
+      const collected = collect(snapshot);
+      return typeof collected === "number" ? [{ labels: {}, value: collected }] : collected;
     },
   };
 }

@@ -66,14 +66,14 @@ test("metrics: names are unique, have our prefix and a help text", () => {
 });
 
 test("metrics: counters, and only counters, end in _total", async () => {
-  const told = [...(await scrape()).matchAll(/^# TYPE (\S+) (\S+)$/gm)];
-  expect(told.length).toBeGreaterThan(40);
-  for (const [, name = "", type] of told)
+  const types = [...(await scrape()).matchAll(/^# TYPE (\S+) (\S+)$/gm)];
+  expect(types.length).toBeGreaterThan(40);
+  for (const [, name = "", type] of types)
     expect([name, type === "counter"]).toEqual([name, name.endsWith("_total")]);
 });
 
 test("metrics: all metrics in alerts and panels exist", async () => {
-  const told = new Set(
+  const exported = new Set(
     [...(await scrape()).matchAll(/^# TYPE (\S+) (\S+)$/gm)].flatMap(([, name, type]) =>
       type === "histogram" ? [`${name}_bucket`, `${name}_sum`, `${name}_count`] : [name],
     ),
@@ -82,7 +82,7 @@ test("metrics: all metrics in alerts and panels exist", async () => {
   for (const path of ["ops/alerts/strongroom.rules.yml", "ops/grafana/strongroom.json"]) {
     const found = named(file(path)).map(([name]) => name);
     expect(found.length).toBeGreaterThan(10);
-    expect(found.filter((name) => !told.has(name))).toEqual([]);
+    expect(found.filter((name) => !exported.has(name))).toEqual([]);
   }
 });
 

@@ -172,62 +172,52 @@ const commands: readonly Family[] = [
   counter("strongroom_batches_total", "Batches of writes appended to the log", ({ node }) => {
     return node.batches;
   }),
-  counter("strongroom_commands_total", "Calls of each command", ({ commands: told }) =>
-    (told?.commands ?? []).map(({ name, calls }) => sample({ command: name }, calls)),
+  counter("strongroom_commands_total", "Calls of each command", ({ commands }) =>
+    (commands?.commands ?? []).map(({ name, calls }) => sample({ command: name }, calls)),
   ),
-  counter(
-    "strongroom_commands_failed_total",
-    "Calls that returned an error",
-    ({ commands: told }) =>
-      (told?.commands ?? []).map(({ name, failed }) => sample({ command: name }, failed)),
+  counter("strongroom_commands_failed_total", "Calls that returned an error", ({ commands }) =>
+    (commands?.commands ?? []).map(({ name, failed }) => sample({ command: name }, failed)),
   ),
-  counter(
-    "strongroom_commands_rejected_total",
-    "Calls rejected before execution",
-    ({ commands: told }) =>
-      (told?.commands ?? []).map(({ name, rejected }) => sample({ command: name }, rejected)),
+  counter("strongroom_commands_rejected_total", "Calls rejected before execution", ({ commands }) =>
+    (commands?.commands ?? []).map(({ name, rejected }) => sample({ command: name }, rejected)),
   ),
-  gauge("strongroom_clients", "Connected clients", ({ commands: told }) => told?.connections ?? 0),
+  gauge("strongroom_clients", "Connected clients", ({ commands }) => commands?.connections ?? 0),
   counter(
     "strongroom_connections_total",
     "Connections accepted",
-    ({ commands: told }) => told?.connectionsTotal ?? 0,
+    ({ commands }) => commands?.connectionsTotal ?? 0,
   ),
   counter(
     "strongroom_connections_rejected_total",
     "Connections refused",
-    ({ commands: told }) => told?.rejectedTotal ?? 0,
+    ({ commands }) => commands?.rejectedTotal ?? 0,
   ),
   counter(
     "strongroom_input_bytes_total",
     "Bytes received from clients",
-    ({ commands: told }) => told?.inputBytes ?? 0,
+    ({ commands }) => commands?.inputBytes ?? 0,
   ),
   counter(
     "strongroom_output_bytes_total",
     "Bytes sent to clients",
-    ({ commands: told }) => told?.outputBytes ?? 0,
+    ({ commands }) => commands?.outputBytes ?? 0,
   ),
 ];
 
 const audit: readonly Family[] = [
-  counter("strongroom_audit_lines_total", "Lines written to the audit log", ({ audit: told }) => {
-    return told?.written ?? 0;
+  counter("strongroom_audit_lines_total", "Lines written to the audit log", ({ audit }) => {
+    return audit?.written ?? 0;
   }),
   counter(
     "strongroom_audit_lost_total",
     "Events that could not be written to the audit log",
-    ({ audit: told }) => {
-      return told?.lost ?? 0;
+    ({ audit }) => {
+      return audit?.lost ?? 0;
     },
   ),
-  gauge(
-    "strongroom_audit_failing",
-    "1 while the audit log cannot be written",
-    ({ audit: told }) => {
-      return told?.failing === true ? 1 : 0;
-    },
-  ),
+  gauge("strongroom_audit_failing", "1 while the audit log cannot be written", ({ audit }) => {
+    return audit?.failing === true ? 1 : 0;
+  }),
 ];
 
 export const nodeFamilies: readonly Family[] = [

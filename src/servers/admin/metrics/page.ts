@@ -52,8 +52,8 @@ class Probes {
     if (now - this.lastMs < kekAgeMsMax) return;
     this.lastMs = now;
     this.keys.probeKeks().then(
-      (told) => {
-        for (const { id, healthy } of told)
+      (result) => {
+        for (const { id, healthy } of result)
           this.failures.set(id, (this.failures.get(id) ?? 0) + (healthy ? 0 : 1));
       },
       // The node has no KEKs or is stopping: keep the last known health.

@@ -93,11 +93,11 @@ class Parameters implements ConfigParameters {
   private shown(name: string, value: string): string {
     return name === "client-output-buffer-limit"
       ? this.server.outputLimits.text
-      : told(name, value);
+      : shownValue(name, value);
   }
 }
 
-function told(name: string, value: string): string {
+function shownValue(name: string, value: string): string {
   return hidden.has(name) && value !== "" ? "(hidden)" : value;
 }
 
@@ -134,7 +134,7 @@ export function makeSettings(server: ServerContext, options: ServerOptions): Con
   for (const [name, [value, kind]] of Object.entries({ ...inert, ...inertOfReplicas }))
     own.set(name, { value, kind });
   for (const [name, value, kind, act] of acting(server, options))
-    own.set(name, { value: told(name, value), kind, ...(act === undefined ? {} : { act }) });
+    own.set(name, { value: shownValue(name, value), kind, ...(act === undefined ? {} : { act }) });
   for (const [name, value, kind, fixed] of started(
     options,
     server.engine.databaseCount,

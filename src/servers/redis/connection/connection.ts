@@ -53,7 +53,7 @@ export class Connection extends Dispatcher {
   /** `sentMark` of the transport at the last check, at most a second ago. */
   private sentMark = 0;
   /** Position in the parser's chunk up to which GETs were announced to the engine. */
-  private toldTo = 0;
+  private announcedTo = 0;
   /** `announced` has already looked at the bytes of the next `receive`. */
   private looked = false;
 
@@ -95,7 +95,7 @@ export class Connection extends Dispatcher {
   announced(chunk: Buffer, start: number, end: number): boolean {
     const { prefetch } = this.server;
     if (this.parser.pendingBytes > 0 || !this.readsAtOnce) return true;
-    this.toldTo = prefetch.look(chunk, start, end, this.session.db);
+    this.announcedTo = prefetch.look(chunk, start, end, this.session.db);
     this.looked = true;
     return !prefetch.full;
   }
@@ -107,8 +107,8 @@ export class Connection extends Dispatcher {
 
   /** Processes bytes from the socket. They are valid during the call. */
   receive(chunk: Buffer, start: number, end: number): void {
-    this.server.prefetch.tell();
-    if (!this.looked) this.toldTo = 0;
+    this.server.prefetch.announce();
+    if (!this.looked) this.announcedTo = 0;
     this.looked = false;
     if (this.closed) return;
     this.server.refreshClock();
@@ -339,12 +339,12 @@ export class Connection extends Dispatcher {
     this.parsing = true;
     const { parser, writer } = this;
     while (this.pausedBy === running) {
-      if (parser.aheadAt >= this.toldTo) this.lookAhead();
+      if (parser.aheadAt >= this.announcedTo) this.lookAhead();
       if (!parser.next()) {
         const more = parser.error === null ? this.input.take() : null;
         if (more === null) break;
         parser.feed(more);
-        this.toldTo = 0;
+        this.announcedTo = 0;
         continue;
       }
       this.perform();
@@ -358,7 +358,7 @@ export class Connection extends Dispatcher {
     }
     if (this.pausedBy !== running) {
       parser.detach();
-      this.toldTo = 0;
+      this.announcedTo = 0;
     }
     const reads = this.pausedBy === running || this.pausedBy === output;
     const keeps = this.pausedBy === blocked && parser.pendingBytes <= blockedBytesMax;
@@ -376,8 +376,8 @@ export class Connection extends Dispatcher {
     const { aheadAt, aheadEnd } = parser;
     if (aheadEnd - aheadAt < aheadBytesMin || !this.readsAtOnce) return;
     const { prefetch } = this.server;
-    this.toldTo = prefetch.look(parser.ahead, aheadAt, aheadEnd, this.session.db);
-    prefetch.tell();
+    this.announcedTo = prefetch.look(parser.ahead, aheadAt, aheadEnd, this.session.db);
+    prefetch.announce();
   }
 
   private pauseReading(): void {

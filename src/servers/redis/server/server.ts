@@ -15,7 +15,7 @@ import type { CommandSpec } from "../../../state/commands/command.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { AclFile } from "../acl-file.ts";
 import { AclLog } from "../acl-log.ts";
-import { ClientAudit, type TellOutcome } from "../audit.ts";
+import { type AuditOutcome, ClientAudit } from "../audit.ts";
 import type { ClusterAccess } from "../cluster-api.ts";
 import { serverCommands } from "../commands/index.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -287,25 +287,30 @@ export class RedisServer implements ConnectionServer, LatencySink {
   run(client: ClientConnection, entry: TableEntry, args: Args, reply: Reply): Promise<void> | null {
     const calls = this.callsToTime(entry);
     const begin = calls > 0 ? this.host.clock.monotonicMs() : 0;
-    const tell = this.audit.begins(entry, { server: this, client, args });
+    const auditOutcome = this.audit.begins(entry, { server: this, client, args });
     let pending: Promise<void> | null = null;
     try {
       pending = entry.server!.run!({ server: this, client, args, reply }) ?? null;
-      if (pending === null || entry.server!.endsProcess) tell?.(null);
+      if (pending === null || entry.server!.endsProcess) auditOutcome?.(null);
     } catch (error) {
-      this.fail(entry, error, reply, tell);
+      this.fail(entry, error, reply, auditOutcome);
     }
     if (calls > 0) this.timed(client, entry, args, begin, calls);
     if (pending === null || entry.server!.endsProcess) return pending;
     return pending.then(
-      () => tell?.(null),
-      (error) => this.fail(entry, error, reply, tell),
+      () => auditOutcome?.(null),
+      (error) => this.fail(entry, error, reply, auditOutcome),
     );
   }
 
-  private fail(entry: TableEntry, error: unknown, reply: Reply, tell: TellOutcome | null): void {
+  private fail(
+    entry: TableEntry,
+    error: unknown,
+    reply: Reply,
+    auditOutcome: AuditOutcome | null,
+  ): void {
     const text = this.errorText(error);
-    tell?.(text);
+    auditOutcome?.(text);
     this.countError(entry, text);
     reply.error(text);
   }

@@ -47,8 +47,8 @@ for (const native of [null, nativeEntries]) {
         many.named.add(m, keyspace, start, end);
       }
       many.cachePrefetchKeys(all, cachePrefetchKeysMax);
-      const told = Array.from({ length: cachePrefetchKeysMax }, (_, m) => many.named.hash(m));
-      expect(told).toEqual(hashes.slice(n, n + cachePrefetchKeysMax));
+      const named = Array.from({ length: cachePrefetchKeysMax }, (_, m) => many.named.hash(m));
+      expect(named).toEqual(hashes.slice(n, n + cachePrefetchKeysMax));
     }
     expect([entries.bytes, entries.count, entries.top]).toEqual(before);
     for (const [n, { start, end, keyspace }] of spans.entries())

@@ -20,7 +20,7 @@ export type SlotTable = Uint8Array;
 const outgoingStates = ["copying", "given", "undone", "ended"] as const;
 const incomingStates = ["receiving", "complete", "taken", "dropped"] as const;
 
-export interface Outgoing {
+export interface OutgoingMove {
   /** Counts the moves of the source. */
   readonly number: number;
   /**
@@ -34,7 +34,7 @@ export interface Outgoing {
   readonly problem: string;
 }
 
-export interface Incoming {
+export interface IncomingMove {
   readonly number: number;
   /**
    * `receiving`: the target gets copies of keys. `complete`: it has all. `taken`: it owns the
@@ -73,7 +73,7 @@ export class SlotState {
     return parseSlots(this.rows.get(leftoverRow) ?? noSlots);
   }
 
-  get outgoing(): Outgoing | null {
+  get outgoing(): OutgoingMove | null {
     const text = this.rows.get("out");
     if (text === undefined) return null;
     const [number, state, target, slots = "", ...words] = text.split(" ");
@@ -86,7 +86,7 @@ export class SlotState {
     };
   }
 
-  incoming(source: number): Incoming | null {
+  incoming(source: number): IncomingMove | null {
     const text = this.rows.get(incomingRow(source));
     if (text === undefined) return null;
     const [number, state, slots = "", parts = 0] = text.split(" ");
@@ -119,12 +119,12 @@ export class SlotState {
     return this.change(leftoverRow, text === noSlots ? "" : text);
   }
 
-  setOutgoing({ number, state, target, slots, problem }: Outgoing): RowChange {
+  setOutgoing({ number, state, target, slots, problem }: OutgoingMove): RowChange {
     const text = `${number} ${state} ${target} ${formatSlots(slots)} ${problem}`;
     return this.change("out", text.trimEnd());
   }
 
-  setIncoming(source: number, { number, state, slots, parts }: Incoming): RowChange {
+  setIncoming(source: number, { number, state, slots, parts }: IncomingMove): RowChange {
     return this.change(incomingRow(source), `${number} ${state} ${formatSlots(slots)} ${parts}`);
   }
 }

@@ -13,7 +13,7 @@
  */
 import { difference, union } from "../../../base/slots.ts";
 import type { RowChange } from "../stored-rows.ts";
-import type { Incoming, Outgoing, SlotState, SlotTable } from "./state.ts";
+import type { IncomingMove, OutgoingMove, SlotState, SlotTable } from "./state.ts";
 
 /** Source: the first step. The last move must have ended. */
 export function beginMove(state: SlotState, target: number, slots: SlotTable): RowChange[] {
@@ -22,12 +22,12 @@ export function beginMove(state: SlotState, target: number, slots: SlotTable): R
 }
 
 /** Source: changes nothing, but fails unless the move is still the present one. */
-export function confirmMove(state: SlotState, move: Outgoing): RowChange[] {
+export function confirmMove(state: SlotState, move: OutgoingMove): RowChange[] {
   return [state.setOutgoing(move)];
 }
 
 /** Source: gives the slots up. The target must be `complete`. */
-export function giveSlots(state: SlotState, move: Outgoing): RowChange[] {
+export function giveSlots(state: SlotState, move: OutgoingMove): RowChange[] {
   return [
     state.setOutgoing({ ...move, state: "given" }),
     state.setOwned(difference(state.owned, move.slots)),
@@ -35,16 +35,16 @@ export function giveSlots(state: SlotState, move: Outgoing): RowChange[] {
   ];
 }
 
-export function undoMove(state: SlotState, move: Outgoing, problem: string): RowChange[] {
+export function undoMove(state: SlotState, move: OutgoingMove, problem: string): RowChange[] {
   return [state.setOutgoing({ ...move, state: "undone", problem })];
 }
 
-export function endMove(state: SlotState, move: Outgoing): RowChange[] {
+export function endMove(state: SlotState, move: OutgoingMove): RowChange[] {
   return [state.setOutgoing({ ...move, state: "ended" })];
 }
 
 /** Target: expects keys. It must not have any of these slots now. */
-export function receiveSlots(state: SlotState, source: number, move: Outgoing): RowChange[] {
+export function receiveSlots(state: SlotState, source: number, move: OutgoingMove): RowChange[] {
   const { number, slots } = move;
   return [
     state.setIncoming(source, { number, state: "receiving", slots, parts: 0 }),
@@ -52,12 +52,12 @@ export function receiveSlots(state: SlotState, source: number, move: Outgoing): 
   ];
 }
 
-export function completeMove(state: SlotState, source: number, move: Incoming): RowChange[] {
+export function completeMove(state: SlotState, source: number, move: IncomingMove): RowChange[] {
   return [state.setIncoming(source, { ...move, state: "complete" })];
 }
 
 /** Target: owns the slots from now on. */
-export function takeSlots(state: SlotState, source: number, move: Incoming): RowChange[] {
+export function takeSlots(state: SlotState, source: number, move: IncomingMove): RowChange[] {
   return [
     state.setIncoming(source, { ...move, state: "taken" }),
     state.setOwned(union(state.owned, move.slots)),
@@ -65,7 +65,7 @@ export function takeSlots(state: SlotState, source: number, move: Incoming): Row
 }
 
 /** Target: will not take the slots, and deletes the keys that it has of them. */
-export function dropMove(state: SlotState, source: number, move: Outgoing): RowChange[] {
+export function dropMove(state: SlotState, source: number, move: OutgoingMove): RowChange[] {
   const { number, slots } = move;
   return [
     state.setIncoming(source, { number, state: "dropped", slots, parts: 0 }),

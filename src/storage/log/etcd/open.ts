@@ -8,7 +8,7 @@ import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
 import type { ClusterRoot, KnownNode, LocalMember, Member } from "../cluster-log.ts";
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
 import { transactPatiently } from "./client/patience.ts";
-import type { Operation, Transaction } from "./client/requests.ts";
+import type { EtcdTransaction, Operation } from "./client/requests.ts";
 import type { TransactionResult } from "./client/responses.ts";
 import { GroupKeys } from "./format/keys.ts";
 import { type EtcdLogLimits, etcdLogDefaults } from "./format/limits.ts";
@@ -88,7 +88,7 @@ export class EtcdRoot implements ClusterRoot {
     return { kind: "get", key: this.keys.keyring };
   }
 
-  private transact(transaction: Transaction): Promise<TransactionResult> {
+  private transact(transaction: EtcdTransaction): Promise<TransactionResult> {
     return transactPatiently(this.channel, this.options, transaction);
   }
 

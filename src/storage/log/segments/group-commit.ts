@@ -150,7 +150,7 @@ export class GroupCommitWriter {
     this.completeFinished();
     if (this.writing) return;
     const batch = this.queue[0];
-    if (batch === undefined) this.tellIdle();
+    if (batch === undefined) this.resolveIdleWaiters();
     else if (batch.error !== null) this.pump();
     else this.begin(batch);
   }
@@ -308,7 +308,7 @@ export class GroupCommitWriter {
     }
   }
 
-  private tellIdle(): void {
+  private resolveIdleWaiters(): void {
     if (!this.idle || this.onIdle.length === 0) return;
     const waiting = this.onIdle;
     this.onIdle = [];

@@ -94,21 +94,21 @@ for (const direct of [true, false])
     const log = openOn(disk, { fileBytes: 1024 * 1024 }, stoppedClock);
     await log.start();
     disk.kinds = "";
-    const told: number[] = [];
+    const reported: number[] = [];
     const all = [1, 2, 3, 4].map(
       (n) =>
         new Promise<void>((resolve) => {
           log.append(numbered(n), (error, index) => {
             expect(error).toBe(null);
-            told.push(index);
+            reported.push(index);
             resolve();
           });
         }),
     );
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
     expect(disk.kinds).toBe("W");
     await Promise.all(all);
-    expect(told).toEqual([1, 2, 3, 4]);
+    expect(reported).toEqual([1, 2, 3, 4]);
     expect(disk.kinds).toBe("WW");
     // Only acknowledged data is needed to find the entries again.
     expect(entriesOf(openOn(disk.fork({ kind: "dropped" }))).length).toBe(4);

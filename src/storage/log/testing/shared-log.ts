@@ -84,7 +84,7 @@ export class SharedGroup {
     this.term++;
     before?.ended();
     this.changed();
-    for (const member of this.members) member.told();
+    for (const member of this.members) member.notify();
   }
 
   /** For tests: the entries after this one are lost, as after a restore from a backup. */
@@ -182,7 +182,7 @@ export class SharedLog implements ClusterLog {
     this.scheduler = scheduler;
     this.nowMs = nowMs;
     group.members.add(this);
-    for (const member of group.members) member.told();
+    for (const member of group.members) member.notify();
   }
 
   get first(): LogIndex {
@@ -367,7 +367,7 @@ export class SharedLog implements ClusterLog {
     this.listeners.push(run);
   }
 
-  told(): void {
+  notify(): void {
     for (const run of this.listeners) run();
   }
 
@@ -383,6 +383,6 @@ export class SharedLog implements ClusterLog {
     this.group.members.delete(this);
     this.depose();
     this.group.changed();
-    for (const member of this.group.members) member.told();
+    for (const member of this.group.members) member.notify();
   }
 }

@@ -58,7 +58,7 @@ test.each([
   { operation: "read", code: "EIO", keyId: 0, hint: true },
   { operation: "open", code: "EMFILE", keyId: 1, hint: true },
   { operation: "open", code: "ENOMEM", keyId: 0, hint: true },
-] as const)("compaction: %s of a source is told, and writing goes on", async (fault) => {
+] as const)("compaction: %s of a source is reported, and writing goes on", async (fault) => {
   const { operation, code, keyId, hint } = fault;
   const disk = new MemoryDisk();
   const keys = new TestKeys(keyId);

@@ -95,8 +95,8 @@ export class AzureKeyServer extends KmsServer {
     if (headers.authorization !== `Bearer ${this.token}`) {
       const authority = `https://login.microsoftonline.com/${principal.tenant}`;
       const challenge = `Bearer authorization="${authority}", resource="${this.resource}"`;
-      const told = refusal(401, "Unauthorized", "AKV10000: Request is missing a Bearer token.");
-      return { ...told, headers: { "www-authenticate": challenge } };
+      const denied = refusal(401, "Unauthorized", "AKV10000: Request is missing a Bearer token.");
+      return { ...denied, headers: { "www-authenticate": challenge } };
     }
     this.requests.push(partsOf(url).operation);
     return null;

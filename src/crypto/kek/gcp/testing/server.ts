@@ -101,9 +101,9 @@ export class GcpKmsServer extends KmsServer {
       return failure(401, "UNAUTHENTICATED", "invalid authentication credentials");
     const { name, operation } = partsOf(url);
     const { status, body } = this.#run(name, operation, text === "" ? {} : JSON.parse(text));
-    const told = { ...(body as Readonly<Record<string, unknown>>) };
-    if (status === 200 && operation !== "get") this.spoil?.(told);
-    return { status, body: told };
+    const fields = { ...(body as Readonly<Record<string, unknown>>) };
+    if (status === 200 && operation !== "get") this.spoil?.(fields);
+    return { status, body: fields };
   }
 
   #run(name: string, operation: string, input: Body): Answer {

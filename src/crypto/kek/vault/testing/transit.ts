@@ -43,7 +43,8 @@ export class Transit {
 
   #manage(method: string, name: string, verb: string, body: Body): Answer {
     const key = this.#keys.get(name);
-    if (method === "GET" && verb === "") return key === undefined ? refusal(404) : told(name, key);
+    if (method === "GET" && verb === "")
+      return key === undefined ? refusal(404) : keyAnswer(name, key);
     if (method === "DELETE") this.#keys.delete(name);
     else if (verb === "" && key === undefined) this.#make(name, body);
     else if (verb === "rotate") key?.versions.push(randomBytes(32));
@@ -130,7 +131,7 @@ export class Transit {
   }
 }
 
-function told(name: string, key: TransitKey): Answer {
+function keyAnswer(name: string, key: TransitKey): Answer {
   const versions = key.versions.map((_, at) => [String(at + 1), 1_700_000_000 + at] as const);
   const data = {
     name,

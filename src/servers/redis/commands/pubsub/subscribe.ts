@@ -17,7 +17,7 @@ function count({ client }: Call, kind: SubscriptionKind): number {
   return kind === "shardChannels" ? shardChannels.size : channels.size + patterns.size;
 }
 
-function tell(call: Call, word: string, kind: SubscriptionKind, name: string | null): void {
+function confirm(call: Call, word: string, kind: SubscriptionKind, name: string | null): void {
   call.reply.unmuted((reply) => {
     reply.push(3);
     reply.bulkText(word);
@@ -58,7 +58,7 @@ function join(word: string, kind: SubscriptionKind, syntax: string): ServerComma
         throw new CommandError("ERR too many subscriptions");
       for (let i = 0; i < args.count; i++) {
         server.pubsub.subscribe(client, kind, args.text(i));
-        tell(call, word, kind, args.text(i));
+        confirm(call, word, kind, args.text(i));
       }
       client.refresh();
     },
@@ -81,7 +81,7 @@ function leave(word: string, kind: SubscriptionKind, syntax: string): ServerComm
       if (names.length === 0) names.push(null);
       for (const name of names) {
         if (name !== null) server.pubsub.unsubscribe(client, kind, name);
-        tell(call, word, kind, name);
+        confirm(call, word, kind, name);
       }
       client.refresh();
     },

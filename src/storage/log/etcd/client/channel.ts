@@ -8,11 +8,11 @@ import type { GrpcConnection, GrpcStreamEvents, GrpcTls } from "../../../../plat
 import { GrpcError, grpcStatus } from "../../../../platform/net/grpc.ts";
 import type { MessageWriter } from "./protobuf.ts";
 import {
+  type EtcdTransaction,
   encodeCompaction,
   encodeLogin,
   encodeTransaction,
   method,
-  type Transaction,
 } from "./requests.ts";
 import { decodeToken, decodeTransaction, type TransactionResult } from "./responses.ts";
 
@@ -139,7 +139,7 @@ export class EtcdChannel {
   }
 
   /** @throws GrpcError. */
-  async transact(transaction: Transaction, timeoutMs: number): Promise<TransactionResult> {
+  async transact(transaction: EtcdTransaction, timeoutMs: number): Promise<TransactionResult> {
     const answer = await this.call(method.transaction, encodeTransaction(transaction), timeoutMs);
     return decodeAnswer(answer, decodeTransaction);
   }

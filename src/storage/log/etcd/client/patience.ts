@@ -6,7 +6,7 @@ import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock, Scheduler } from "../../../../base/ports.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { type EtcdChannel, isDenied } from "./channel.ts";
-import type { Transaction } from "./requests.ts";
+import type { EtcdTransaction } from "./requests.ts";
 import type { TransactionResult } from "./responses.ts";
 
 const timeoutMs = 2000;
@@ -17,7 +17,7 @@ const patienceMs = 15_000;
 export async function transactPatiently(
   channel: EtcdChannel,
   { clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler },
-  transaction: Transaction,
+  transaction: EtcdTransaction,
 ): Promise<TransactionResult> {
   const endMs = clock.monotonicMs() + patienceMs;
   for (;;) {

@@ -21,13 +21,13 @@ const revisions = { created: 1, modified: 2 } as const;
 const valueTarget = 3;
 
 /** `end` is exclusive. With it, all keys from `key` on are meant. */
-export interface KeyRange {
+export interface EtcdKeyRange {
   readonly key: Buffer;
   readonly end?: Buffer;
 }
 
 /** In a range every existing key must satisfy the comparison. An empty range compares as 0. */
-export interface RevisionComparison extends KeyRange {
+export interface RevisionComparison extends EtcdKeyRange {
   readonly revision: keyof typeof revisions;
   readonly is: keyof typeof results;
   readonly to: number;
@@ -46,27 +46,27 @@ export interface Put {
   readonly value: Uint8Array;
 }
 
-export interface Get extends KeyRange {
+export interface Get extends EtcdKeyRange {
   readonly kind: "get";
   /** Maximum number of keys. Default: all. */
   readonly limit?: number;
   readonly keysOnly?: boolean;
 }
 
-export interface Delete extends KeyRange {
+export interface Delete extends EtcdKeyRange {
   readonly kind: "delete";
 }
 
 export type Operation = Put | Get | Delete;
 
 /** Runs `success` if all comparisons hold, otherwise `failure`. Atomic. */
-export interface Transaction {
+export interface EtcdTransaction {
   readonly compare?: readonly Comparison[];
   readonly success: readonly Operation[];
   readonly failure?: readonly Operation[];
 }
 
-function encodeRange(message: MessageWriter, { key, end }: KeyRange): MessageWriter {
+function encodeRange(message: MessageWriter, { key, end }: EtcdKeyRange): MessageWriter {
   return message.data(1, key).data(2, end ?? Buffer.alloc(0));
 }
 
@@ -95,7 +95,7 @@ function encodeComparison(comparison: Comparison): MessageWriter {
   return comparison.end === undefined ? message : message.data(64, comparison.end);
 }
 
-export function encodeTransaction(transaction: Transaction): MessageWriter {
+export function encodeTransaction(transaction: EtcdTransaction): MessageWriter {
   const message = new MessageWriter();
   for (const one of transaction.compare ?? []) message.message(1, encodeComparison(one));
   for (const one of transaction.success) message.message(2, encodeOperation(one));
@@ -107,7 +107,7 @@ export function encodeTransaction(transaction: Transaction): MessageWriter {
  * Watches a range from a revision on. The server may split the changes of one revision over several
  * responses, so that no response is much larger than a request.
  */
-export function encodeWatch(range: KeyRange, fromRevision: number): MessageWriter {
+export function encodeWatch(range: EtcdKeyRange, fromRevision: number): MessageWriter {
   const create = encodeRange(new MessageWriter(), range).integer(3, fromRevision);
   return new MessageWriter().message(1, create.integer(8, 1));
 }

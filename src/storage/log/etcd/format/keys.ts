@@ -3,7 +3,7 @@
  * before `parts/` of its group, and the log entries are the first of them.
  * @module
  */
-import type { Delete, KeyRange } from "../client/requests.ts";
+import type { Delete, EtcdKeyRange } from "../client/requests.ts";
 
 const indexDigits = 16;
 const partDigits = 8;
@@ -12,7 +12,7 @@ const partDigits = 8;
 export class ClusterKeys {
   /** Number of groups with which the cluster began. */
   readonly count: Buffer;
-  readonly slots: Required<KeyRange>;
+  readonly slots: Required<EtcdKeyRange>;
   private readonly root: string;
 
   /** @param root - Prefix of all keys, without a slash at the end. */
@@ -41,15 +41,15 @@ export class GroupKeys {
   readonly keyring: Buffer;
   readonly leader: Buffer;
   readonly lost: Buffer;
-  readonly lives: Required<KeyRange>;
+  readonly lives: Required<EtcdKeyRange>;
   /** Client addresses of all nodes that belong to the group, also of stopped ones. */
-  readonly nodes: Required<KeyRange>;
-  readonly synced: Required<KeyRange>;
-  readonly entries: Required<KeyRange>;
+  readonly nodes: Required<EtcdKeyRange>;
+  readonly synced: Required<EtcdKeyRange>;
+  readonly entries: Required<EtcdKeyRange>;
   /** All keys that a follower watches. */
-  readonly watched: Required<KeyRange>;
+  readonly watched: Required<EtcdKeyRange>;
   /** The same without the entries. */
-  readonly watchedByLeader: Required<KeyRange>;
+  readonly watchedByLeader: Required<EtcdKeyRange>;
   private readonly parts: string;
 
   /** @param root - Prefix of the group's keys, without a slash at the end. */
@@ -83,7 +83,7 @@ export class GroupKeys {
   }
 
   /** The entries from `index` on, up to `to` (exclusive). Default: all. */
-  entriesFrom(index: number, to?: number): Required<KeyRange> {
+  entriesFrom(index: number, to?: number): Required<EtcdKeyRange> {
     return { key: this.entry(index), end: to === undefined ? this.entries.end : this.entry(to) };
   }
 
@@ -93,7 +93,7 @@ export class GroupKeys {
   }
 
   /** All parts of an entry that was written in `term`. */
-  partsOf(index: number, term: number): Required<KeyRange> {
+  partsOf(index: number, term: number): Required<EtcdKeyRange> {
     return below(this.partsPrefix(index, term));
   }
 
@@ -124,12 +124,12 @@ function hex(value: number, digits: number): string {
 }
 
 /** All keys that begin with `prefix`, which ends with a slash. */
-function below(prefix: string): Required<KeyRange> {
+function below(prefix: string): Required<EtcdKeyRange> {
   return { key: Buffer.from(prefix), end: Buffer.from(`${prefix.slice(0, -1)}0`) };
 }
 
 /** True if `key` lies in the range. */
-export function isIn(key: Buffer, range: Required<KeyRange>): boolean {
+export function isIn(key: Buffer, range: Required<EtcdKeyRange>): boolean {
   return key.compare(range.key) >= 0 && key.compare(range.end) < 0;
 }
 

@@ -2,7 +2,7 @@
 // Method: clocks that the test moves, and a channel that records transactions.
 import { expect, test } from "vitest";
 import type { EtcdChannel } from "../client/channel.ts";
-import type { Transaction } from "../client/requests.ts";
+import type { EtcdTransaction } from "../client/requests.ts";
 import type { TransactionResult } from "../client/responses.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { decodeLife } from "../format/life.ts";
@@ -27,7 +27,7 @@ class FakeTime {
 function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number } {
   let clockMs = 0;
   let revision = 0;
-  const transact = async ({ success }: Transaction): Promise<TransactionResult> => {
+  const transact = async ({ success }: EtcdTransaction): Promise<TransactionResult> => {
     const [put] = success;
     if (put?.kind === "put") clockMs = decodeLife(put.value as Buffer)?.clockMs ?? 0;
     return { succeeded: true, revision: ++revision, ranges: [] };

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { systemScheduler } from "../../../../platform/process/scheduler.ts";
 import type { EtcdChannel } from "../client/channel.ts";
-import type { Operation, RevisionComparison, Transaction } from "../client/requests.ts";
+import type { EtcdTransaction, Operation, RevisionComparison } from "../client/requests.ts";
 import type { KeyValue, TransactionResult } from "../client/responses.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { etcdLogDefaults } from "../format/limits.ts";
@@ -19,9 +19,9 @@ class FakeEtcd {
   readonly revisions = new Map<string, number>([[keys.leader.toString(), 1]]);
   private revision = 1;
   /** Called after a transaction was executed. */
-  executed: (transaction: Transaction) => void = () => {};
+  executed: (transaction: EtcdTransaction) => void = () => {};
 
-  async transact(transaction: Transaction): Promise<TransactionResult> {
+  async transact(transaction: EtcdTransaction): Promise<TransactionResult> {
     const { compare = [], success, failure = [] } = transaction;
     const holds = (compare as readonly RevisionComparison[]).every(
       ({ key, end, to }) => (end === undefined ? this.revisionOf(key) : 0) === to,

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { Signal } from "../../../../base/signal.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { systemScheduler } from "../../../../platform/process/scheduler.ts";
-import type { Transaction } from "../client/requests.ts";
+import type { EtcdTransaction } from "../client/requests.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { LogTail } from "../group/tail.ts";
 import { EtcdLeader, type LeadershipDeps } from "./lead.ts";
@@ -13,7 +13,7 @@ test("lead: a resignation is repeated until etcd has confirmed it", async () => 
   const keys = new GroupKeys("/test");
   let answers = false;
   let emptied = 0;
-  const transact = async ({ compare, success }: Transaction) => {
+  const transact = async ({ compare, success }: EtcdTransaction) => {
     if (!answers) throw new GrpcError(14, "unreachable");
     const [put] = success;
     expect(compare).toMatchObject([{ key: keys.leader, to: 7 }]);

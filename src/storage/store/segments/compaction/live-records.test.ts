@@ -73,14 +73,14 @@ async function play(steps: readonly Step[], victim: number, nowMs: number, ways:
   const { index } = storeState;
   const at = victim % sources.length;
   const chosen = [sources[at]!, sources[(at + 1) % sources.length]!];
-  const judged = [];
+  const verdicts = [];
   for (const source of chosen) {
     const { hint, fates, copies } = source;
     const live = await findLiveRecords(index, source, () => nowMs, scheduler, ways.judge);
-    judged.push(Array.from(live), Array.from(fates));
+    verdicts.push(Array.from(live), Array.from(fates));
     for (const [n, record] of live.entries()) {
       const length = hint.entries.readUInt32BE(record * hintEntryBytes + hintLengthAt);
-      copies.set([8192 * judged.length + n, length], record * 2);
+      copies.set([8192 * verdicts.length + n, length], record * 2);
     }
   }
   storeState.segments.set(100, segment(100));
@@ -88,7 +88,7 @@ async function play(steps: readonly Step[], victim: number, nowMs: number, ways:
   for (const source of chosen)
     await relocateRecords(storeState, source, 100, scheduler, ways.follow);
   index.shards.check();
-  return { judged, after: seen(storeState) };
+  return { verdicts, after: seen(storeState) };
 }
 
 /** Repeated runs of this step differ only in their segment numbers. */
