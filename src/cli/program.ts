@@ -145,7 +145,7 @@ function addRotate(program: Command, context: CliContext): void {
         throw new StrongroomError("CONFIG_INVALID", "the purpose must be storage or log");
       await inGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
-        const { keyId, appliedIndex } = await client.rotate(purpose);
+        const { keyId, appliedIndex } = await client.rotateKey({ purpose });
         if (options.json === true) context.out(JSON.stringify({ purpose, keyId, appliedIndex }));
         else context.out(`the active ${purpose} key is ${keyId}, since log entry ${appliedIndex}`);
       });

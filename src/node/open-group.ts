@@ -19,7 +19,6 @@ import { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import { SharedGroupLog } from "../storage/log/group-log.ts";
 import { openSegmentLog } from "../storage/log/segments/open.ts";
-import { requireDurableControl } from "../storage/store/capability.ts";
 import { openSegmentStore, type SegmentStore } from "../storage/store/segments/store.ts";
 import { type Close, closeAll, restoreRows } from "./checks.ts";
 
@@ -80,8 +79,8 @@ function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider):
   const executors = workers
     ? { executor: new WorkerExecutor(), compactExecutor: new WorkerExecutor() }
     : {};
-  const open = (): SegmentStore =>
-    openSegmentStore({
+  try {
+    return openSegmentStore({
       disk,
       directory: at.store,
       place: { cluster: document.cluster, group: at.group },
@@ -98,8 +97,6 @@ function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider):
       segmentBytes,
       ...executors,
     });
-  try {
-    return requireDurableControl(open());
   } catch (error) {
     void executors.executor?.close();
     void executors.compactExecutor?.close();

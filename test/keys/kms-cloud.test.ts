@@ -85,15 +85,15 @@ test.each(Object.entries(clouds))("%s: the full life cycle of a cloud KEK", asyn
   writeFileSync(settings, `kek file:${glass}`);
   server.process?.signal("SIGHUP");
   await expect.poll(() => server.process?.output, { timeout: 30_000 }).toMatch(/was reloaded/);
-  const { kekId } = await adminOf(server).addKek(`file:${glass}`);
+  const { kekId } = await adminOf(server).addKek({ spec: `file:${glass}` });
   await put(server, "second");
-  await adminOf(server).rotate("storage");
+  await adminOf(server).rotateKey({ purpose: "storage" });
   await server.kill();
   await peer.close();
   server.flags = ["--kek", `file:${glass}`];
   await server.start();
   await expectKeys(server, "first", "second");
-  await adminOf(server).removeKek(cloudId);
+  await adminOf(server).removeKek({ kekId: cloudId });
   await put(server, "third");
   await server.stop();
   server.spec = `file:${glass}`;

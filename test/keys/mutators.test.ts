@@ -177,7 +177,7 @@ class Lives {
 
   async verified(): Promise<void> {
     let clean = false;
-    for await (const progress of this.admin().verify(0)) {
+    for await (const progress of this.admin().verify({ bytesPerSecond: 0 })) {
       expect(progress.findings).toEqual([]);
       ({ clean } = progress);
     }
@@ -269,9 +269,10 @@ test(`mutators: kill -9 in the skip of an entry (seed ${seed})`, { timeout: limi
     const halted = await startHalted(lives);
     expect((await halted.status()).keyring.state).toBe("halted");
     const step: Step = {
-      ask: (to, request) => to.skip(index, "spoiled by a test", request),
+      ask: (to, request) =>
+        to.skipEntry({ index, reason: "spoiled by a test", requestId: request }),
       check: async (from) => {
-        const skips = (await from.history()).filter(({ kind }) => kind === "skip");
+        const skips = (await from.getKeyHistory()).events.filter(({ kind }) => kind === "skip");
         const of = skips.filter(({ detail }) => detail.startsWith(`entry ${index}:`));
         const serving = (await from.status()).keyring.state === "serving";
         expect(of).toHaveLength(serving ? 1 : 0);

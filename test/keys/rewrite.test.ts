@@ -118,9 +118,9 @@ async function rotated(client: AdminClient): Promise<number> {
   await client.checkpoint();
   const { keyring } = await client.status();
   const old = keyring.active.storage;
-  await client.rotate("storage", old);
-  await client.startRewrite(old, 1);
-  await client.cancelRewrite(old);
+  await client.rotateKey({ purpose: "storage", ifActive: old });
+  await client.startRewrite({ keyId: old, bytesPerSecond: 1 });
+  await client.cancelRewrite({ keyId: old });
   return old;
 }
 
@@ -134,11 +134,11 @@ test(
     await pause(measureMs / 3);
     const calm = await load.rate(measureMs);
     let old = await rotated(client);
-    const { rewrite } = await client.startRewrite(old);
+    const { rewrite } = await client.startRewrite({ keyId: old });
     const during = await load.rate(measureMs, () => isDone(client, old));
     const { keyring } = await client.status();
     const progress = keyring.rewrites.find(({ keyId }) => keyId === old);
-    await client.throttleRewrite(old, 0).catch(() => {});
+    await client.throttleRewrite({ keyId: old, bytesPerSecond: 0 }).catch(() => {});
     await untilDone(client, old);
     load.close();
     expect(under(old)).toBe(0);
@@ -153,7 +153,7 @@ test(
 
     old = await rotated(client);
     const begin = performance.now();
-    const { rewrite: quick } = await client.startRewrite(old, 0);
+    const { rewrite: quick } = await client.startRewrite({ keyId: old, bytesPerSecond: 0 });
     await untilDone(client, old);
     const seconds = (performance.now() - begin) / 1000;
     const speed = quick.bytesTotal / 1e6 / seconds;
@@ -165,7 +165,10 @@ test(
 
     // After a kill, the next start continues the rewrite by itself.
     old = await rotated(client);
-    const { rewrite: slow } = await client.startRewrite(old, quick.bytesTotal / 4);
+    const { rewrite: slow } = await client.startRewrite({
+      keyId: old,
+      bytesPerSecond: quick.bytesTotal / 4,
+    });
     await pause(1500);
     await server.kill();
     const left = under(old);
@@ -174,7 +177,7 @@ test(
     client = admin();
     const again = (await client.status()).keyring.rewrites.find(({ keyId }) => keyId === old);
     expect(again).toMatchObject({ state: "running", bytesTotal: slow.bytesTotal });
-    await client.throttleRewrite(old, 0);
+    await client.throttleRewrite({ keyId: old, bytesPerSecond: 0 });
     await untilDone(client, old);
     expect(under(old)).toBe(0);
     const reader = await server.client();

@@ -46,7 +46,13 @@ test("admin port: metrics and status never contain key names or values", async (
   const { url } = findNode(disk, stateDir, server.dataDir);
   const pages = ["/metrics", "/readyz", "/healthz"].map((path) => fetch(`${url}${path}`));
   const texts = await Promise.all(pages.map(async (page) => (await page).text()));
-  texts.push(JSON.stringify([await admin.status(), await admin.history(), await admin.proof(1)]));
+  texts.push(
+    JSON.stringify([
+      await admin.status(),
+      (await admin.getKeyHistory()).events,
+      (await admin.getProof({ keyId: 1 })).proof,
+    ]),
+  );
   for (const text of texts) for (const canary of canaries) expect(text).not.toContain(canary);
   const [metrics] = texts as [string];
   expect(metrics).toMatch(/^strongroom_commands_total\{command="set"\} 200$/m);
@@ -70,19 +76,19 @@ test("admin port: each start has a new token; a repeated change happens once", a
     expect(statSync(join(folder, name)).mode & 0o777).toBe(0o600);
   expect(disk.list(server.dataDir)).toEqual(["encryption", "lock", "log", "store"]);
   const requestId = "5f0c1b1e7a3f4c77a4d1c6a2a1b0e9d8";
-  const done = await clientOf(server).rotate("storage", 0, requestId);
+  const done = await clientOf(server).rotateKey({ purpose: "storage", ifActive: 0, requestId });
   expect(done).toMatchObject({ keyId: 4, changed: true, requestId });
   await server.kill();
   expect(await codeOf(clientOf(server).status())).toBe("ADMIN_NOT_RUNNING");
   await server.start();
   expect(tokens()).toEqual([expect.not.stringContaining(token as string), readToken]);
-  const again = await clientOf(server).rotate("storage", 0, requestId);
+  const again = await clientOf(server).rotateKey({ purpose: "storage", ifActive: 0, requestId });
   expect(again).toEqual({ ...done, changed: false });
   const { keyring } = await clientOf(server).status();
   expect(keyring.active.storage).toBe(4);
   const phases: string[] = [];
   let clean = false;
-  for await (const progress of clientOf(server).verify(0)) {
+  for await (const progress of clientOf(server).verify({ bytesPerSecond: 0 })) {
     phases.push(progress.phase);
     clean = progress.clean;
   }
@@ -93,9 +99,9 @@ test("admin port: each start has a new token; a repeated change happens once", a
 test("admin port: an unencrypted node refuses key changes and says why", async () => {
   const server = await new Server({ flags: ["--encryption", "off"] }).start();
   const admin = clientOf(server);
-  expect(await codeOf(admin.rotate("storage"))).toBe("ADMIN_GATE_ENCRYPTION_OFF");
-  expect(await codeOf(admin.fence(1))).toBe("ADMIN_GATE_ENCRYPTION_OFF");
-  expect((await admin.capability()).kekConfigured).toBe(true);
+  expect(await codeOf(admin.rotateKey({ purpose: "storage" }))).toBe("ADMIN_GATE_ENCRYPTION_OFF");
+  expect(await codeOf(admin.fenceKey({ keyId: 1 }))).toBe("ADMIN_GATE_ENCRYPTION_OFF");
+  expect((await admin.getCapability()).kekConfigured).toBe(true);
   await server.stop();
 });
 

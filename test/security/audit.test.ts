@@ -44,13 +44,17 @@ function audited(options: ServerOptions = {}): { server: Server; path: string } 
 async function callAdmin(server: Server): Promise<void> {
   const target = findNode(new NodeDisk(), stateDir, server.dataDir);
   const stranger = connectAdmin({ ...target, token: "wrong" });
-  await expect(stranger.rotate("log")).rejects.toMatchObject({ code: "ADMIN_UNAUTHENTICATED" });
+  await expect(stranger.rotateKey({ purpose: "log" })).rejects.toMatchObject({
+    code: "ADMIN_UNAUTHENTICATED",
+  });
   const token = readFileSync(join(stateFolderOf(stateDir, server.dataDir), "read.token"), "utf8");
   const reader = connectAdmin({ ...target, token: token.trim() });
-  await expect(reader.rotate("log")).rejects.toMatchObject({ code: "ADMIN_READ_ONLY" });
+  await expect(reader.rotateKey({ purpose: "log" })).rejects.toMatchObject({
+    code: "ADMIN_READ_ONLY",
+  });
   const admin = connectAdmin(target);
-  await admin.rotate("storage", 0, "ab".repeat(16));
-  await expect(admin.retire(2)).rejects.toMatchObject({ code: "CONTROL_KEY_ACTIVE" });
+  await admin.rotateKey({ purpose: "storage", ifActive: 0, requestId: "ab".repeat(16) });
+  await expect(admin.retireKey({ keyId: 2 })).rejects.toMatchObject({ code: "CONTROL_KEY_ACTIVE" });
   await admin.status();
 }
 

@@ -43,7 +43,7 @@ const stateOf = async (client: AdminClient, keyId: number): Promise<string> =>
  */
 async function rotated(client: AdminClient, purpose: "storage" | "log"): Promise<number> {
   const { active } = await keyring(client);
-  await client.rotate(purpose, active[purpose]);
+  await client.rotateKey({ purpose, ifActive: active[purpose] });
   return active[purpose];
 }
 
@@ -52,7 +52,7 @@ const rotation = (purpose: "storage" | "log"): Mutator => ({
   prepare: async (client) => {
     const before = await keyring(client);
     return {
-      ask: (to, request) => to.rotate(purpose, 0, request),
+      ask: (to, request) => to.rotateKey({ purpose, ifActive: 0, requestId: request }),
       check: async (from) => {
         const after = await keyring(from);
         expect(after.active[purpose]).not.toBe(before.active[purpose]);
@@ -66,10 +66,10 @@ const registration: Mutator = {
   name: "register writer",
   prepare: async (client) => {
     const asked = async (from: AdminClient) =>
-      (await from.history()).filter(({ kind }) => kind === "register").length;
+      (await from.getKeyHistory()).events.filter(({ kind }) => kind === "register").length;
     const before = await asked(client);
     return {
-      ask: (to, request) => to.registerWriter(request),
+      ask: (to, request) => to.registerWriter({ requestId: request }),
       // There is one event for the storage key and one for the log key.
       check: async (from) => expect(await asked(from)).toBe(before + 2),
     };
@@ -101,10 +101,10 @@ const wrapping = async (client: AdminClient): Promise<string[]> => {
  * @returns the id of this KEK.
  */
 async function besideFirst(client: AdminClient, server: Server, name: string): Promise<string> {
-  const { kekId } = await client.addKek(kekSpec(server, name));
-  const first = (await client.addKek(server.spec)).kekId;
+  const { kekId } = await client.addKek({ spec: kekSpec(server, name) });
+  const first = (await client.addKek({ spec: server.spec })).kekId;
   for (const id of await wrapping(client))
-    if (id !== first && id !== kekId) await client.removeKek(id);
+    if (id !== first && id !== kekId) await client.removeKek({ kekId: id });
   return kekId;
 }
 
@@ -112,9 +112,9 @@ const adding: Mutator = {
   name: "rewrap: add",
   prepare: async (client, server) => {
     const kekId = await besideFirst(client, server, "second");
-    await client.removeKek(kekId);
+    await client.removeKek({ kekId });
     return {
-      ask: (to, request) => to.addKek(kekSpec(server, "second"), request),
+      ask: (to, request) => to.addKek({ spec: kekSpec(server, "second"), requestId: request }),
       check: async (from) => expect(await wrapping(from)).toContain(kekId),
     };
   },
@@ -125,7 +125,7 @@ const removing: Mutator = {
   prepare: async (client, server) => {
     const kekId = await besideFirst(client, server, "second");
     return {
-      ask: (to, request) => to.removeKek(kekId, request),
+      ask: (to, request) => to.removeKek({ kekId, requestId: request }),
       check: async (from) => expect(await wrapping(from)).not.toContain(kekId),
     };
   },
@@ -136,7 +136,8 @@ const replacing: Mutator = {
   prepare: async (client, server) => {
     const old = await besideFirst(client, server, "second");
     return {
-      ask: (to, request) => to.replaceKek(old, kekSpec(server, "third"), request),
+      ask: (to, request) =>
+        to.replaceKek({ kekId: old, spec: kekSpec(server, "third"), requestId: request }),
       check: async (from) => {
         const ids = await wrapping(from);
         expect(ids).toHaveLength(2);
@@ -168,7 +169,7 @@ const rewriting = (
   name: `rewrite: ${name}`,
   prepare: async (client) => {
     const old = await rotated(client, "storage");
-    if (name !== "start") await client.startRewrite(old, 1);
+    if (name !== "start") await client.startRewrite({ keyId: old, bytesPerSecond: 1 });
     await before(client, old);
     return {
       ask: (to, request) => ask(to, old, request),
@@ -176,7 +177,7 @@ const rewriting = (
       check: async (from) => {
         const rewrite = await rewriteOf(from, old);
         if (rewrite?.state !== "done") expect(rewrite).toMatchObject(wanted);
-        await from.startRewrite(old, 0);
+        await from.startRewrite({ keyId: old, bytesPerSecond: 0 });
       },
     };
   },
@@ -188,7 +189,7 @@ const fencing: Mutator = {
     const { appliedIndex } = await keyring(client);
     const old = await rotated(client, appliedIndex % 2 === 0 ? "storage" : "log");
     return {
-      ask: (to, request) => to.fence(old, request),
+      ask: (to, request) => to.fenceKey({ keyId: old, requestId: request }),
       check: async (from) => expect(await stateOf(from, old)).toBe("fenced"),
     };
   },
@@ -198,13 +199,13 @@ const retiring = (purpose: "storage" | "log"): Mutator => ({
   name: `retire ${purpose}`,
   prepare: async (client) => {
     const old = await rotated(client, purpose);
-    await client.startRewrite(old, 0);
+    await client.startRewrite({ keyId: old, bytesPerSecond: 0 });
     await untilDone(client, old);
     return {
-      ask: (to, request) => to.retire(old, request),
+      ask: (to, request) => to.retireKey({ keyId: old, requestId: request }),
       check: async (from) => {
         expect(await stateOf(from, old)).toBe("retired");
-        expect(await from.proof(old)).toMatchObject({ clean: true });
+        expect((await from.getProof({ keyId: old })).proof).toMatchObject({ clean: true });
       },
     };
   },
@@ -216,10 +217,10 @@ const resyncing: Mutator = {
     const path = join(server.dataDir, "encryption/keys.json");
     rmSync(path);
     return {
-      ask: (to, request) => to.resync(true, request),
+      ask: (to, request) => to.resyncSidecar({ apply: true, requestId: request }),
       check: async (from) => {
         expect(existsSync(path)).toBe(true);
-        expect((await from.resync(false)).steps).toEqual([]);
+        expect((await from.resyncSidecar({ apply: false })).steps).toEqual([]);
       },
     };
   },
@@ -233,18 +234,30 @@ export const mutators: readonly Mutator[] = [
   adding,
   replacing,
   removing,
-  rewriting("start", (to, keyId, id) => to.startRewrite(keyId, 1, id), { state: "running" }),
-  rewriting("pause", (to, keyId, id) => to.pauseRewrite(keyId, id), { state: "paused" }),
+  rewriting(
+    "start",
+    (to, keyId, id) => to.startRewrite({ keyId, bytesPerSecond: 1, requestId: id }),
+    { state: "running" },
+  ),
+  rewriting("pause", (to, keyId, id) => to.pauseRewrite({ keyId, requestId: id }), {
+    state: "paused",
+  }),
   rewriting(
     "resume",
-    (to, keyId, id) => to.resumeRewrite(keyId, id),
+    (to, keyId, id) => to.resumeRewrite({ keyId, requestId: id }),
     { state: "running" },
-    (client, keyId) => client.pauseRewrite(keyId),
+    (client, keyId) => client.pauseRewrite({ keyId }),
   ),
-  rewriting("throttle", (to, keyId, id) => to.throttleRewrite(keyId, 7, id), {
-    bytesPerSecond: 7,
+  rewriting(
+    "throttle",
+    (to, keyId, id) => to.throttleRewrite({ keyId, bytesPerSecond: 7, requestId: id }),
+    {
+      bytesPerSecond: 7,
+    },
+  ),
+  rewriting("cancel", (to, keyId, id) => to.cancelRewrite({ keyId, requestId: id }), {
+    state: "cancelled",
   }),
-  rewriting("cancel", (to, keyId, id) => to.cancelRewrite(keyId, id), { state: "cancelled" }),
   fencing,
   retiring("storage"),
   retiring("log"),
@@ -260,20 +273,20 @@ const once = (name: string, ask: Ask, check: (keys: KeyringInfo) => void): Mutat
 export const cutovers: readonly Mutator[] = [
   once(
     "bootstrap",
-    (to, request) => to.bootstrap(request),
+    (to, request) => to.bootstrap({ requestId: request }),
     ({ bootstrapped }) => expect(bootstrapped).toBe(true),
   ),
   once(
     "enable-storage",
-    (to, request) => to.enableStorage(request),
+    (to, request) => to.enableStorageEnvelope({ requestId: request }),
     ({ storageCutover }) => expect(storageCutover).toBeGreaterThan(0),
   ),
   {
     name: "enable-log",
     prepare: async (client) => {
-      await client.startRewrite(0, 0);
+      await client.startRewrite({ keyId: 0, bytesPerSecond: 0 });
       await untilDone(client, 0);
-      const ask: Ask = (to, request) => to.enableLog(request);
+      const ask: Ask = (to, request) => to.enableLogEnvelope({ requestId: request });
       return {
         ask,
         check: async (from) => expect((await keyring(from)).logCutover).toBeGreaterThan(0),

@@ -263,7 +263,7 @@ export class Server {
 
   /** As `rotate-dek`, but without a separate process. */
   async rotate(purpose: "storage" | "log"): Promise<void> {
-    await connectAdmin(findNode(disk, stateDir, this.dataDir)).rotate(purpose);
+    await connectAdmin(findNode(disk, stateDir, this.dataDir)).rotateKey({ purpose });
   }
 
   /** `status --json` of the running node. */

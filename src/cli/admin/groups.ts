@@ -30,7 +30,7 @@ export async function inNamedGroups(context: CliContext, given: Options, run: Ru
       throw new StrongroomError("CONFIG_INVALID", "--group: must be a number or `all`");
     return run(context, { ...options, group: Number(group) });
   }
-  const groups = await (await clientOf(context, options)).groups();
+  const { groups } = await (await clientOf(context, options)).getStatus();
   if (groups.length <= 1) return run(context, options);
   if (group === "all") return inEach(context, options, groups, run);
   const detail = "each group has its own keys: add --group NUMBER, or --group all";

@@ -15,12 +15,12 @@ import { renderMembers } from "./status.ts";
 
 /** The nodes of all groups. Only a group itself knows its stopped nodes. */
 async function allMembers(context: CliContext, options: Options): Promise<ClusterMember[]> {
-  const members = await (await clientOf(context, options)).cluster();
+  const { members } = await (await clientOf(context, options)).getCluster();
   const own = members.find(({ self }) => self)?.group;
   const stopped = members
     .filter(({ group, leads, state }) => group !== own && leads && state !== "unreachable")
     .map(async ({ group }) => {
-      const known = await (await clientOf(context, { ...options, group })).cluster();
+      const known = (await (await clientOf(context, { ...options, group })).getCluster()).members;
       return known.filter(({ state }) => state === "stopped");
     });
   return [...members, ...(await Promise.all(stopped)).flat()];
@@ -52,7 +52,8 @@ export function addCluster(
     .addHelpText("after", "\nExample:\n  $ strongroom cluster doctor --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
-      const problems = problemsOf(await allMembers(context, options), await client.probeKeks());
+      const members = await allMembers(context, options);
+      const problems = problemsOf(members, (await client.probeKeks()).keks);
       print(context, options, { problems }, () =>
         problems.length === 0 ? ["no problem was found"] : problems,
       );
@@ -69,7 +70,9 @@ export function addCluster(
     .addHelpText("after", "\nExample:\n  $ strongroom cluster leave --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
-      const done = await change(context, options, (id) => client.leaveCluster("", id));
+      const done = await change(context, options, (requestId) =>
+        client.leaveCluster({ requestId }),
+      );
       print(context, options, done, () => ["the node is stopping"]);
     });
   addTarget(cluster.command("remove"))
@@ -84,7 +87,9 @@ export function addCluster(
     .action(async (node: string, options: Options) => {
       const found = (await allMembers(context, options)).find(({ nodeId }) => nodeId === node);
       const client = await clientOf(context, { ...options, group: found?.group });
-      const done = await change(context, options, (id) => client.leaveCluster(node, id));
+      const done = await change(context, options, (requestId) =>
+        client.leaveCluster({ nodeId: node, requestId }),
+      );
       print(context, options, done, () => [`node ${node} is removed`]);
     });
   return cluster;

@@ -39,7 +39,7 @@ function describe(move: SlotMove | undefined): string {
 /** Waits for the end of a move. @throws the reason of its failure. */
 async function ended(client: AdminClient, source: number, number: number): Promise<void> {
   for (;;) {
-    const move = (await client.slots()).find(({ group }) => group === source)?.move;
+    const move = (await client.getSlots()).groups.find(({ group }) => group === source)?.move;
     if (move !== undefined && move.number > number) return;
     if (move !== undefined && move.problem !== "")
       throw parseError(move.problem) ?? new StrongroomError("SLOTS_MOVE_FAILED", move.problem);
@@ -50,7 +50,7 @@ async function ended(client: AdminClient, source: number, number: number): Promi
 
 /** True if the target owns the slots, because an earlier attempt succeeded without a reply. */
 async function isDone(client: AdminClient, { target, slots }: PlannedMove): Promise<boolean> {
-  const found = (await client.slots()).find(({ group }) => group === target);
+  const found = (await client.getSlots()).groups.find(({ group }) => group === target);
   const owned = parseSlots(found?.slots ?? "none");
   return !difference(parseSlots(slots), owned).includes(1);
 }
@@ -59,7 +59,9 @@ async function carryOut(context: CliContext, options: Options, move: PlannedMove
   const client = await clientOf(context, options);
   for (let attempt = 1; ; attempt++) {
     try {
-      const { number } = await change(context, {}, (id) => client.moveSlots(move, id));
+      const { number } = await change(context, {}, (requestId) =>
+        client.moveSlots({ ...move, requestId }),
+      );
       await ended(client, move.source, number);
       return;
     } catch (error) {
@@ -99,7 +101,7 @@ export function addSlots(cluster: Command, context: CliContext): void {
     .description("Shows the groups of the cluster, their hash slots and their last moves.")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster slots --data-dir rooms")
     .action(async (options: Options) => {
-      const groups = await (await clientOf(context, options)).slots();
+      const { groups } = await (await clientOf(context, options)).getSlots();
       print(context, options, { groups }, () => renderGroups(groups));
     });
   addTarget(cluster.command("move"))
@@ -118,7 +120,7 @@ export function addSlots(cluster: Command, context: CliContext): void {
     )
     .action(async (options: Options) => {
       const [source, target] = [numberOf(options, "from"), numberOf(options, "to")];
-      const groups = await (await clientOf(context, options)).slots();
+      const { groups } = await (await clientOf(context, options)).getSlots();
       const move = { source, target, slots: slotsOf(options, groups, source) };
       await carryOut(context, options, move);
       print(context, options, move, () => [`group ${target} now owns the slots ${move.slots}`]);
@@ -130,7 +132,7 @@ export function addSlots(cluster: Command, context: CliContext): void {
     )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster balance --data-dir rooms")
     .action(async (options: Options) => {
-      const moves = planBalance(await (await clientOf(context, options)).slots());
+      const moves = planBalance((await (await clientOf(context, options)).getSlots()).groups);
       for (const move of moves) {
         context.err(`moving ${sizeOf(move.slots)} slots from ${move.source} to ${move.target}`);
         await carryOut(context, options, move);

@@ -45,9 +45,9 @@ function parsed(text: string): unknown {
 
 async function printToken(context: CliContext, options: Options): Promise<void> {
   const client = await clientOf(context, options);
-  const { etcdEndpoints: etcd, etcdRoot } = await client.etcd();
+  const { etcdEndpoints: etcd, etcdRoot, members } = await client.getCluster();
   const { clusterId } = (await client.status()).node;
-  const group = String((await client.cluster()).find(({ self }) => self)?.group);
+  const group = String(members.find(({ self }) => self)?.group);
   const token = joinToken({ clusterId, group, etcdRoot, etcd });
   print(context, options, { token }, () => [token]);
 }

@@ -28,7 +28,7 @@ const steps: readonly Step[] = [
       "Creates the storage, log and index keys, wrapped by every KEK. This does not encrypt any " +
       "data yet; continue with `encryption enable-storage`.",
     doneText: "the first keys were created",
-    call: (client, requestId) => client.bootstrap(requestId),
+    call: (client, requestId) => client.bootstrap({ requestId }),
   },
   {
     name: "enable-storage",
@@ -37,7 +37,7 @@ const steps: readonly Step[] = [
       "From now on, all data that is written to the store is encrypted. This cannot be undone. " +
       "Then run `keys rewrite 0 --wait` to encrypt the existing data.",
     doneText: "the store is encrypted",
-    call: (client, requestId) => client.enableStorage(requestId),
+    call: (client, requestId) => client.enableStorageEnvelope({ requestId }),
   },
   {
     name: "enable-log",
@@ -46,7 +46,7 @@ const steps: readonly Step[] = [
       "From now on, every log entry is encrypted, and old plaintext entries are deleted. This " +
       "cannot be undone. This is the last step: the store must not contain plaintext any more.",
     doneText: "the log is encrypted",
-    call: (client, requestId) => client.enableLog(requestId),
+    call: (client, requestId) => client.enableLogEnvelope({ requestId }),
   },
 ];
 
@@ -72,7 +72,7 @@ function addCapability(encryption: Command, context: CliContext): void {
     .addHelpText("after", "\nExample:\n  $ strongroom encryption capability --data-dir rooms")
     .action(async (options: Options) => {
       await inGroups(context, options, async (context, options) => {
-        const answer = await (await clientOf(context, options)).capability();
+        const answer = await (await clientOf(context, options)).getCapability();
         print(context, options, answer, (view) => {
           const yes = (value: boolean): string => (value ? "yes" : "no");
           const epochs = Object.entries(view.localEpochs).map(([id, at]) => `key ${id}: ${at}`);

@@ -27,7 +27,7 @@ export function addKeysHistory(keys: Command, context: CliContext): void {
     .addHelpText("after", "\nExample:\n  $ strongroom keys history --data-dir rooms --json")
     .action(async (options: Options) => {
       await inGroups(context, options, async (context, options) => {
-        const events = await (await clientOf(context, options)).history();
+        const { events } = await (await clientOf(context, options)).getKeyHistory();
         print(context, options, { events }, () => {
           const head = ["entry", "time", "proposer", "event", "key", "purpose", "detail"];
           const rows = events.map((one) => [

@@ -107,7 +107,7 @@ export function addKeysProof(
       if (options.group === "all" && options.out !== undefined)
         throw new StrongroomError("CONFIG_INVALID", "--out saves one proof: use --group NUMBER");
       await inNamedGroups(context, options, async (context, options) => {
-        const proof = await (await clientOf(context, options)).proof(keyId);
+        const { proof } = await (await clientOf(context, options)).getProof({ keyId });
         const { out } = options;
         if (typeof out === "string") save(out, `${JSON.stringify(proof, null, 2)}\n`);
         print(context, options, proof, renderProof);

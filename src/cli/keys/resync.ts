@@ -21,7 +21,9 @@ export function addKeysResync(keys: Command, context: CliContext): void {
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
       const apply = options.apply === true;
-      const answer = await change(context, options, (requestId) => client.resync(apply, requestId));
+      const answer = await change(context, options, (requestId) =>
+        client.resyncSidecar({ apply, requestId }),
+      );
       print(context, options, answer, ({ steps, done }) => {
         if (steps.length === 0) return ["the keyring file matches the store: nothing to do"];
         const tail = done ? "done" : "nothing was changed; repeat the command with --apply";

@@ -25,7 +25,7 @@ export function addKeysFence(keys: Command, context: CliContext): void {
       await inNamedGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
         const answer = await change(context, options, (requestId) =>
-          client.fence(keyId, requestId),
+          client.fenceKey({ keyId, requestId }),
         );
         print(context, options, answer, (view) => [`key ${keyId} is fenced, ${since(view)}`]);
       });
@@ -49,7 +49,7 @@ export function addKeysRetire(keys: Command, context: CliContext): void {
       await inNamedGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
         const answer = await change(context, options, (requestId) =>
-          client.retire(keyId, requestId),
+          client.retireKey({ keyId, requestId }),
         );
         print(context, options, answer, (view) => [`key ${keyId} is retired, ${since(view)}`]);
       });

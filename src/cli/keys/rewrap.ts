@@ -34,7 +34,7 @@ function textOf(options: Options, name: string): string | null {
 
 /** @returns true if every KEK works. */
 async function probe(context: CliContext, options: Options): Promise<boolean> {
-  const keks = await (await clientOf(context, options)).probeKeks();
+  const { keks } = await (await clientOf(context, options)).probeKeks();
   print(context, options, { keks }, () => {
     const head = ["KEK", "provider", "health", "latency"];
     const rows = keks.map((one) => [one.id, one.provider, healthText(one), latencyText(one)]);
@@ -57,7 +57,7 @@ async function run(context: CliContext, options: Options): Promise<boolean> {
   const client = await clientOf(context, options);
   if (add !== null) {
     const answer = await change(context, options, (requestId) =>
-      client.addKek(absoluteSpec(add), requestId),
+      client.addKek({ spec: absoluteSpec(add), requestId }),
     );
     print(context, options, answer, (view) => [`added KEK ${view.kekId}, ${since(view)}`]);
     return true;
@@ -65,12 +65,14 @@ async function run(context: CliContext, options: Options): Promise<boolean> {
   const gone = remove ?? (replace as string);
   confirmed(options, `the wraps of KEK ${gone} will be destroyed`);
   if (by === null) {
-    const answer = await change(context, options, (requestId) => client.removeKek(gone, requestId));
+    const answer = await change(context, options, (requestId) =>
+      client.removeKek({ kekId: gone, requestId }),
+    );
     print(context, options, answer, (view) => [`removed KEK ${gone}, ${since(view)}`]);
     return true;
   }
   const answer = await change(context, options, (requestId) =>
-    client.replaceKek(gone, absoluteSpec(by), requestId),
+    client.replaceKek({ kekId: gone, spec: absoluteSpec(by), requestId }),
   );
   print(context, options, answer, (view) => [
     view.kekId === gone

@@ -53,15 +53,15 @@ function perform(
 ): Promise<RewriteDone> {
   switch (verb) {
     case "pause":
-      return client.pauseRewrite(keyId, id);
+      return client.pauseRewrite({ keyId, requestId: id });
     case "resume":
-      return client.resumeRewrite(keyId, id);
+      return client.resumeRewrite({ keyId, requestId: id });
     case "cancel":
-      return client.cancelRewrite(keyId, id);
+      return client.cancelRewrite({ keyId, requestId: id });
     case "throttle":
-      return client.throttleRewrite(keyId, rate ?? 0, id);
+      return client.throttleRewrite({ keyId, bytesPerSecond: rate ?? 0, requestId: id });
     case "start":
-      return client.startRewrite(keyId, rate, id);
+      return client.startRewrite({ keyId, bytesPerSecond: rate, requestId: id });
   }
 }
 
@@ -73,7 +73,7 @@ async function watch(
   const progress = new Progress(context);
   let last: RewriteInfo | undefined;
   try {
-    for await (const info of client.watchRewrite(keyId)) {
+    for await (const { rewrite: info } of client.watchRewrite({ keyId })) {
       last = info;
       progress.show(partDone(info), progressNote(info));
       // A damaged segment pauses a rewrite, and nobody resumes it by waiting.

@@ -33,7 +33,7 @@ export function addKeysRotate(keys: Command, context: CliContext): void {
       await runIn(context, options, async (context, options) => {
         const client = await clientOf(context, options);
         const answer = await change(context, options, (requestId) =>
-          client.rotate(purpose, ifActive, requestId, without),
+          client.rotateKey({ purpose, ifActive, requestId, withoutKekIds: without }),
         );
         print(context, options, answer, (view) => [
           `the active ${purpose} key is ${view.keyId}, ${since(view)}`,

@@ -22,7 +22,7 @@ export function addKeysRegister(keys: Command, context: CliContext): void {
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
       const answer = await change(context, options, (requestId) =>
-        client.registerWriter(requestId),
+        client.registerWriter({ requestId }),
       );
       print(context, options, answer, (view) => [`the node has registered again, ${since(view)}`]);
     });
@@ -50,7 +50,7 @@ export function addKeysSkip(keys: Command, context: CliContext): void {
       confirmed(options, `the writes in entry ${index} will be lost`);
       const client = await clientOf(context, options);
       const answer = await change(context, options, (requestId) =>
-        client.skip(index, reason, requestId),
+        client.skipEntry({ index, reason, requestId }),
       );
       // The entry can be skipped even if the node no longer responds.
       const status = await client.status().catch(() => null);

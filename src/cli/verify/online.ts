@@ -32,7 +32,7 @@ export async function verifyOnline(context: CliContext, settings: Settings): Pro
     const target = findNode(context.disk, settings["state-dir"], settings["data-dir"]);
     const { connectAdmin } = await import("../../servers/admin/client.ts");
     const client = connectAdmin(target);
-    for await (const progress of client.verify(0)) last = progress;
+    for await (const progress of client.verify({ bytesPerSecond: 0 })) last = progress;
   } catch (cause) {
     if (!isStrongroomError(cause, "ADMIN_NOT_RUNNING")) throw cause;
     throw new StrongroomError("VERIFY_RUNNING", "the process does not respond", { cause });

@@ -40,57 +40,63 @@ test("admin: clients receive the status unchanged", async () => {
   const { node } = port;
   await node.startRewrite("r", 1, 7);
   expect(await client.status()).toEqual({ node: nodeStatus, keyring: node.keyring() });
-  expect(await client.capability()).toEqual(node.capability());
-  expect(await client.history()).toEqual(node.history());
-  expect(await client.probeKeks()).toEqual(node.keyring().keks);
+  expect(await client.getCapability()).toEqual(node.capability());
+  expect((await client.getKeyHistory()).events).toEqual(node.history());
+  expect((await client.probeKeks()).keks).toEqual(node.keyring().keks);
   for (const clean of [true, false]) {
     node.clean = clean;
-    expect(await client.proof(1)).toEqual(await node.proof(1));
+    expect((await client.getProof({ keyId: 1 })).proof).toEqual(await node.proof(1));
   }
 });
 
 test("admin: every change is sent and answered with its request id", async () => {
   const { node } = port;
-  const changes: [keyof AdminClient, unknown[], unknown[]][] = [
-    ["bootstrap", [], ["bootstrap"]],
-    ["enableStorage", [], ["enableStorage"]],
-    ["enableLog", [], ["enableLog"]],
-    ["rotate", ["log", 2], ["rotate", "log", 2]],
-    ["registerWriter", [], ["registerWriter"]],
-    ["addKek", ["file:/new"], ["addKek", "file:/new"]],
-    ["removeKek", ["file:00112233"], ["removeKek", "file:00112233"]],
-    ["replaceKek", ["file:00112233", "env:K"], ["replaceKek", "file:00112233", "env:K"]],
-    ["fence", [4], ["fence", 4]],
-    ["retire", [4], ["retire", 4]],
-    ["skip", [9, "a bad disk"], ["skip", 9, "a bad disk"]],
+  const changes: [keyof AdminClient, object, unknown[]][] = [
+    ["bootstrap", {}, ["bootstrap"]],
+    ["enableStorageEnvelope", {}, ["enableStorage"]],
+    ["enableLogEnvelope", {}, ["enableLog"]],
+    ["rotateKey", { purpose: "log", ifActive: 2 }, ["rotate", "log", 2]],
+    ["registerWriter", {}, ["registerWriter"]],
+    ["addKek", { spec: "file:/new" }, ["addKek", "file:/new"]],
+    ["removeKek", { kekId: "file:00112233" }, ["removeKek", "file:00112233"]],
+    [
+      "replaceKek",
+      { kekId: "file:00112233", spec: "env:K" },
+      ["replaceKek", "file:00112233", "env:K"],
+    ],
+    ["fenceKey", { keyId: 4 }, ["fence", 4]],
+    ["retireKey", { keyId: 4 }, ["retire", 4]],
+    ["skipEntry", { index: 9, reason: "a bad disk" }, ["skip", 9, "a bad disk"]],
   ];
   for (const [at, [method, given, [name, ...asked]]] of changes.entries()) {
     const requestId = at.toString(16).padStart(32, "0");
-    const call = client[method] as (...args: unknown[]) => Promise<unknown>;
+    const call = client[method] as (request: object) => Promise<unknown>;
     const index = node.index + 1;
-    const done = await call(...given, requestId);
+    const done = await call({ ...given, requestId });
     expect(done).toMatchObject({ appliedIndex: index, changed: true, requestId });
     expect(node.calls.at(-1)).toEqual([name, requestId, ...asked]);
   }
-  expect(await client.rotate("storage")).toMatchObject({ keyId: node.active.storage });
-  expect(await client.addKek("env:K")).toMatchObject({ kekId: "file:44556677" });
+  expect(await client.rotateKey({ purpose: "storage" })).toMatchObject({
+    keyId: node.active.storage,
+  });
+  expect(await client.addKek({ spec: "env:K" })).toMatchObject({ kekId: "file:44556677" });
 });
 
 test("admin: a rewrite can be controlled and watched until its end", async () => {
   const { node } = port;
-  const begun = await client.startRewrite(1, 5000);
+  const begun = await client.startRewrite({ keyId: 1, bytesPerSecond: 5000 });
   expect(begun.rewrite).toMatchObject({ keyId: 1, state: "running", bytesPerSecond: 5000 });
-  const watched = all(client.watchRewrite(1));
-  await client.throttleRewrite(1, 0);
+  const watched = all(client.watchRewrite({ keyId: 1 }));
+  await client.throttleRewrite({ keyId: 1, bytesPerSecond: 0 });
   expect(node.calls.at(-1)).toEqual(["throttleRewrite", expect.any(String), 1, 0]);
   await new Promise((resolve) => setTimeout(resolve, 300));
-  expect((await client.pauseRewrite(1)).rewrite.state).toBe("paused");
-  expect((await client.resumeRewrite(1)).rewrite.state).toBe("running");
-  expect((await client.cancelRewrite(1)).rewrite.state).toBe("cancelled");
-  expect((await watched).at(-1)?.state).toBe("cancelled");
-  await client.startRewrite(0);
+  expect((await client.pauseRewrite({ keyId: 1 })).rewrite.state).toBe("paused");
+  expect((await client.resumeRewrite({ keyId: 1 })).rewrite.state).toBe("running");
+  expect((await client.cancelRewrite({ keyId: 1 })).rewrite.state).toBe("cancelled");
+  expect((await watched).at(-1)?.rewrite.state).toBe("cancelled");
+  await client.startRewrite({ keyId: 0 });
   expect(node.calls.at(-1)).toEqual(["startRewrite", expect.any(String), 0, 16 * 2 ** 20]);
-  expect(await codeOf(all(client.watchRewrite(77)))).toBe("ADMIN_REQUEST_INVALID");
+  expect(await codeOf(all(client.watchRewrite({ keyId: 77 })))).toBe("ADMIN_REQUEST_INVALID");
 });
 
 test("admin: a verification reports its progress and its end", async () => {
@@ -100,7 +106,7 @@ test("admin: a verification reports its progress and its end", async () => {
     { ...step, phase: "store", findings: [] },
     { ...step, phase: "done", failures: 1, findings: [finding] },
   ];
-  expect(await all(client.verify(123))).toEqual(port.node.progress);
+  expect(await all(client.verify({ bytesPerSecond: 123 }))).toEqual(port.node.progress);
   expect(port.node.calls.at(-1)).toEqual(["verify", 123]);
 });
 
@@ -113,31 +119,37 @@ test("admin: only one verification runs, and it ends when its client disconnects
     release = resolve;
   });
   const abort = new AbortController();
-  const first = errorOf(all(client.verify(0, abort.signal)));
+  const first = errorOf(all(client.verify({ bytesPerSecond: 0 }, abort.signal)));
   await expect.poll(() => node.calls.length).toBe(1);
-  expect(await codeOf(all(client.verify(0)))).toBe("ADMIN_BUSY");
+  expect(await codeOf(all(client.verify({ bytesPerSecond: 0 })))).toBe("ADMIN_BUSY");
   abort.abort();
   await first;
   release();
-  await expect.poll(() => all(client.verify(0)).catch(() => [])).toHaveLength(3);
+  await expect
+    .poll(() => all(client.verify({ bytesPerSecond: 0 })).catch(() => []))
+    .toHaveLength(3);
 });
 
 test("admin: resync explains, and repairs only on request", async () => {
   const steps = ["write the keyring file from the store"];
-  expect(await client.resync(false)).toMatchObject({ steps, done: false });
-  expect(await client.resync(true)).toMatchObject({ steps, done: true, changed: true });
+  expect(await client.resyncSidecar({ apply: false })).toMatchObject({ steps, done: false });
+  expect(await client.resyncSidecar({ apply: true })).toMatchObject({
+    steps,
+    done: true,
+    changed: true,
+  });
 });
 
 test("admin: an error of the node keeps its code and detail", async () => {
   port.node.failure = new StrongroomError("NODE_HALTED", "entry 5; cause");
-  const error = await errorOf(client.rotate("log"));
+  const error = await errorOf(client.rotateKey({ purpose: "log" }));
   expect(error.code).toBe("NODE_HALTED");
   expect(error.message).toBe(port.node.failure.message);
 });
 
 test("admin: the text of an unexpected error is not sent", async () => {
   port.node.failure = new Error("holds a secret value");
-  const error = await errorOf(client.rotate("log"));
+  const error = await errorOf(client.rotateKey({ purpose: "log" }));
   expect(error.code).toBe("ADMIN_INTERNAL");
   expect(`${error.message}${JSON.stringify(error.cause)}`).not.toContain("secret value");
 });
@@ -145,11 +157,14 @@ test("admin: the text of an unexpected error is not sent", async () => {
 test("admin: invalid requests are refused before they reach the node", async () => {
   const asked = port.node.calls.length;
   for (const odd of ["", "A".repeat(32), id("g"), id("a").slice(1), `${id("a")}0`])
-    if (odd !== "") expect(await codeOf(client.fence(4, odd))).toBe("ADMIN_REQUEST_INVALID");
-  expect(await codeOf(client.rotate("index" as "log"))).toBe("ADMIN_REQUEST_INVALID");
-  expect(await codeOf(client.addKek(""))).toBe("ADMIN_REQUEST_INVALID");
-  expect(await codeOf(client.addKek("x".repeat(5000)))).toBe("ADMIN_REQUEST_INVALID");
-  expect(await codeOf(client.skip(4, ""))).toBe("ADMIN_REQUEST_INVALID");
+    if (odd !== "")
+      expect(await codeOf(client.fenceKey({ keyId: 4, requestId: odd }))).toBe(
+        "ADMIN_REQUEST_INVALID",
+      );
+  expect(await codeOf(client.rotateKey({ purpose: "index" }))).toBe("ADMIN_REQUEST_INVALID");
+  expect(await codeOf(client.addKek({ spec: "" }))).toBe("ADMIN_REQUEST_INVALID");
+  expect(await codeOf(client.addKek({ spec: "x".repeat(5000) }))).toBe("ADMIN_REQUEST_INVALID");
+  expect(await codeOf(client.skipEntry({ index: 4, reason: "" }))).toBe("ADMIN_REQUEST_INVALID");
   expect(port.node.calls.length).toBe(asked);
 });
 
@@ -167,7 +182,7 @@ test("admin: the files of a killed node mean not running", async () => {
   const find = () => findNode(disk, stateDir, directory);
   await port.server.close();
   expect(await codeOf(client.status())).toBe("ADMIN_NOT_RUNNING");
-  expect(await codeOf(client.rotate("log"))).toBe("ADMIN_NOT_RUNNING");
+  expect(await codeOf(client.rotateKey({ purpose: "log" }))).toBe("ADMIN_NOT_RUNNING");
 
   const stranger = createServer((_request, response) => response.end("hello"));
   await new Promise<void>((resolve) => stranger.listen(0, "127.0.0.1", resolve));
@@ -187,7 +202,7 @@ test("admin: the files of a killed node mean not running", async () => {
 
 test("admin: a change without a response has an unknown result, not a failed one", async () => {
   port.node.gate = new Promise(() => {});
-  const lost = errorOf(client.rotate("log", 0, id("7")));
+  const lost = errorOf(client.rotateKey({ purpose: "log", ifActive: 0, requestId: id("7") }));
   await expect.poll(() => port.node.calls.length).toBe(1);
   await port.server.close();
   const error = await lost;
@@ -236,28 +251,33 @@ test("admin: the read token permits only read-only methods", async () => {
   const { url, readToken, node } = port;
   const reader = connectAdmin({ url, token: readToken });
   expect((await reader.status()).node.nodeId).toBe("n1");
-  expect(await reader.history()).toEqual(node.history());
-  expect(await reader.proof(1)).toEqual(await node.proof(1));
-  await all(reader.verify(0));
+  expect((await reader.getKeyHistory()).events).toEqual(node.history());
+  expect((await reader.getProof({ keyId: 1 })).proof).toEqual(await node.proof(1));
+  await all(reader.verify({ bytesPerSecond: 0 }));
   const asked = node.calls.length;
-  const changes = ["bootstrap", "enableStorage", "enableLog", "registerWriter", "checkpoint"];
-  for (const name of changes as ("bootstrap" | "checkpoint")[])
-    expect(await codeOf(reader[name]()), name).toBe("ADMIN_READ_ONLY");
+  const changes = [
+    "bootstrap",
+    "enableStorageEnvelope",
+    "enableLogEnvelope",
+    "registerWriter",
+    "checkpoint",
+  ] as const;
+  for (const name of changes) expect(await codeOf(reader[name]()), name).toBe("ADMIN_READ_ONLY");
   for (const call of [
-    reader.rotate("storage"),
-    reader.addKek("file:/new"),
-    reader.removeKek("file:00112233"),
-    reader.replaceKek("file:00112233", "env:K"),
-    reader.fence(1),
-    reader.retire(1),
-    reader.skip(1, "x"),
-    reader.resync(false),
-    reader.startRewrite(1),
-    reader.pauseRewrite(1),
-    reader.resumeRewrite(1),
-    reader.throttleRewrite(1, 1),
-    reader.cancelRewrite(1),
-    reader.capability(),
+    reader.rotateKey({ purpose: "storage" }),
+    reader.addKek({ spec: "file:/new" }),
+    reader.removeKek({ kekId: "file:00112233" }),
+    reader.replaceKek({ kekId: "file:00112233", spec: "env:K" }),
+    reader.fenceKey({ keyId: 1 }),
+    reader.retireKey({ keyId: 1 }),
+    reader.skipEntry({ index: 1, reason: "x" }),
+    reader.resyncSidecar({ apply: false }),
+    reader.startRewrite({ keyId: 1 }),
+    reader.pauseRewrite({ keyId: 1 }),
+    reader.resumeRewrite({ keyId: 1 }),
+    reader.throttleRewrite({ keyId: 1, bytesPerSecond: 1 }),
+    reader.cancelRewrite({ keyId: 1 }),
+    reader.getCapability(),
     reader.probeKeks(),
   ])
     expect(await codeOf(call)).toBe("ADMIN_READ_ONLY");

@@ -50,13 +50,13 @@ const cluster: ClusterMembership = {
 };
 
 test("admin: a node without a cluster has no members to show or to stop", async () => {
-  await expect(client.cluster()).rejects.toMatchObject({ code: "CLUSTER_NONE" });
-  await expect(client.leaveCluster("")).rejects.toMatchObject({ code: "CLUSTER_NONE" });
+  await expect(client.getCluster()).rejects.toMatchObject({ code: "CLUSTER_NONE" });
+  await expect(client.leaveCluster({ nodeId: "" })).rejects.toMatchObject({ code: "CLUSTER_NONE" });
 });
 
 test("admin: a node shows the state of all members", async () => {
   port.node.cluster = cluster;
-  const found = await client.cluster();
+  const found = (await client.getCluster()).members;
   const shown = found.map(({ nodeId, leads, self, state, appliedIndex, problem }) => {
     return [nodeId, leads, self, state, appliedIndex, problem];
   });
@@ -70,9 +70,11 @@ test("admin: a node shows the state of all members", async () => {
 
 test("admin: a node removes itself or another member, also one that does not run", async () => {
   port.node.cluster = cluster;
-  await client.leaveCluster("b");
+  await client.leaveCluster({ nodeId: "b" });
   expect([removed, port.node.calls]).toEqual([["b"], []]);
-  await client.leaveCluster("");
+  await client.leaveCluster({ nodeId: "" });
   expect([removed, port.node.calls]).toEqual([["b", "a"], [["shutdown"]]]);
-  await expect(client.leaveCluster("x")).rejects.toMatchObject({ code: "CLUSTER_NODE_UNKNOWN" });
+  await expect(client.leaveCluster({ nodeId: "x" })).rejects.toMatchObject({
+    code: "CLUSTER_NODE_UNKNOWN",
+  });
 });

@@ -45,7 +45,7 @@ function ending(socket: Socket): Promise<string> {
   return new Promise((resolve) => socket.once("close", () => resolve(all)));
 }
 
-const answers = () => connectAdmin({ url: port.url, token: port.token }).capability();
+const answers = () => connectAdmin({ url: port.url, token: port.token }).getCapability();
 const json = "host: localhost\r\ncontent-type: application/json\r\n";
 const post = (method: string, headers: string) =>
   `POST ${path}${method} HTTP/1.1\r\n${json}${headers}\r\n`;

@@ -111,38 +111,45 @@ test("mutations: over the network, a late change returns its id and happens once
   port.node.gate = new Promise((resolve) => {
     open = resolve;
   });
-  const error = await client.rotate("log", 0, id("9")).catch((caught: unknown) => caught);
+  const error = await client
+    .rotateKey({ purpose: "log", ifActive: 0, requestId: id("9") })
+    .catch((caught: unknown) => caught);
   expect((error as StrongroomError).code).toBe("ADMIN_OUTCOME_UNKNOWN");
   expect((error as StrongroomError).message).toContain(id("9"));
-  const both = [client.rotate("log", 0, id("9")), client.rotate("log", 0, id("9"))];
+  const both = [
+    client.rotateKey({ purpose: "log", ifActive: 0, requestId: id("9") }),
+    client.rotateKey({ purpose: "log", ifActive: 0, requestId: id("9") }),
+  ];
   await new Promise((resolve) => setTimeout(resolve, 20));
   open();
   const [one, other] = await Promise.all(both);
   expect(one).toEqual(other);
   expect(port.node.calls.filter(([name]) => name === "rotate")).toHaveLength(1);
-  expect(await codeOf(client.rotate("storage", 0, id("9")))).toBe("ADMIN_REQUEST_ID_REUSED");
+  expect(
+    await codeOf(client.rotateKey({ purpose: "storage", ifActive: 0, requestId: id("9") })),
+  ).toBe("ADMIN_REQUEST_ID_REUSED");
 });
 
 const changes: Record<string, (client: AdminClient) => Promise<unknown>> = {
-  rotate: (client) => client.rotate("log"),
+  rotate: (client) => client.rotateKey({ purpose: "log" }),
   registerWriter: (client) => client.registerWriter(),
-  addKek: (client) => client.addKek("env:K"),
-  removeKek: (client) => client.removeKek("file:1"),
-  replaceKek: (client) => client.replaceKek("file:1", "env:K"),
-  fence: (client) => client.fence(1),
-  retire: (client) => client.retire(1),
-  skip: (client) => client.skip(9, "why"),
-  startRewrite: (client) => client.startRewrite(1),
-  pauseRewrite: (client) => client.pauseRewrite(1),
-  resumeRewrite: (client) => client.resumeRewrite(1),
-  throttleRewrite: (client) => client.throttleRewrite(1, 1),
-  cancelRewrite: (client) => client.cancelRewrite(1),
-  resync: (client) => client.resync(true),
+  addKek: (client) => client.addKek({ spec: "env:K" }),
+  removeKek: (client) => client.removeKek({ kekId: "file:1" }),
+  replaceKek: (client) => client.replaceKek({ kekId: "file:1", spec: "env:K" }),
+  fence: (client) => client.fenceKey({ keyId: 1 }),
+  retire: (client) => client.retireKey({ keyId: 1 }),
+  skip: (client) => client.skipEntry({ index: 9, reason: "why" }),
+  startRewrite: (client) => client.startRewrite({ keyId: 1 }),
+  pauseRewrite: (client) => client.pauseRewrite({ keyId: 1 }),
+  resumeRewrite: (client) => client.resumeRewrite({ keyId: 1 }),
+  throttleRewrite: (client) => client.throttleRewrite({ keyId: 1, bytesPerSecond: 1 }),
+  cancelRewrite: (client) => client.cancelRewrite({ keyId: 1 }),
+  resync: (client) => client.resyncSidecar({ apply: true }),
 };
 const firsts: Record<string, (client: AdminClient) => Promise<unknown>> = {
   bootstrap: (client) => client.bootstrap(),
-  enableStorage: (client) => client.enableStorage(),
-  enableLog: (client) => client.enableLog(),
+  enableStorage: (client) => client.enableStorageEnvelope(),
+  enableLog: (client) => client.enableLogEnvelope(),
 };
 
 test("preconditions: an unmet one refuses the change before it reaches the node", async () => {
@@ -180,11 +187,11 @@ test("preconditions: the first keys need no keys; reading needs nothing", async 
   port.node.kekConfigured = false;
   const reads = [
     client.status(),
-    client.capability(),
-    client.history(),
+    client.getCapability(),
+    client.getKeyHistory(),
     client.probeKeks(),
-    client.proof(1),
-    client.resync(false),
+    client.getProof({ keyId: 1 }),
+    client.resyncSidecar({ apply: false }),
     client.checkpoint(),
   ];
   for (const read of reads) expect(await codeOf(read)).toBe("done");

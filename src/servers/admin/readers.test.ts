@@ -34,6 +34,6 @@ test("availability: connections with the read token keep nobody out", async () =
   const operator = await keepOpen(port.token);
   for (let n = 0; n < connectionsMax * 2; n++) await keepOpen(port.readToken);
   expect((await fetch(`${port.url}/healthz`)).status).toBe(200);
-  await connectAdmin({ url: port.url, token: port.token }).capability();
+  await connectAdmin({ url: port.url, token: port.token }).getCapability();
   expect(operator.destroyed).toBe(false);
 });

@@ -28,7 +28,7 @@ afterEach(() => port?.close());
 
 const codeOf = (target: AdminTarget) =>
   connectAdmin(target)
-    .capability()
+    .getCapability()
     .then(
       () => "answered",
       (error) => (error as StrongroomError).code,

@@ -107,18 +107,12 @@ export interface StoreStats {
   readonly damage: readonly string[];
 }
 
-export interface StoreCapabilities {
-  /** Control records are durable in the same commit as the applied index. */
-  readonly durableControl: boolean;
-}
-
 export type VisitRoot = (physical: Buffer) => void;
 
 /** Receives the remaining lifetime of a key. */
 export type VisitLifetime = (keyspace: number, leftMs: number) => void;
 
 export interface Store {
-  readonly capabilities: StoreCapabilities;
   readonly durable: Commit;
   /**
    * Returns the newest record of a key if it is a put, otherwise null.

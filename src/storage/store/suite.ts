@@ -13,8 +13,6 @@ import type { CommitMeta, RunBuilder, Store } from "./store.ts";
 export interface StoreHarness {
   /** Opens the store with the data of the previous one, or an empty store. */
   open(): Promise<Store>;
-  /** True if the data of a closed store is found again. */
-  readonly durable: boolean;
   /** Runs a compaction, if the store has one. */
   compact?(store: Store): Promise<void>;
   dispose?(): Promise<void>;
@@ -157,7 +155,6 @@ export function storeSuite(name: string, make: () => StoreHarness | Promise<Stor
       expect([readText(store, "k"), readText(store, `k${index}`)]).toEqual([null, "kept"]);
     }
     await store.close();
-    if (!harness.durable) return;
     store = await harness.open();
     expect([1, 2, 3].map((index) => readText(store, `k${index}`))).toEqual([
       "kept",
@@ -344,7 +341,7 @@ export function storeSuite(name: string, make: () => StoreHarness | Promise<Stor
       if (index % 2 === 0) foresee(store, names);
       await store.flush(run, commitAt(index));
       if (after === "compact") await harness.compact?.(store);
-      if (after === "reopen" && harness.durable) {
+      if (after === "reopen") {
         await store.close();
         store = await harness.open();
       }

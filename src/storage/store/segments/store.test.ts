@@ -19,7 +19,6 @@ const place = { cluster: Buffer.alloc(16, 9), group: 0 };
 function harness(disk: Disk, directory: string, extra: Partial<SegmentStoreOptions>) {
   const keys = extra.keys ?? new TestKeys();
   return {
-    durable: true,
     async open() {
       return openSegmentStore({
         disk,

@@ -51,7 +51,6 @@ export function openSegmentStore(options: SegmentStoreOptions): SegmentStore {
 }
 
 export class SegmentStore implements Store {
-  readonly capabilities = { durableControl: true };
   readonly compactor: Compactor;
   readonly warmer: PageCacheWarmer;
   private readonly options: SegmentStoreOptions;
