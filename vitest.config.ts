@@ -1,48 +1,45 @@
 /**
- * Three kinds of tests. `house`: the rules of the repository. `unit`: beside the code, quick, no
- * process of our own, one worker a core that keeps the modules it loaded from file to file.
- * `process`: the rest of test/, whole nodes on real files, may take minutes.
+ * Three kinds of tests. `house`: the rules of the repository. `unit`: beside the code, quick, in
+ * workers that keep their modules from file to file. `process`: the rest of test/, whole nodes on
+ * real files.
  * @module
  */
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { sized } from "./src/platform/testing/sized.ts";
+import { tags } from "./test/support/needs.ts";
+
+/** Starts the longest files first, so that none of them runs alone at the end. */
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const long = /\/test\/(faults|cluster|keys|etcd|install)\//;
+    const rank = ({ moduleId }: TestSpecification): number => (long.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
+
+const timeoutMs = sized(300_000, 3_600_000);
+const shared = {
+  tags,
+  pool: "forks",
+  // More workers than two cores, because many tests wait for timers or for other processes.
+  maxWorkers: 4,
+  setupFiles: ["test/support/setup.ts"],
+  testTimeout: timeoutMs,
+  hookTimeout: timeoutMs,
+  expect: { poll: { timeout: 60_000, interval: 20 } },
+  // Node runs the sources itself. Code that Vite has transformed is much slower.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+};
 
 export default defineConfig({
   test: {
+    sequence: { sequencer: LongestFirst },
     projects: [
-      {
-        test: {
-          name: "house",
-          include: ["test/house/**/*.test.ts"],
-          pool: "forks",
-        },
-      },
-      {
-        test: {
-          name: "unit",
-          include: ["{src,native,bench}/**/*.test.ts"],
-          setupFiles: ["test/support/event-loop.ts"],
-          testTimeout: 120_000,
-          hookTimeout: 60_000,
-          pool: "forks",
-          isolate: false,
-          maxWorkers: "100%",
-        },
-      },
-      {
-        test: {
-          name: "process",
-          include: ["test/**/*.test.ts"],
-          exclude: ["test/house/**"],
-          testTimeout: 180_000,
-          // Other load on the machine can delay a process beyond what a test expects. The output
-          // marks each test that needed a second attempt.
-          retry: 1,
-          hookTimeout: 60_000,
-          pool: "forks",
-          maxWorkers: 2,
-        },
-      },
-    ],
+      { name: "house", include: ["test/house/**/*.test.ts"] },
+      { name: "unit", include: ["{src,native,bench}/**/*.test.ts"], isolate: false },
+      { name: "process", include: ["test/**/*.test.ts"], exclude: ["test/house/**"] },
+    ].map((project) => ({ test: { ...shared, ...project } })),
     coverage: { provider: "v8", include: ["src/**/*.ts"], exclude: ["src/**/*.test.ts"] },
   },
 });

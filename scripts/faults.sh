@@ -2,11 +2,9 @@
 # `npm run test:faults -- [--minutes 2] [--groups 1] [--seed N]`: faults on simulated machines.
 # The namespaces of the kernel keep it apart from the real machine: nothing remains when it ends.
 # Exit status 3: the system does not permit namespaces, or a program is missing.
+# With --build, it only builds the Go program of the test.
 set -eu
 here=$(dirname -- "$0")
-sh "$here/install.sh"
-sh "$here/build.sh"
-sh "$here/etcd.sh"
 
 PATH=$PATH:/usr/local/go/bin
 command -v go >/dev/null 2>&1 || {
@@ -15,6 +13,10 @@ command -v go >/dev/null 2>&1 || {
 }
 (cd "$here/../test/faults/program" && CGO_ENABLED=0 go build -trimpath -buildvcs=false \
   -o ../../../.faults/faults .)
+[ "${1:-}" != --build ] || exit 0
+sh "$here/install.sh"
+sh "$here/build.sh"
+sh "$here/etcd.sh"
 
 apart="unshare --mount --net --pid --fork --kill-child --mount-proc"
 [ "$(id -u)" = 0 ] || apart="$apart --map-root-user"

@@ -1,6 +1,7 @@
 /**
  * Summarizes the results of `scripts/test.sh`: prints each failed test with the first lines of its
- * message, then `N passed, N failed`. The results directory has `<step>.status` with the exit
+ * message, each skipped test with its reason, and then `N passed, N failed, N skipped`.
+ * The results directory has `<step>.status` with the exit
  * status of each step, `<step>.log` with its output and, for test steps, `<step>.json` with the
  * report of vitest. A step that failed without a failed test counts as one failure, so that no
  * error is missed. Its cause is an error outside of the tests, which only the output shows.
@@ -18,6 +19,7 @@ interface Report {
     readonly assertionResults: readonly {
       readonly status: string;
       readonly fullName: string;
+      readonly meta: { readonly needs?: string };
       readonly failureMessages: readonly string[];
     }[];
   }[];
@@ -28,6 +30,7 @@ const outputLines = 40;
 const folder = process.argv[2] ?? ".";
 let passed = 0;
 let failed = 0;
+let skipped = 0;
 for (const file of readdirSync(folder)
   .filter((name) => name.endsWith(".status"))
   .sort()) {
@@ -38,13 +41,28 @@ for (const file of readdirSync(folder)
   const failures = report?.numFailedTests ?? (succeeded ? 0 : 1);
   passed += report?.numPassedTests ?? (succeeded ? 1 : 0);
   failed += succeeded ? failures : Math.max(failures, 1);
+  if (report !== undefined) skipped += listSkipped(report);
   if (succeeded) continue;
   console.log(`failed: ${step}`);
   if (report !== undefined) explain(report);
   if ((report?.numFailedTests ?? 0) === 0) tellOutput(join(folder, `${step}.log`));
 }
-console.log(`${passed} passed, ${failed} failed`);
+console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
+
+/** Prints the tests that did not run. @returns their number. */
+function listSkipped(report: Report): number {
+  const lines = report.testResults.flatMap(({ name, assertionResults }) =>
+    assertionResults
+      .filter(({ status }) => status !== "passed" && status !== "failed")
+      .map(({ fullName, meta }) => {
+        const reason = meta.needs === undefined ? "its setup failed" : `needs ${meta.needs}`;
+        return `skipped: ${relative(process.cwd(), name)} > ${fullName}: ${reason}`;
+      }),
+  );
+  for (const line of lines) console.log(line);
+  return lines.length;
+}
 
 function explain(report: Report): void {
   for (const { name, message, assertionResults } of report.testResults) {

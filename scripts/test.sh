@@ -1,34 +1,26 @@
 #!/bin/sh
 # `npm test`: installs everything and runs all checks and tests. Runs all steps even if one fails.
-# The last line is `N passed, N failed`; the exit status is 0 only if nothing failed.
+# The last line is `N passed, N failed, N skipped`; the exit status is 0 only if nothing failed.
+# A test is skipped if a program that it needs cannot be installed (test/support/needs.ts).
 set -u
 here=$(dirname -- "$0")
 cd "$here/.." || exit 1
-sh scripts/install.sh --tools || exit 1
-sh scripts/apt.sh redis-server redis-tools || echo "strongroom: tests against Redis will fail" >&2
-sh scripts/apt.sh curl || echo "strongroom: tests with curl will fail" >&2
-sh scripts/apt.sh softhsm2 opensc openssl || echo "strongroom: tests with HSM tokens will fail" >&2
-sh scripts/apt.sh python3 python3-cryptography python3-zstandard ||
-  echo "strongroom: tests that decrypt the files independently will fail" >&2
-sh scripts/moto.sh || { sh scripts/apt.sh python3-venv && sh scripts/moto.sh; } ||
-  echo "strongroom: tests use only our own AWS KMS emulator" >&2
-sh scripts/apt.sh iproute2 || echo "strongroom: the test of faults will not run" >&2
-sh scripts/etcd.sh || echo "strongroom: tests of the log in etcd will fail" >&2
-sh scripts/promtool.sh || echo "strongroom: tests of the alert rules will not run" >&2
+
+# The installations run side by side. Only one of them uses apt at a time.
+sh scripts/install.sh --tools &
+dependencies=$!
+sh scripts/apt.sh redis-server redis-tools curl softhsm2 opensc openssl iproute2 \
+  python3 python3-venv python3-cryptography python3-zstandard
+sh scripts/promtool.sh
+# Only the process tests need these. They are built while the other steps run.
+nice sh scripts/moto.sh &
+nice sh -c 'sh scripts/etcd.sh; sh scripts/faults.sh --build' &
+wait "$dependencies" || exit 1
 sh scripts/build.sh
 
 results=$(mktemp -d) || exit 1
-moto=
-trap '[ -z "$moto" ] || kill "$moto"; rm -rf "$results"' EXIT
-if [ -f .moto/installed ]; then
-  .moto/bin/python -m moto.server -H 127.0.0.1 -p 0 >"$results/moto.log" 2>&1 &
-  moto=$!
-  for _ in $(seq 60); do
-    STRONGROOM_AWS_KMS_ENDPOINT=$(grep -o 'http://127[0-9.:]*' "$results/moto.log") && break
-    sleep 0.5
-  done
-  export STRONGROOM_AWS_KMS_ENDPOINT
-fi
+trap 'rm -rf "$results"' EXIT
+export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/node"
 step() {
   name=$1
   shift
@@ -44,5 +36,6 @@ tests() {
 step format-and-lint sh scripts/run.sh --tool biome check --error-on-warnings .
 step types sh scripts/run.sh --tool tsc --noEmit
 tests unit sh scripts/run.sh --tool vitest run --project house --project unit
+wait
 tests process sh scripts/run.sh --tool vitest run --project process
 sh scripts/run.sh scripts/tally.ts "$results"

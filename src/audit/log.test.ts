@@ -1,9 +1,11 @@
 // Goal: every event becomes one line, whatever the disk does. Files are rotated and limited in
 // number, and a renamed file is created again. A full disk does not stop the node, and loses no
 // events that fit into memory.
+
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause } from "../platform/testing/wait.ts";
 import { type AuditEvent, codeIn, placeOf } from "./event.ts";
 import { AuditFile, fileBytesMax, oldFilesMax } from "./file.ts";
 import { AuditLog } from "./log.ts";
@@ -44,7 +46,7 @@ class World {
   }
 }
 
-const settled = () => new Promise<void>((resolve) => setTimeout(resolve, 20));
+const settled = () => pause(20);
 const stop: AuditEvent = { event: "node", what: "stop" };
 
 test("audit log: a line has event, source and result; repeats are written at close", async () => {
@@ -94,7 +96,7 @@ test("audit log: files are rotated by size, and a bounded number is kept", async
   for (const name of names)
     expect(world.disk.status(`/state/${name}`)?.bytes).toBeLessThanOrEqual(fileBytesMax);
   expect(file.lost).toBe(0);
-}, 60_000);
+});
 
 test("audit log: a renamed or deleted file is created again", async () => {
   const world = new World();

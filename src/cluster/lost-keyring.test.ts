@@ -1,7 +1,9 @@
 // Goal: a member that has lost its keyring file returns by itself, with its own id and all keys.
 // Method: delete the file of a stopped node, and let the cluster go on in several ways.
+
 import { expect, test } from "vitest";
-import { fresh, type TestNode, until } from "../node/testing/harness.ts";
+import { fresh, type TestNode } from "../node/testing/harness.ts";
+import { until } from "../platform/testing/wait.ts";
 import { closeAll, hashOf, inStep, TestCluster } from "./testing/nodes.ts";
 
 const path = "/data/encryption/keys.json";

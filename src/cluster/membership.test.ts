@@ -1,10 +1,12 @@
 // Goal: a copy of a node, an old disk and an id that is taken are refused with their own errors,
 // and all other nodes continue. Key changes reach every node.
 // Method: whole nodes on a shared log, with copied disks.
+
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { Providers } from "../key-management/testing/providers.ts";
-import { fresh, type TestNode, testClient, until } from "../node/testing/harness.ts";
+import { fresh, type TestNode, testClient } from "../node/testing/harness.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import type { KeyOperations } from "../replica/api/key-api.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
@@ -112,7 +114,7 @@ test("membership: a leader that refuses all writes lets a better node lead", asy
   wrongMs = 5 * 3_600_000;
   expect(await first.run("set", "k", "v")).toMatch("NODE_CLOCK_AHEAD");
   for (let turn = 0; turn < 3; turn++) {
-    await new Promise((resolve) => setTimeout(resolve, 250));
+    await pause(250);
     skippedMs += 6000;
   }
   // Without another node it goes on to serve reads.
@@ -136,7 +138,7 @@ test("membership: a node that cannot register does not fill its memory", async (
   const opening = cluster.open("b", { pinnedBytes: 20_000 });
   const { group } = cluster;
   await until(() => group.members.size === 2);
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await pause(500);
   const [, log] = [...group.members] as unknown as { readers: Set<{ next: number }> }[];
   const [reader] = log?.readers ?? [];
   expect(reader?.next).toBeLessThan(group.last / 2);
@@ -144,7 +146,7 @@ test("membership: a node that cannot register does not fill its memory", async (
   nodes.push(await opening);
   await inStep(nodes);
   await closeAll(nodes);
-}, 20_000);
+});
 
 /** The low 16 bits of the FNV-1a-64 of the id. */
 function slotOf(id: string): number {
@@ -299,7 +301,7 @@ test("membership: clients do not wait for a log that does not answer", async () 
   // A log that confirms every read still accepts writes.
   Object.defineProperty(group.leader, "mayRead", { get: () => false });
   skippedMs = 10_000;
-  await new Promise((resolve) => setTimeout(resolve, 250));
+  await pause(250);
   expect(node.node.cluster?.leads).toBe(true);
   group.answers = false;
   const reply = new RespWriter();

@@ -1,7 +1,9 @@
 // Goal: a node that joins, stops or restarts while it registers neither halts nor spoils its disk.
 // Method: whole nodes on a shared log, which the tests delay.
+
 import { expect, test } from "vitest";
-import { fresh, until } from "../node/testing/harness.ts";
+import { fresh } from "../node/testing/harness.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import type { Member } from "../storage/log/cluster-log.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
@@ -79,7 +81,7 @@ test("registration: an emptied node with its old id returns, however slowly it r
     const follow = log.follow.bind(log);
     log.follow = async function* (from, to) {
       for await (const entry of follow(from, to)) {
-        if (entry.index > early) await new Promise((resolve) => setTimeout(resolve, 300));
+        if (entry.index > early) await pause(300);
         yield entry;
       }
     };

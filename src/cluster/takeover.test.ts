@@ -2,10 +2,12 @@
 // repeats, whenever and however often the leader changes.
 // Method: clients append unique tokens to lists, through random nodes. Meanwhile the test ends
 // leaderships, and kills and restarts nodes, at random moments of a seeded sequence.
+
 import { expect, test } from "vitest";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";
-import { until } from "../node/testing/harness.ts";
 import { chooser } from "../platform/testing/chooser.ts";
+import { sized } from "../platform/testing/sized.ts";
+import { until } from "../platform/testing/wait.ts";
 import { type Fate, push } from "./testing/clients.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
@@ -21,7 +23,7 @@ const pause = (turns: number): Promise<void> =>
     step(turns);
   });
 
-for (const seed of [1, 2])
+for (const seed of sized([1], [1, 2]))
   test(`takeover: every write has exactly one fate, seed ${seed}`, async () => {
     const random = chooser(seed);
     const cluster = new TestCluster();

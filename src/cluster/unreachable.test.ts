@@ -1,8 +1,10 @@
 // Goal: while the shared log cannot be reached, nobody waits for ever: neither the client of a
 // write, nor an operator who stops the node.
 // Method: a leader whose log gives no answers, and a clock that the test sets forward.
+
 import { expect, test } from "vitest";
-import { testClient, until } from "../node/testing/harness.ts";
+import { testClient } from "../node/testing/harness.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
@@ -29,7 +31,7 @@ test("unreachable: a write without an outcome ends its client; the node can stop
     },
   });
   node.engine.write(client, set as CommandSpec, 0, Args.of("k", "v"));
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  await pause(300);
   expect(client.closed).toBe(false);
   aheadMs = 5000;
   await until(() => client.closed);
@@ -37,4 +39,4 @@ test("unreachable: a write without an outcome ends its client; the node can stop
   expect([cluster.group.leader?.mayRead, node.cluster?.leads]).toEqual([true, false]);
   await node.close();
   expect(reply.take().length).toBe(0);
-}, 15_000);
+});

@@ -2,10 +2,12 @@
 // write is lost. The repeated request completes the operation exactly once.
 // Method: an in-memory disk crashes at the n-th operation and keeps, drops or tears unsynced data.
 // The test then restarts, compares and repeats the request.
+
 import { expect, test, vi } from "vitest";
-import { fresh, openTestNode, type TestNode, until } from "../node/testing/harness.ts";
+import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { chooser } from "../platform/testing/chooser.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import type { KeyOperations } from "../replica/api/key-api.ts";
 import type { ControlExecutor } from "../replica/apply/control-executor.ts";
 import { Rotation } from "./rotation.ts";
@@ -29,7 +31,7 @@ const retireOldest = (purpose: "storage" | "log"): Mutation => {
       // After a crash of the disk the rewrite never ends.
       for (let turn = 0; keys.rewrite(id)?.state === "running"; turn++) {
         if (turn > 1000) throw new Error("the rewrite does not end");
-        await new Promise((done) => setTimeout(done, 5));
+        await pause(5);
       }
     }
     return keys.retire(request, id);
@@ -107,7 +109,6 @@ test.each(mutations.map((mutation, nth) => [nth, mutation] as const))(
   async (nth, mutation) => {
     await lives(100 + nth, mutation, 8);
   },
-  120_000,
 );
 
 /** Copies the disk after a rotation, started by `ask`, has added its key but not activated it. */

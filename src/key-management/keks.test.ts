@@ -1,15 +1,17 @@
 // Goal: data keys are sent only to the configured KEKs. Every KEK that opens the data still opens
 // it after a rotation. A lost KEK is noticed while the data can still be saved.
 // Method: nodes on an in-memory disk, with test KEKs that fail on demand and with real key files.
+
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import type { NodeDeps } from "../node/open.ts";
-import { fresh, openTestNode, type TestNode, until } from "../node/testing/harness.ts";
+import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { healthPages } from "../servers/admin/health.ts";
 import { Providers } from "./testing/providers.ts";

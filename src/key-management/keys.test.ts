@@ -1,10 +1,12 @@
 // Goal: an operator manages keys through their whole life on a serving node. Repeated requests
 // change nothing more, also after a restart. Unsafe operations are refused with a reason.
 // Method: a node on an in-memory disk, with test KEKs that fail on demand.
+
 import { expect, test } from "vitest";
 import type { TestKek } from "../control/testing/world.ts";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause } from "../platform/testing/wait.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { Providers } from "./testing/providers.ts";
 
@@ -226,7 +228,7 @@ test("keys: an unused key is retired, and then no file holds its wrap", async ()
   await expect(keys.retire(request(), 1)).rejects.toMatchObject(code("KEY_IN_USE"));
   expect((await keys.proof(1)).clean).toBe(false);
   await keys.throttleRewrite(fresh(), 1, 0);
-  while (keys.rewrite(1)?.state !== "done") await new Promise((done) => setTimeout(done, 20));
+  while (keys.rewrite(1)?.state !== "done") await pause(20);
   expect((await keys.proof(1)).clean).toBe(true);
   const id = request();
   const retired = await keys.retire(id, 1);

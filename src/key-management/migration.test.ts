@@ -3,10 +3,11 @@
 // contains plaintext.
 // Method: run the steps on an in-memory disk, with a canary in every value and key name. Then
 // repeat them with a crash at each disk operation, a restart, and the remaining steps.
+
 import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
-import { crashStride } from "../platform/testing/crash-stride.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { sized } from "../platform/testing/sized.ts";
 
 const off = { encryption: "off" } as const;
 const migrating = { encryption: "migrate" } as const;
@@ -227,10 +228,10 @@ async function stopAt(at: number): Promise<boolean> {
   return finished;
 }
 
-const stride = crashStride(7);
+const stride = sized(11, 1);
 
 test("migration: continues after a crash at any operation", async () => {
   let stops = 0;
   for (let at = 1; !(await stopAt(at)); at += stride) stops++;
   expect(stops).toBeGreaterThan(100 / stride);
-}, 240_000);
+});

@@ -1,8 +1,10 @@
 // Goal: clients read and write as usual while a rotation writes its keyring file. The store and
 // other key operations wait until the keyring file is durable.
+
 import { expect, test } from "vitest";
-import { fresh, openTestNode, until } from "../node/testing/harness.ts";
+import { fresh, openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
 
 /** Holds back writes of the keyring file while `slow` is set, until `letGo` is called. */
 class SlowDisk extends MemoryDisk {

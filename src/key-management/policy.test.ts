@@ -1,9 +1,11 @@
 // Goal: the node rotates keys by itself, once, when a policy requires it. An invalid policy refuses
 // the start.
+
 import { expect, test } from "vitest";
-import { openTestNode, type TestNode, until } from "../node/testing/harness.ts";
+import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { parsePolicy } from "./policy.ts";
 
 const active = (node: TestNode) => node.node.keys.keyring().active;
@@ -53,7 +55,7 @@ test("policy: the age of a key counts from the time in its entry", async () => {
   const node = await openTestNode(new MemoryDisk(), options, clock);
   await node.run("set", "k", "v");
   ahead = 3_700_000;
-  await new Promise((done) => setTimeout(done, 250));
+  await pause(250);
   expect(active(node).storage).toBe(1);
   ahead = 2 * 3_700_000;
   await until(() => active(node).storage === 4);
@@ -74,7 +76,7 @@ test("policy: a start rotates only keys that were active for an hour", async () 
     ahead += hours * 3_600_000;
     const node = await start();
     await until(() => active(node).storage === storage && active(node).log === log);
-    await new Promise((done) => setTimeout(done, 50));
+    await pause(50);
     expect(active(node)).toEqual({ storage, log, index: 3 });
     await node.node.close();
   }

@@ -1,11 +1,13 @@
 // Goal: the node starts a new incarnation by itself long before a log subkey reaches its limit of
 // envelopes. No write is refused, and no nonce is used twice.
 // Method: set the counter of envelopes near its limit, and read the nonces from the log.
+
 import { expect, test } from "vitest";
 import { envelopesMax } from "../crypto/envelope.ts";
 import { readEntryHeader } from "../formats/codec/log-entry.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause } from "../platform/testing/wait.ts";
 import type { LogSession } from "../replica/propose/log-session.ts";
 import { logOf } from "./testing/halting.ts";
 
@@ -54,7 +56,7 @@ test("renewal: new incarnation at half of a subkey's envelopes, while clients wr
   );
   for (let turn = 0; turn < 4000 && session.session === before; turn++) {
     await write();
-    await new Promise((resolve) => setTimeout(resolve, 1));
+    await pause(1);
   }
   expect(session.session).not.toBe(before);
   expect(session.sealed).toBeLessThan(1000);

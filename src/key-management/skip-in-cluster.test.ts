@@ -1,8 +1,10 @@
 // Goal: nodes of a cluster that halted at an entry continue without losing an acknowledged write.
 // Method: an entry at the end of the shared log that no node can apply.
+
 import { expect, test } from "vitest";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
-import { fresh, until } from "../node/testing/harness.ts";
+import { fresh } from "../node/testing/harness.ts";
+import { until } from "../platform/testing/wait.ts";
 
 test("skip: no node of a cluster could apply the entry", async () => {
   const cluster = new TestCluster();

@@ -3,10 +3,12 @@
 // operation.
 // Method: prepare a directory once per operation. Crash at every disk operation of a start, the key
 // operation and a stop; unsynced data is kept, dropped or torn.
+
 import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
-import { crashStride } from "../platform/testing/crash-stride.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { sized } from "../platform/testing/sized.ts";
+import { pause } from "../platform/testing/wait.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { Applied, KeyOperations, KeyringInfo } from "../replica/api/key-api.ts";
 import { haltingDisk } from "./testing/halting.ts";
@@ -47,7 +49,7 @@ async function sealedStore({ node: { keys } }: TestNode): Promise<void> {
   await keys.bootstrap(fresh());
   await keys.enableStorage(fresh());
   await keys.startRewrite(fresh(), 0, 0);
-  while (keys.rewrite(0)?.state === "running") await new Promise((turn) => setTimeout(turn, 5));
+  while (keys.rewrite(0)?.state === "running") await pause(5);
 }
 
 let halted = 0;
@@ -138,7 +140,7 @@ test.each(Object.entries(changes))(
     expect((await live(whole, change, fresh())).first).toMatchObject({ changed: true });
     const operations = whole.operations - before;
     expect(operations).toBeGreaterThan(10);
-    for (let n = 1; n < operations; n += crashStride(4)) {
+    for (let n = 1; n < operations; n += sized(7, 1)) {
       const life = disk.fork({ kind: "kept" });
       life.stopAfter(n);
       const request = fresh();
@@ -151,5 +153,4 @@ test.each(Object.entries(changes))(
       });
     }
   },
-  400_000,
 );

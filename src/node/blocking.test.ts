@@ -1,9 +1,11 @@
 // Goal: a blocked client always gets a reply, also after a halt and at the end of the process. A
 // client that is gone gets no element, also after a restart.
 // Method: whole nodes on an in-memory disk.
+
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { openTestNode, type TestNode, until } from "./testing/harness.ts";
+import { pause, until } from "../platform/testing/wait.ts";
+import { openTestNode, type TestNode } from "./testing/harness.ts";
 
 const blocked = ({ node }: TestNode): number => node.engine.blocked.count;
 
@@ -53,7 +55,7 @@ test("blocking: 10,000 clients wait without log entries, and are served in order
   );
   await until(() => blocked(node) === count);
   const { appliedIndex } = node.node.status();
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await pause(100);
   expect(node.node.status().appliedIndex).toBe(appliedIndex);
   const elements = all.map((_, n) => `${n}`);
   await node.run("rpush", "q", ...elements);
@@ -61,4 +63,4 @@ test("blocking: 10,000 clients wait without log entries, and are served in order
   expect(served).toEqual([...served.keys()]);
   expect(blocked(node)).toBe(0);
   await node.node.close();
-}, 60_000);
+});

@@ -3,11 +3,12 @@
 // Method: an in-memory disk crashes at the n-th operation and keeps, drops or tears unsynced data.
 // The workload rotates log files, flushes runs, closes segments and compacts. After each restart
 // the test compares the node with an oracle.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { chooser } from "../platform/testing/chooser.ts";
-import { crashStride } from "../platform/testing/crash-stride.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { sized } from "../platform/testing/sized.ts";
 import { openTestNode, type TestNode } from "./testing/harness.ts";
 
 class Oracle {
@@ -126,12 +127,11 @@ async function lives(seed: number, rounds: number): Promise<void> {
   await node.node.close();
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+test.each(sized([1, 2, 3], [1, 2, 3, 4, 5, 6, 7, 8]))(
   "crash: acknowledged writes are neither lost nor applied twice (seed %i)",
   async (seed) => {
     await lives(seed, 25);
   },
-  180_000,
 );
 
 /** Disks after a crash at each operation of a rotation. */
@@ -157,11 +157,11 @@ test("crash: a start after an interrupted rotation survives another crash", asyn
   const disks = await amidRotation();
   expect(disks.length).toBeGreaterThan(10);
   for (const [at, amid] of disks.entries())
-    for (let stop = 1 + (at % 3); ; stop += crashStride(6)) {
+    for (let stop = 1 + (at % 3); ; stop += sized(13, 1)) {
       const disk = amid.fork({ kind: "kept" });
       disk.stopAfter(stop);
       const starting = openTestNode(disk).catch(() => null);
-      const late = sleep(10_000, "late", { ref: false });
+      const late = sleep(60_000, "late", { ref: false });
       const node = await Promise.race([starting, late]);
       expect(node, `stop ${stop} of a start after stop ${at + 1}`).not.toBe("late");
       if (!disk.crashed) {
@@ -171,4 +171,4 @@ test("crash: a start after an interrupted rotation survives another crash", asyn
       }
       void (node as TestNode | null)?.node.close().catch(() => {});
     }
-}, 120_000);
+});

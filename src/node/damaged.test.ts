@@ -1,12 +1,14 @@
 // Goal: a damaged record fails only the commands that need it, and the node keeps serving. If a log
 // entry needs the record during startup, the node halts there, and an operator may skip the entry.
 // Method: the test damages records on an in-memory disk while the node is stopped.
+
 import { expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
 import { Proposer } from "../replica/propose/proposer.ts";
 import { damagedDisk, rotStore } from "./testing/damage.ts";
-import { fresh, openTestNode, type TestNode, until } from "./testing/harness.ts";
+import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 
 /** Writes that need the old value of "bad". */
 const asking: readonly (readonly [string, ...string[]])[] = [

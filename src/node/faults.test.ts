@@ -1,20 +1,20 @@
 // Goal: a node with a full, broken or missing disk closes its files, sends one reply per command,
 // appends nothing to the log after a halt, and keeps the log bounded.
+
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { openKek as openProvider } from "../crypto/kek/open.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
 import { blockBytes } from "../formats/files/framing.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { commandNamed } from "../state/commands/table.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { damagedDisk } from "./testing/damage.ts";
-import { openTestNode, type TestNode, testClient, until } from "./testing/harness.ts";
-
-const pause = (ms: number): Promise<void> => new Promise((done) => setTimeout(done, ms));
+import { openTestNode, type TestNode, testClient } from "./testing/harness.ts";
 
 /** An opcode that no version knows. Its entry halts the node. */
 const unknown = { ...commandNamed("append"), code: 0x7fff } as CommandSpec;

@@ -1,7 +1,9 @@
 // Goal: a flush waits only while clients overwrite the same keys, because it then writes less.
 // Unflushed log entries are bounded, too.
+
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause } from "../platform/testing/wait.ts";
 import { openTestNode, type TestNode } from "./testing/harness.ts";
 
 const flushBytes = 64 << 10;
@@ -23,7 +25,7 @@ async function open(bytes = flushBytes): Promise<{ node: TestNode; flushed: () =
 
 async function settle(node: TestNode): Promise<void> {
   await node.run("set", "last", "1");
-  for (let turn = 0; turn < 20; turn++) await new Promise((done) => setTimeout(done, 1));
+  for (let turn = 0; turn < 20; turn++) await pause(1);
 }
 
 test("flushing: starts at its limit when every change is to another key", async () => {

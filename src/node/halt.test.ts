@@ -1,8 +1,10 @@
 // Goal: a node that cannot know which entries are durable stops serving and says so. Acknowledged
 // writes are there after a restart.
 // Method: a log write fails on an in-memory disk.
+
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 test("halt: a failed log write stops writes and reads until a restart", async () => {
@@ -29,8 +31,7 @@ test("rotate: all data leaves the old storage key, also without new writes", asy
   const { keyId } = await node.node.rotate("storage");
   await node.node.checkpoint();
   const old = (): number | undefined => node.node.status().keys.find(({ id }) => id === 1)?.bytes;
-  for (let n = 0; n < 400 && old() !== 0; n++) await new Promise((turn) => setTimeout(turn, 10));
-  expect(old()).toBe(0);
+  await until(() => old() === 0);
   expect(node.node.status().active.storage).toBe(keyId);
   expect(await node.run("strlen", "still:7")).toBe(":500\r\n");
   await node.node.close();

@@ -1,9 +1,11 @@
 // Goal: pages of collections take part in everything that happens to records: verification, the
 // rewrite and the retirement of a key, compaction, expiry and eviction.
 // Method: a node on a disk in memory holds all types of collections.
+
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { fresh, openTestNode, type TestNode, until } from "./testing/harness.ts";
+import { pause, until } from "../platform/testing/wait.ts";
+import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 import { contents, hset, rpush, sadd, texts, zadd } from "./testing/large-collections.ts";
 import { countPages, damagePages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
 
@@ -141,7 +143,7 @@ test("pages: compaction keeps an expired collection until its pages are deleted"
   await fill(node);
   for (const key of ["h", "s", "l"]) await node.run("pexpire", key, "1");
   await node.node.engine.evictAll();
-  await new Promise((done) => setTimeout(done, 5));
+  await pause(5);
   // The time of the next commit is behind the expiry.
   await node.run("set", "k", "v");
   await node.node.checkpoint();

@@ -4,10 +4,13 @@
 // Method: a scenario runs on a disk in memory, which crashes at one operation after the other.
 // After each restart the test compares all elements with a run without a crash, and counts the
 // pages.
+
 import { expect, test, vi } from "vitest";
 import { isStrongroomError } from "../base/errors.ts";
 import { chooser } from "../platform/testing/chooser.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { sized } from "../platform/testing/sized.ts";
+import { pause } from "../platform/testing/wait.ts";
 import { SegmentStore } from "../storage/store/segments/store.ts";
 import type { SegmentRun } from "../storage/store/segments/worker/run.ts";
 import { openTestNode, type TestNode } from "./testing/harness.ts";
@@ -80,7 +83,7 @@ async function perform(node: TestNode, step: Step): Promise<boolean> {
   else {
     const reply = await node.run(...(step as [string, ...string[]]));
     // The key must have expired before its database is compared.
-    if (step[0] === "pexpire") await new Promise((done) => setTimeout(done, 3));
+    if (step[0] === "pexpire") await pause(3);
     return !reply.startsWith("-");
   }
   return true;
@@ -208,7 +211,7 @@ test("pages: none leaks and none is lost after a crash at any moment", async () 
   }
   expect(lives).toBeGreaterThan(30);
   expect(problems.join("\n")).toBe("");
-}, 120_000);
+});
 
 /** A random command on a few keys. Most of them delete, replace or copy collections. */
 function randomStep(random: () => number, payload: Buffer): Step {
@@ -244,7 +247,7 @@ function randomStep(random: () => number, payload: Buffer): Step {
   ]);
 }
 
-test.each([1, 2, 3, 4])(
+test.each(sized([1, 2], [1, 2, 3, 4]))(
   "pages: none leaks and none is lost despite full disks and crashes (seed %i)",
   async (seed) => {
     const random = chooser(seed);
@@ -272,5 +275,4 @@ test.each([1, 2, 3, 4])(
       disk = after;
     }
   },
-  120_000,
 );

@@ -208,7 +208,7 @@ test("keyring file: a manual edit of any field is refused, and the file is kept"
   rewriteFile(forked, keyringFile, Buffer.from(text.replace('"alpha"', '"alphb"')));
   await expectWhole(forked, { rebuildSidecar: true });
   await expectWhole(forked);
-}, 60_000);
+});
 
 test("resync: lists its steps, then performs them on a serving node", async () => {
   const disk = await filled({ nodeId: "alpha" });
@@ -335,7 +335,7 @@ test("control records: any manual edit is refused, also without a keyring file",
   expect([...codes].filter((code) => code === "FILE_FRAME_DAMAGED")).toEqual([]);
   expect(codes).toContain("STORE_DAMAGED");
   expect(codes).toContain("KEY_WRAP_DAMAGED");
-}, 60_000);
+});
 
 test("manifest: a manual edit of any byte is refused, also without a keyring file", async () => {
   const disk = await filled({ nodeId: "alpha" });
@@ -353,4 +353,4 @@ test("manifest: a manual edit of any byte is refused, also without a keyring fil
       if (!/^[A-Z]+(_[A-Z]+)+$/.test(code)) wrong.push(`${at}, ${lost}: ${code}`);
     }
   expect(wrong).toEqual([]);
-}, 60_000);
+});

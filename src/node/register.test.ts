@@ -1,13 +1,15 @@
 // Goal: a node with few epochs left under a key rotates the key, and serves even if the rotation
 // fails. Otherwise repeated starts would use up the epochs, because each start takes one.
 // Method: raise the epochs of a node on an in-memory disk, and make its KEK unreachable.
+
 import { expect, test } from "vitest";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
 import { epochRotateAt } from "../control/planning.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import type { NodeContext } from "../replica/node-context.ts";
-import { openTestNode, type TestNode, until } from "./testing/harness.ts";
+import { openTestNode, type TestNode } from "./testing/harness.ts";
 
 const active = (node: TestNode) => node.node.keys.keyring().active;
 
@@ -41,7 +43,7 @@ test("register: with few epochs left, an unreachable KEK does not stop the node"
   }
   // The serving node tries again.
   const node = await start();
-  await new Promise((done) => setTimeout(done, 250));
+  await pause(250);
   expect(active(node)).toMatchObject({ storage: 1, log: 2 });
   away.down = false;
   aheadMs = 61_000;

@@ -2,9 +2,11 @@
 // start resumes and finishes the rewrite by itself.
 // Method: the test crashes a start, rewrite and stop at every disk operation, and then opens the
 // disk again.
+
 import { expect, test } from "vitest";
-import { crashStride } from "../platform/testing/crash-stride.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { sized } from "../platform/testing/sized.ts";
+import { until } from "../platform/testing/wait.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 
 const old = 1;
@@ -39,11 +41,6 @@ function under(disk: MemoryDisk): number {
     if (path.endsWith(".segment") && data.length > 38 && data.readUInt32BE(34) === old)
       bytes += data.length;
   return bytes;
-}
-
-async function until(done: () => boolean): Promise<void> {
-  for (let turn = 0; turn < 4000 && !done(); turn++)
-    await new Promise((resolve) => setTimeout(resolve, 1));
 }
 
 const isDone = (node: TestNode): boolean => node.node.keys.rewrite(old)?.state === "done";
@@ -92,7 +89,7 @@ test("rewrite: resumes after a crash at any operation, and loses nothing", async
   const operations = whole.operations - before;
   expect(operations).toBeGreaterThan(30);
   const problems: string[] = [];
-  for (let n = 1; n < operations; n += crashStride(4)) {
+  for (let n = 1; n < operations; n += sized(7, 1)) {
     const life = disk.fork({ kind: "kept" });
     life.stopAfter(n);
     const answered = await rewrite(life);
@@ -101,4 +98,4 @@ test("rewrite: resumes after a crash at any operation, and loses nothing", async
     problems.push(...(await judge(life.fork(fate), answered, where)));
   }
   expect(problems).toEqual([]);
-}, 400_000);
+});

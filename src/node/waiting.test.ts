@@ -1,9 +1,11 @@
 // Goal: writers that wait because the cache has no room for the next flush resume when the current
 // flush finishes, not on a timer.
 // Method: slow down a flush in a full cache while clients write.
+
 import { expect, test } from "vitest";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause } from "../platform/testing/wait.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 const limits = { flushBytes: 256 << 10, flushIntervalMs: 100_000, cacheBytes: 4 << 20 };
@@ -14,8 +16,7 @@ const large = "w".repeat(60_000);
 test("waiting: writers wait for room, and resume as soon as a flush finishes", async () => {
   let slow = false;
   const scheduler = {
-    yieldNow: () =>
-      slow ? new Promise<void>((done) => setTimeout(done, 40)) : systemScheduler.yieldNow(),
+    yieldNow: () => (slow ? pause(40) : systemScheduler.yieldNow()),
     delay: (ms: number) => systemScheduler.delay(ms),
   };
   const node = await openTestNode(new MemoryDisk(), limits, { scheduler });
@@ -31,7 +32,7 @@ test("waiting: writers wait for room, and resume as soon as a flush finishes", a
     const flush = node.node.checkpoint().then(() => {
       flushed = true;
     });
-    await new Promise((done) => setTimeout(done, 45));
+    await pause(45);
     const writes = Array.from({ length: 40 }, (_, n) => node.run("set", `b${n % 20}`, large));
     await Promise.all(writes);
     if (engine.busy && !flushed) waited++;

@@ -1,11 +1,12 @@
 import { afterEach, expect, test } from "vitest";
 import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
 import type { WatchToken } from "../replica/api/engine-api.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import { commandNamed } from "../state/commands/table.ts";
-import { openTestNode, type TestNode, testClient, until } from "./testing/harness.ts";
+import { openTestNode, type TestNode, testClient } from "./testing/harness.ts";
 
 const nodes: TestNode[] = [];
 afterEach(async () => {

@@ -1,7 +1,9 @@
 // Goal: after a restart, no script waits for the interpreter. Nodes without scripts create none.
+
 import { expect, test, vi } from "vitest";
-import { openTestNode, until } from "../node/testing/harness.ts";
+import { openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { ScriptRuntime } from "../state/lua/runtime.ts";
 
 test("scripts: a node that has some creates the interpreter after its start", async () => {
@@ -12,7 +14,7 @@ test("scripts: a node that has some creates the interpreter after its start", as
   const prepare = vi.spyOn(ScriptRuntime.prototype, "prepare");
   const [second, empty] = [await openTestNode(disk), await openTestNode(new MemoryDisk())];
   await until(() => prepare.mock.calls.length > 0);
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  await pause(300);
   expect(prepare).toHaveBeenCalledOnce();
   await Promise.all([second.node.close(), empty.node.close()]);
 });

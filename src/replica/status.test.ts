@@ -1,9 +1,11 @@
 // Goal: the status names the reason while writes are refused, and notices by itself when they work
 // again, so that a load balancer that sent no more clients sends them again.
+
 import { expect, test } from "vitest";
 import type { Clock } from "../base/ports.ts";
-import { openTestNode, type TestNode, until } from "../node/testing/harness.ts";
+import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 
 const refused = ({ node }: TestNode): string => node.status().writesRefused ?? "";
 
@@ -18,7 +20,7 @@ test("status: a full disk is reported until there is room, without another write
     reply = await subject.run("set", `k${at}`, "x".repeat(9000));
   expect(reply).toMatch(/DISK_FULL/);
   expect(refused(subject)).toMatch(/^\[(LOG|NODE|STORE)_DISK_FULL\] .*free/);
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await pause(500);
   expect(refused(subject)).toMatch(/DISK_FULL/);
   disk.capacityBytes = Number.POSITIVE_INFINITY;
   await until(() => refused(subject) === "");

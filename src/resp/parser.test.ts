@@ -179,7 +179,7 @@ test("parser: a long argument in small pieces is copied a constant number of tim
   parser.feed(Buffer.from(`*1\r\n$${bytes}\r\n`));
   parser.next();
   const piece = Buffer.alloc(1024, 65);
-  const begin = process.hrtime.bigint();
+  const begin = process.cpuUsage();
   for (let sent = 0; sent < bytes; sent += piece.length) {
     parser.feed(piece);
     expect(parser.next()).toBe(false);
@@ -187,7 +187,7 @@ test("parser: a long argument in small pieces is copied a constant number of tim
   parser.feed(Buffer.from("\r\n"));
   expect(parser.next()).toBe(true);
   expect(parser.ends[0] - parser.starts[0]).toBe(bytes);
-  expect(Number(process.hrtime.bigint() - begin) / 1e6).toBeLessThan(2000);
+  expect(process.cpuUsage(begin).user / 1000).toBeLessThan(2000);
   // An idle client then holds no memory.
   expect(parser.next()).toBe(false);
   expect(parser.heldBytes).toBe(0);

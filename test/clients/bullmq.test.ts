@@ -1,9 +1,11 @@
 // Goal: BullMQ works, and SIGKILL of the node loses no job.
 // Method: every kind of job in one queue while the node is killed. Each acknowledged job completes.
+
 import { join } from "node:path";
 import { FlowProducer, type Job, Queue, Worker } from "bullmq";
 import { afterAll, expect, test } from "vitest";
-import { pause, Server } from "../support/server.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
+import { Server } from "../support/server.ts";
 
 const server = new Server();
 const path = join(server.folder, "redis.sock");
@@ -36,11 +38,6 @@ function startWorker(name: string, started: Job[]): Worker {
   };
   const stalled = { lockDuration: 2000, stalledInterval: 500, maxStalledCount: 10 };
   return kept(new Worker(name, run, { connection, concurrency: 10, limiter, ...stalled }));
-}
-
-async function until(condition: () => Promise<boolean>): Promise<void> {
-  for (const end = Date.now() + msMax; !(await condition()); await pause(50))
-    if (Date.now() > end) throw new Error("the jobs did not complete in time");
 }
 
 test("bullmq: all jobs complete although the node is killed", { timeout: 2 * msMax }, async () => {

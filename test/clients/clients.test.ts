@@ -1,9 +1,11 @@
 // Goal: common client libraries connect with their default options, and all supported commands work
 // through them.
+
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { pause, Server } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Server } from "../support/server.ts";
 import { takeTour } from "../support/tour.ts";
 
 let server: Server;

@@ -1,7 +1,9 @@
 // Goal: a client with a local cache never keeps a stale value, whatever changes the keys.
 // Method: random changes by another client. After each round, the values of caches are compared
 // with those of the server.
+
 import { afterAll, beforeAll, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { checkCaches } from "../support/caches.ts";
 import { Server } from "../support/server.ts";
 
@@ -11,5 +13,5 @@ afterAll(async () => void (await server.stop()));
 
 test("tracking: node-redis with its cache never returns a stale value", async () => {
   const reader = { port: server.port, readonly: false };
-  await checkCaches([reader, reader], server.port, 60);
-}, 120_000);
+  await checkCaches([reader, reader], server.port, sized(30, 60));
+});

@@ -1,5 +1,6 @@
 // Goal: TLS and the Unix socket work with documented commands, ioredis and redis-cli, also if the
 // data directory is a symbolic link.
+// @module-tag redis
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

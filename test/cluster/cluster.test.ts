@@ -1,12 +1,14 @@
 // Goal: a cluster on real processes keeps every acknowledged write, whatever dies, and clients can
 // use any node.
 // Method: `npm run cluster`, kills, a deleted disk, and clients that remember acknowledged writes.
+// @module-tag etcd
+
 import { rmSync } from "node:fs";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { checkCaches } from "../support/caches.ts";
 import { LocalCluster } from "../support/cluster.ts";
-import { pause } from "../support/server.ts";
 
 let cluster: LocalCluster;
 
@@ -58,9 +60,7 @@ test("cluster: ACL users are the same on every node, and every node enforces the
   await admin.set("secret", "value");
   expect(await admin.call("ACL", "SETUSER", "ann", "on", ">pw", "~mine:*", "+@all")).toBe("OK");
   for (const { port } of cluster.nodes) {
-    await expect
-      .poll(() => admin.call("ACL", "GETUSER", "ann"), { timeout: 10_000 })
-      .not.toBeNull();
+    await expect.poll(() => admin.call("ACL", "GETUSER", "ann")).not.toBeNull();
     const ann = new Redis({ port, username: "ann", password: "pw", retryStrategy: () => 100 });
     ann.on("error", () => {});
     expect(await ann.set("mine:1", port)).toBe("OK");
@@ -109,7 +109,7 @@ test("cluster: caches of clients at any node never keep a stale value", async ()
     { port, readonly: true },
   ]);
   await checkCaches(readers, leader.port, 10);
-}, 120_000);
+});
 
 test("cluster: messages reach the subscribers of every node", async () => {
   const received: string[] = [];
@@ -120,7 +120,7 @@ test("cluster: messages reach the subscribers of every node", async () => {
   }
   const publishers = cluster.nodes.map(({ port }) => new Redis({ port }));
   for (const publisher of publishers) await publisher.publish("news", "hello");
-  while (received.length < 9) await pause(10);
+  await until(() => received.length >= 9);
   expect(received).toEqual(Array.from({ length: 9 }, () => "hello"));
   for (const client of [...subscribers, ...publishers]) client.disconnect();
 });

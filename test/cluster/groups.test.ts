@@ -2,14 +2,17 @@
 // acknowledged write, whatever dies.
 // Method: `npm run cluster` with two groups of two nodes, the cluster clients of ioredis and
 // node-redis, redis-cli, and kills.
+// @module-tag etcd
+
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { KeyringInfo } from "../../src/replica/api/key-api.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
-import { freePort, pause, runProgram, temporaryFolder } from "../support/server.ts";
+import { freePort, runProgram, temporaryFolder } from "../support/server.ts";
 
 const flags = ["--nodes", "2", "--groups", "2"];
 const names = Array.from({ length: 40 }, (_, n) => `key:${n}`);
@@ -56,7 +59,7 @@ test("groups: cluster clients find the leader of each slot", async () => {
   expect(Math.min(...sizes)).toBeGreaterThan(0);
 });
 
-test("groups: redis-cli finds no problem in the cluster", () => {
+test("groups: redis-cli finds no problem in the cluster", { tags: "redis" }, () => {
   for (const { port } of cluster.nodes) {
     const check = ["--cluster", "check", `127.0.0.1:${port}`];
     expect(execFileSync("redis-cli", check).toString()).toMatch(/All 16384 slots covered/);
@@ -72,7 +75,7 @@ test("groups: messages reach the subscribers in all groups", async () => {
   }
   await client.publish("news", "from a client");
   await client.eval("redis.call('publish', 'news', 'from a script')", 1, "a");
-  while (received.length < 8) await pause(20);
+  await until(() => received.length >= 8);
   expect(received.filter((text) => text === "from a script")).toHaveLength(4);
   for (const subscriber of direct) subscriber.disconnect();
 });
@@ -123,7 +126,7 @@ test("groups: a node joins with a token, and a node of another group removes it"
   const direct = new Redis({ port, maxRetriesPerRequest: null, retryStrategy: () => 100 });
   direct.on("error", () => {});
   await direct.cluster("FAILOVER");
-  await expect.poll(async () => (await direct.role())[0], { timeout: 10_000 }).toBe("master");
+  await expect.poll(async () => (await direct.role())[0]).toBe("master");
   expect(await direct.get("{a}1")).toBe("x");
   direct.disconnect();
   await ask(asked, "remove", "joined");
@@ -134,7 +137,7 @@ test("groups: a blocked client learns of a move, also during CLIENT PAUSE", asyn
   const leader = await cluster.leader(cluster.nodes.filter(({ name }) => name.startsWith("node")));
   const [waiting, other] = [new Redis(leader.port), new Redis(leader.port)];
   const reply = waiting.blpop("bar", 0).catch((error: Error) => error.message);
-  await expect.poll(() => other.info("clients"), { timeout: 10_000 }).toMatch(/blocked_clients:1/);
+  await expect.poll(() => other.info("clients")).toMatch(/blocked_clients:1/);
   await other.client("PAUSE", 4000);
   await ask(leader, "move", "--from", "0", "--to", "1", "--slots", "5061");
   expect(await reply).toMatch(/^MOVED 5061 /);

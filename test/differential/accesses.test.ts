@@ -1,5 +1,6 @@
 // Goal: the same commands count as accesses to a key as in redis-server 7.0.
 // Method: with `lfu-log-factor 0` each access adds 1 to the counter that OBJECT FREQ shows.
+// @module-tag redis
 import { expect, test } from "vitest";
 import type { RawClient } from "./client.ts";
 import { nodeOfTests, redisOfTests } from "./redis.ts";

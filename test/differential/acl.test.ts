@@ -1,6 +1,7 @@
 // Goal: ACL rules mean the same as in redis-server 7.0.15: which are valid, how ACL LIST shows
 // them, and what they allow. Refused commands have the same errors.
 // Method: documented examples, and random rules and commands, on both servers.
+// @module-tag redis
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";

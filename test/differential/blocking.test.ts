@@ -2,9 +2,12 @@
 // same replies.
 // Method: run scripts of steps on named connections against both servers. After each step, wait
 // until every command has its reply or waits, and compare the replies that arrived.
+// @module-tag redis
+
 import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { pause, Server } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Server } from "../support/server.ts";
 import { RawClient } from "./client.ts";
 import { type Running, startRedis } from "./redis.ts";
 

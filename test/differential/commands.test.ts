@@ -1,6 +1,7 @@
 // Goal: commands reply as redis-server 7.0 does, with both protocols, whether the data is in
 // memory, flushed or evicted.
 // Method: send the same random commands to Redis and to the real keyspace in this process.
+// @module-tag redis
 import { afterAll, expect, test } from "vitest";
 import { families, scriptsOf, showReply } from "../../src/state/commands/testing/script.ts";
 import { Choices, seeds } from "./random.ts";

@@ -2,6 +2,7 @@
 // and CONFIG GET then shows the same values.
 // Method: send the same changes to both servers, in the same order, and read back the changed
 // parameters.
+// @module-tag redis
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";

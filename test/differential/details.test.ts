@@ -1,5 +1,6 @@
 // Goal: patterns and floats, where implementations differ most easily, behave as in redis-server.
 // Method: match random patterns with random keys, and add random numbers.
+// @module-tag redis
 import { expect, test } from "vitest";
 import { globMatches, matchesAll } from "../../src/state/commands/glob.ts";
 import {

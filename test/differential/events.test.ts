@@ -1,7 +1,10 @@
 // Goal: commands report the keyspace events of redis-server 7.0, in its order and with its classes.
 // Method: send the same random commands to Redis and to the oracle. A connection receives the
 // events of Redis. A message that the test publishes ends the events of each command.
+// @module-tag redis
+
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { RespWriter } from "../../src/resp/writer.ts";
 import { Args } from "../../src/state/commands/args.ts";
 import { runCommand } from "../../src/state/commands/dispatch.ts";
@@ -13,7 +16,7 @@ import { Choices } from "./random.ts";
 import { type Running, sendToRedis, startRedis } from "./redis.ts";
 import { readTree } from "./wire.ts";
 
-const commandCount = 4000;
+const commandCount = sized(1500, 4000);
 const pattern = "__keyevent@*__:*";
 const end = "__keyevent@0__:end";
 

@@ -1,8 +1,10 @@
 // Goal: a node has the fields of INFO and CLIENT LIST and the parameters of CONFIG that exporters
 // and other tools read from redis-server 7.0, with real values.
+// @module-tag redis
+
 import { connect } from "node:net";
 import { expect, test } from "vitest";
-import { pause } from "../support/server.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { RawClient } from "./client.ts";
 import { nodeOfTests, redisOfTests } from "./redis.ts";
 import { readTree, type Tree } from "./wire.ts";
@@ -89,9 +91,9 @@ test("monitor: shows command names as the client wrote them", async () => {
     monitor.on("data", (data) => {
       text += data.toString("latin1");
     });
-    while (!text.includes("OK")) await pause(10);
+    await until(() => text.includes("OK"));
     for (const line of [...spelled, "ECHO finished"]) await client.call(...line.split(" "));
-    while (!text.includes("finished")) await pause(10);
+    await until(() => text.includes("finished"));
     monitor.destroy();
     return text.match(/(?<=\] ).*(?=\r)/g)?.sort() ?? [];
   };

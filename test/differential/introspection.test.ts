@@ -1,6 +1,7 @@
 // Goal: COMMAND INFO, DOCS, LIST, GETKEYS and GETKEYSANDFLAGS return the same information as in
 // redis-server 7.0: arity, flags, keys, ACL categories, tips and key specifications.
 // Method: ask both servers for every command of the table, with RESP2 and RESP3.
+// @module-tag redis
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";

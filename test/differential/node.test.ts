@@ -1,6 +1,7 @@
 // Goal: a node ends transactions and counts hits as redis-server 7.0 does, with both protocols.
 // Method: send the same random commands to both and compare all replies. Each test uses new
 // connections.
+// @module-tag redis
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Server } from "../support/server.ts";
 import { RawClient } from "./client.ts";

@@ -1,8 +1,11 @@
 // Goal: subscribers of a node get the keyspace notifications of redis-server 7.0, in its order.
 // Method: send the same random commands to both, pipelined and in transactions. A connection to
 // each server receives all messages. A message that the test publishes ends those of a batch.
+// @module-tag redis
+
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { pause, Server } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Server } from "../support/server.ts";
 import { RawClient } from "./client.ts";
 import { randomCommand } from "./generator.ts";
 import { Choices, seeds } from "./random.ts";

@@ -1,6 +1,7 @@
 // Goal: DUMP writes the same bytes as redis-server 7.0 for every type and encoding, and each server
 // restores the payloads of the other one. RESTORE also accepts the encodings of older versions.
 // Method: random values on the oracle and on Redis. The test writes the old encodings itself.
+// @module-tag redis
 import { expect, test } from "vitest";
 import { RespWriter } from "../../src/resp/writer.ts";
 import { Args } from "../../src/state/commands/args.ts";

@@ -2,7 +2,9 @@
  * Seeded random choices. A failing run prints its seed, which reproduces it.
  * @module
  */
+
 import { chooser } from "../../src/platform/testing/chooser.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
 
 export class Choices {
   /** Uniform in [0, 1). */
@@ -29,8 +31,8 @@ export class Choices {
   }
 }
 
-/** Seeds of a run: fixed ones, or those in STRONGROOM_SEEDS ("7,8"), to reproduce a failure. */
+/** Seeds of a run: the first one, all in the long run, or those in STRONGROOM_SEEDS ("7,8"). */
 export function seeds(...fixed: number[]): number[] {
   const given = process.env.STRONGROOM_SEEDS;
-  return given === undefined ? fixed : given.split(",").map(Number);
+  return given === undefined ? sized(fixed.slice(0, 1), fixed) : given.split(",").map(Number);
 }

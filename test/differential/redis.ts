@@ -3,8 +3,10 @@
  * the PATH; the project's scripts install the one of Debian.
  * @module
  */
+
 import { afterAll, beforeAll } from "vitest";
-import { freePort, Process, pause, Server, temporaryFolder } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { freePort, Process, Server, temporaryFolder } from "../support/server.ts";
 import { RawClient } from "./client.ts";
 
 const startMsMax = 20_000;

@@ -2,6 +2,7 @@
 // commands inside.
 // Method: send the same calls to both servers. Each random command runs inside of a script that
 // returns its reply, or first converts it with cjson.
+// @module-tag redis
 import { expect, test } from "vitest";
 import { RawClient } from "./client.ts";
 import { describeDifference, sameReply } from "./compare.ts";
@@ -24,29 +25,25 @@ const sources = [
 /** Their results depend on the server, or on the moment of the call. */
 const local = /^(object|scan|keys|randomkey|pfdebug|pfselftest|dbsize|sort|sort_ro|expiretime)$/i;
 
-test.each(seeds(1, 2))(
-  "scripts: random commands in scripts, seed %i",
-  async (seed) => {
-    await Promise.all([redis.client.call("FLUSHALL"), node.client.call("FLUSHALL")]);
-    const choices = new Choices(seed);
-    const history: Buffer[][] = [];
-    while (history.length < 3000) {
-      const command = randomCommand(choices);
-      const name = command[0].toString("latin1");
-      if (local.test(name) || command.some((part) => /block/i.test(part.toString("latin1"))))
-        continue;
-      const call = [Buffer.from("EVAL"), Buffer.from(choices.of(sources)), Buffer.from("0")];
-      history.push([...call, ...command]);
-      const [expected, actual] = await Promise.all([
-        redis.client.send([...call, ...command]),
-        node.client.send([...call, ...command]),
-      ]);
-      if (!sameReply(command, expected, actual))
-        throw new Error(describeDifference(history, expected, actual));
-    }
-  },
-  120_000,
-);
+test.each(seeds(1, 2))("scripts: random commands in scripts, seed %i", async (seed) => {
+  await Promise.all([redis.client.call("FLUSHALL"), node.client.call("FLUSHALL")]);
+  const choices = new Choices(seed);
+  const history: Buffer[][] = [];
+  while (history.length < 3000) {
+    const command = randomCommand(choices);
+    const name = command[0].toString("latin1");
+    if (local.test(name) || command.some((part) => /block/i.test(part.toString("latin1"))))
+      continue;
+    const call = [Buffer.from("EVAL"), Buffer.from(choices.of(sources)), Buffer.from("0")];
+    history.push([...call, ...command]);
+    const [expected, actual] = await Promise.all([
+      redis.client.send([...call, ...command]),
+      node.client.send([...call, ...command]),
+    ]);
+    if (!sameReply(command, expected, actual))
+      throw new Error(describeDifference(history, expected, actual));
+  }
+});
 
 const library = `#!lua name=mylib
 redis.register_function("values", function(keys, args) return {keys[1], args[1], #keys, #args} end)

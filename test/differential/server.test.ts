@@ -2,6 +2,7 @@
 // does, with RESP2 and RESP3.
 // Method: send each script to both servers over new connections, and compare everything that they
 // send until silence or a close. Values that belong to the process (ids, versions) are masked.
+// @module-tag redis
 import { connect } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";

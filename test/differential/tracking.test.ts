@@ -1,9 +1,12 @@
 // Goal: CLIENT TRACKING has the replies, errors and messages of redis-server 7.0.15.
 // Method: the same conversation of three clients with both servers. After each command, everything
 // that the clients have received is compared.
+// @module-tag redis
+
 import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { pause, Server } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Server } from "../support/server.ts";
 import { redisOfTests } from "./redis.ts";
 
 const redis = redisOfTests();
@@ -84,4 +87,4 @@ test("tracking: replies and messages are those of Redis", async () => {
     expect(found, step).toBe(expected);
   }
   for (const talk of talks) talk.close();
-}, 60_000);
+});

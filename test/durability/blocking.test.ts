@@ -3,11 +3,14 @@
 // a new session and leaves clients blocked.
 // Method: producers push numbers into two queues. Consumers move them with BLMOVE or take them with
 // BLPOP. After each kill, compare both queues with what the clients were told.
-import { afterAll, expect, test } from "vitest";
-import type { Client } from "../support/resp.ts";
-import { pause, Server } from "../support/server.ts";
 
-const rounds = 5;
+import { afterAll, expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
+import type { Client } from "../support/resp.ts";
+import { Server } from "../support/server.ts";
+
+const rounds = sized(2, 5);
 const consumersEach = 4;
 /** Small thresholds, so that flushes and log truncations happen during a round. */
 const restless = ["--cache-bytes", "4mb", "--log-file-bytes", "512kb", "--flush-interval-ms", "40"];
@@ -58,7 +61,7 @@ test("blocking: kills lose no element and deliver none twice", async () => {
       pushed.add(value);
       if (next % 10 === 0) await pause(1);
     });
-    await pause(300);
+    await until(() => Math.min(moved.length, taken.length) > round * 100);
     if (round % 2 === 0) await server.rotate("log");
     await pause(200);
     await server.kill();
@@ -84,4 +87,4 @@ test("blocking: kills lose no element and deliver none twice", async () => {
   }
   expect(moved.length).toBeGreaterThan(100);
   expect(taken.length).toBeGreaterThan(100);
-}, 240_000);
+});

@@ -1,13 +1,16 @@
 // Goal: SIGKILL at any moment (under load, or during a flush, compaction, rotation, truncation or
 // start) loses no acknowledged write, repeats none, splits no transaction, and leaves no damage.
-// Method: random writers with an oracle. STRONGROOM_KILL_ROUNDS sets the number of rounds.
+// Method: random writers with an oracle.
+
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { pause, Server } from "../support/server.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
+import { Server } from "../support/server.ts";
 import { checkUnits, Dice, Writer } from "../support/writers.ts";
 
-const rounds = Number(process.env.STRONGROOM_KILL_ROUNDS ?? 4);
+const rounds = sized(4, 40);
 const seed = Number(process.env.STRONGROOM_SEED ?? Date.now() % 1_000_000);
 
 /**
@@ -43,11 +46,25 @@ async function disturb(server: Server, dice: Dice, stopped: () => boolean): Prom
   client?.close();
 }
 
+const acknowledgedBy = (writers: readonly Writer[]): number =>
+  writers.reduce((sum, writer) => sum + writer.acknowledged, 0);
+
 async function round(server: Server, writers: Writer[], dice: Dice, quiet: boolean) {
   let over = false;
   const clients = await Promise.all(writers.map(() => server.client()));
   const load = writers.map((writer, at) => writer.run(clients[at]!, () => over));
+  if (!quiet) {
+    // The checks at the end count on these, however slow the machine is.
+    const before = acknowledgedBy(writers);
+    await until(
+      () => acknowledgedBy(writers) > before + 1000,
+      () => writers.flatMap(({ wrong }) => wrong).join(),
+    );
+    await server.rotate(dice.below(2) === 0 ? "storage" : "log");
+  }
   const beside = quiet ? Promise.resolve() : disturb(server, dice, () => over);
+  const before = acknowledgedBy(writers);
+  await until(() => acknowledgedBy(writers) > before + 20);
   await pause(100 + dice.below(1100));
   await server.kill();
   over = true;
@@ -76,7 +93,7 @@ async function killRounds(server: Server, count: number, quiet: boolean): Promis
   const client = await server.client();
   problems.push(...(await checkUnits(client, writers)));
   client.close();
-  expect(writers.reduce((sum, writer) => sum + writer.acknowledged, 0)).toBeGreaterThan(count * 20);
+
   return problems;
 }
 
@@ -133,7 +150,7 @@ test("durability: SIGTERM under load ends with status 0 and loses nothing", asyn
   let over = false;
   const clients = await Promise.all(writers.map(() => server.client()));
   const load = writers.map((writer, at) => writer.run(clients[at]!, () => over));
-  await pause(700);
+  await until(() => acknowledgedBy(writers) > 500);
   for (const writer of writers) writer.stopping = true;
   const stopped = await server.stop();
   over = true;

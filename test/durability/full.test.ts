@@ -1,14 +1,16 @@
 // Goal: with a full disk, writes fail with a clear error, and reads, deletes and restarts work. No
 // acknowledged write is lost. The node recovers after keys or other files were deleted.
 // Method: run the same test twice: in this process on a simulated disk, and as a process on a tmpfs
-// of a few megabytes in its own mount namespace (unshare(1)), if the system permits it.
-import { execFileSync, spawnSync } from "node:child_process";
+// of a few megabytes in its own mount namespace (unshare(1)).
+
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openTestNode, until } from "../../src/node/testing/harness.ts";
+import { openTestNode } from "../../src/node/testing/harness.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
+import { until } from "../../src/platform/testing/wait.ts";
 import { ServerError } from "../support/resp.ts";
-import { Process, pause, Server, temporaryFolder } from "../support/server.ts";
+import { Process, Server, temporaryFolder } from "../support/server.ts";
 
 interface Subject {
   /** Returns "OK" or the text of the error. */
@@ -32,13 +34,8 @@ async function fillUntilRefused(subject: Subject, held: Map<string, string>): Pr
   throw new Error("the disk never filled up");
 }
 
-async function untilWritten(subject: Subject, key: string): Promise<string> {
-  let written = "";
-  for (let wait = 0; wait < 100 && written !== "OK"; wait++) {
-    written = await subject.set(key, "y");
-    if (written !== "OK") await pause(100);
-  }
-  return written;
+async function untilWritten(subject: Subject, key: string): Promise<void> {
+  await until(async () => (await subject.set(key, "y")) === "OK");
 }
 
 async function expectHeld(subject: Subject, held: Map<string, string>): Promise<void> {
@@ -61,7 +58,7 @@ async function recovers(subject: Subject): Promise<void> {
     expect(await subject.get(key)).toBe(held.get(key));
   expect(await subject.set("more", "x".repeat(900_000))).toMatch(/DISK_FULL|disk/i);
   subject.room("all");
-  expect(await untilWritten(subject, "again")).toBe("OK");
+  await untilWritten(subject, "again");
   await expectHeld(subject, held);
   await subject.close();
 }
@@ -75,7 +72,7 @@ async function makesRoom(subject: Subject): Promise<void> {
     expect(await subject.del(key)).toBe("1");
     held.delete(key);
   }
-  expect(await untilWritten(subject, "again")).toBe("OK");
+  await untilWritten(subject, "again");
   await subject.restart();
   await expectHeld(subject, held);
   expect(await subject.set("k0", "z".repeat(9000))).toBe("OK");
@@ -191,13 +188,14 @@ test("full disk, simulated: keys can be overwritten while their data fits", asyn
   await node.close();
 });
 
-const [program = "", ...rest] = [...namespace, "mount", "-t", "tmpfs", "tmpfs", place];
-if (spawnSync(program, rest, { stdio: "ignore" }).status === 0) {
-  test("full disk, real: writes are refused, reads work, and the node recovers", async () => {
-    await recovers(await onTmpfs());
-  });
+test("full disk, real: writes are refused, reads work, and the node recovers", {
+  tags: "mounts",
+}, async () => {
+  await recovers(await onTmpfs());
+});
 
-  test("full disk, real: deletes and restarts work, and make room for writes", async () => {
-    await makesRoom(await onTmpfs());
-  });
-}
+test("full disk, real: deletes and restarts work, and make room for writes", {
+  tags: "mounts",
+}, async () => {
+  await makesRoom(await onTmpfs());
+});

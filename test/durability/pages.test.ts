@@ -2,10 +2,13 @@
 // killed again and again. The other collections stay complete.
 // Method: an independent program reads the directory after each kill. It reports a problem if a
 // page is missing or belongs to no collection.
+// @module-tag python
+
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { pause, root, Server } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { root, Server } from "../support/server.ts";
 
 const perCommand = 2000;
 /** More than the pages of the list that stays. */

@@ -1,15 +1,18 @@
 // Goal: the log works with TLS, client certificates, a user and a password, also after the user's
 // token has become invalid.
 // Method: a real etcd server that refuses everything else.
+// @module-tag etcd
+
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { openTestLog, openTestRoot } from "../support/etcd-log.ts";
-import { pause, temporaryFolder } from "../support/server.ts";
+import { temporaryFolder } from "../support/server.ts";
 
 /** Creates a CA, and certificates for the server and a client. @returns the folder. */
 function createCertificates(): string {
@@ -28,7 +31,7 @@ function createCertificates(): string {
   return folder;
 }
 
-test("access: TLS with client certificates", async () => {
+test("access: TLS with client certificates", { tags: "openssl" }, async () => {
   const folder = createCertificates();
   const path = (name: string): string => join(folder, name);
   const pem = (name: string): string => readFileSync(path(name), "utf8");
@@ -81,7 +84,7 @@ test("access: a user who may only use the cluster's keys, and whose token expire
   await etcd.kill(0);
   await etcd.restart();
   await a.appendMany(21, 40);
-  while (b.entries.length < 40) await pause(5);
+  await until(() => b.entries.length >= 40);
   expect(b.entries).toEqual(a.entries);
   await Promise.all(nodes.map(({ log }) => log.close()));
   await etcd.stop();

@@ -1,5 +1,6 @@
 // Goal: the log in etcd keeps the promises of every log that nodes share.
 // Method: the shared suite against a real etcd cluster of three members.
+// @module-tag etcd
 import { afterAll, beforeAll } from "vitest";
 import { clusterSuite } from "../../src/storage/log/cluster-suite.ts";
 import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";

@@ -2,15 +2,18 @@
 // move an acknowledged write, and nobody reads old data.
 // Method: three nodes and three etcd members as processes, and clients that write and read.
 // STRONGROOM_FAULT_SECONDS sets the duration, STRONGROOM_FAULT_SEED the order of the faults.
+// @module-tag etcd
+
 import { randomInt } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster } from "../support/etcd.ts";
-import { pause } from "../support/server.ts";
 import { History } from "./faults/history.ts";
 import { NodeSet } from "./faults/nodes.ts";
 import type { Row } from "./faults/state.ts";
 
-const seconds = Number(process.env.STRONGROOM_FAULT_SECONDS ?? 8);
+const seconds = Number(process.env.STRONGROOM_FAULT_SECONDS ?? sized(5, 120));
 let seed = Number(process.env.STRONGROOM_FAULT_SEED ?? randomInt(1_000_000));
 
 /** A random integer below `count`, from the seed. */
@@ -133,7 +136,8 @@ test(
     while (nodes.leader < 0 && nodes.halted.length === 0) await pause(20);
     const stopClients = startClients(history);
     await causeFaults(history);
-    await pause(4000);
+    const { acknowledged } = history.counts;
+    await until(() => history.counts.acknowledged > acknowledged + 100 || nodes.halted.length > 0);
     await stopClients();
     const wrong = [...history.check(await finalStates()), ...nodes.halted];
     const counts = JSON.stringify(history.counts);
@@ -144,5 +148,5 @@ test(
     expect([...new Set(wrong)], summary).toEqual([]);
     expect(history.counts.acknowledged).toBeGreaterThan(seconds);
   },
-  (seconds + 60) * 1000,
+  (seconds + 300) * 1000,
 );

@@ -1,6 +1,7 @@
 // Goal: every node sees the groups of a cluster, their leaders and their slots. Only the leader of
 // a group can tell which slots it owns.
 // Method: the logs of two groups against a real etcd server, with short periods.
+// @module-tag etcd
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { formatSlots } from "../../src/base/slots.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";

@@ -1,9 +1,12 @@
 // Goal: a copy of a transaction that arrives late has no effect. A network or a proxy may deliver
 // one after its sender has given up and gone on.
 // Method: record every request of several leaders, and send all of them again at different moments.
+// @module-tag etcd
+
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
+import { until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import {
   type EtcdTransaction,
@@ -17,7 +20,6 @@ import {
 import { GroupKeys } from "../../src/storage/log/etcd/format/keys.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { isolate, newRoot, openTestLog, type TestLog } from "../support/etcd-log.ts";
-import { pause } from "../support/server.ts";
 
 let etcd: EtcdCluster;
 let raw: GrpcConnection;
@@ -76,7 +78,7 @@ test("late copies: no transaction has an effect when it arrives again", async ()
   const stray = new GroupKeys(root).entry(a.entries.length + 2);
   await transact({ success: [{ kind: "put", key: stray, value: Buffer.from([0, 1]) }] });
   await Promise.all([isolated, deposed]);
-  while (!b.log.leads) await pause(5);
+  await until(() => b.log.leads);
   await repeat(logs, root);
   await b.append(Buffer.alloc(3000, 3));
   await b.appendMany(1, 5);

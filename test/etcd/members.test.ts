@@ -1,13 +1,14 @@
 // Goal: the log survives the loss of any etcd member, and never confirms an old term.
 // Method: kill and stop members of a real cluster while a node appends and reads.
+// @module-tag etcd
+
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
-import { until } from "../../src/node/testing/harness.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import { numbered } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog } from "../support/etcd-log.ts";
-import { pause } from "../support/server.ts";
 
 let etcd: EtcdCluster;
 beforeAll(async () => {
@@ -102,7 +103,7 @@ test("members: a node that was away for a short time needs only the log", async 
   for (const before of [5, 11]) await a.log.truncate(before as LogIndex);
   expect(a.log.first).toBe(1);
   const b = (await open("B", a.entries.slice(0, 3))).followAlways();
-  while (b.entries.length < 10) await pause(5);
+  await until(() => b.entries.length >= 10);
   await Promise.all([a.log.close(), b.log.close()]);
 });
 

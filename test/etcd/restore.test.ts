@@ -1,13 +1,15 @@
 // Goal: after etcd was restored from a backup, nobody acknowledges writes on the shorter log, until
 // an operator lets the node with the newest state continue it.
 // Method: stop a real etcd server, put an older copy of its data back, start it again.
+// @module-tag etcd
+
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import { numbered } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog, testLimits } from "../support/etcd-log.ts";
-import { pause } from "../support/server.ts";
 
 test("etcd restored: no node leads before one continues the log with its state", async () => {
   const etcd = await EtcdCluster.start();
@@ -46,10 +48,10 @@ test("etcd restored: no node leads before one continues the log with its state",
   await a.follow();
   same.followAlways();
   await a.appendMany(52, 60);
-  while (same.entries.length < 60) await pause(5);
+  await until(() => same.entries.length >= 60);
   const c = await open("C", a.entries.slice(0, 50));
   c.followAlways();
-  while (c.entries.length < 60) await pause(5);
+  await until(() => c.entries.length >= 60);
   expect(c.entries).toEqual(a.entries);
   await Promise.all([a, b, c, same].map(({ log }) => log.close()));
   await etcd.stop();

@@ -1,14 +1,16 @@
 // Goal: nodes keep a small etcd usable, and free its space themselves if it is full after all.
 // Method: write more than the quota of a real server, or raise its alarm.
+// @module-tag etcd
+
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { method } from "../../src/storage/log/etcd/client/requests.ts";
 import { numbered } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog } from "../support/etcd-log.ts";
-import { pause } from "../support/server.ts";
 
 const quotaBytes = 48 << 20;
 const entryBytes = 100_000;
@@ -58,11 +60,11 @@ test("space: writers slow down, and stop before etcd is full", async () => {
 test("space: the nodes free a full etcd, and writing goes on", async () => {
   const { etcd, a, b } = await openNodes();
   await a.appendMany(1, 100);
-  while (b.entries.length < 100) await pause(5);
+  await until(() => b.entries.length >= 100);
   const [activate, noSpace] = [1, 1];
   await etcd.call(method.alarm, new MessageWriter().integer(1, activate).integer(3, noSpace));
   await a.appendMany(101, 120);
-  while (b.entries.length < 120) await pause(5);
+  await until(() => b.entries.length >= 120);
   expect(b.entries).toEqual(a.entries);
   await close(etcd, [a, b]);
 });

@@ -1,5 +1,6 @@
 // Goal: the log in etcd keeps the promises of every log.
 // Method: the shared suite against a real etcd server, with short periods.
+// @module-tag etcd
 import { afterAll, beforeAll } from "vitest";
 import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";

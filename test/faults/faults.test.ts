@@ -1,24 +1,22 @@
 // Goal: faults of machines, disks, clocks and links never make the cluster lose or repeat a write,
 // answer a read with old data, or show plaintext.
 // Method: a short run of `npm run test:faults`, and histories with errors that it must find.
-import { existsSync, writeFileSync } from "node:fs";
+// @module-tag go
+
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
-import { type Ended, Process, root, temporaryFolder } from "../support/server.ts";
+import { expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { Process, root, temporaryFolder } from "../support/server.ts";
 
-/** The system does not permit namespaces, or Go is missing. The output says which. */
-const notPossible = 3;
 const program = join(root, ".faults/faults");
-let run: Ended;
 
-beforeAll(async () => {
-  const script = ["sh", join(root, "scripts/faults.sh"), "--minutes", "0.4"];
-  run = await new Process(script).ended;
-  if (run.status === notPossible) console.warn(run.output);
-}, 600_000);
-
-test("faults: operations are linearizable, nodes are equal, and nothing is in plaintext", () => {
-  expect([0, notPossible], run.output).toContain(run.status);
+test("faults: operations are linearizable, nodes are equal, and nothing is in plaintext", {
+  tags: ["etcd", "networks"],
+}, async () => {
+  const script = ["sh", join(root, "scripts/faults.sh"), "--minutes", sized("0.2", "5")];
+  const { status, output } = await new Process(script).ended;
+  expect(status, output).toBe(0);
 });
 
 /** Operations on one object, one after the other: `[name, argument, result]`. */
@@ -35,7 +33,6 @@ async function check(history: readonly (readonly [string, string, string])[]): P
 }
 
 test("faults: the check accepts correct histories, and finds lost and doubled writes", async () => {
-  if (!existsSync(program)) return;
   const one = ["increment", "", "1"] as const;
   const open = ["increment", "", "unknown"] as const;
   expect(await check([one, ["get", "", "1"]])).toBe("");

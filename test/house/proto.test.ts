@@ -18,9 +18,7 @@ function filesOf(folder: string): Record<string, string> {
   );
 }
 
-test("proto: src/proto is up to date with proto/ (else: npm run proto)", {
-  timeout: 60_000,
-}, () => {
+test("proto: src/proto is up to date with proto/ (else: npm run proto)", () => {
   const folder = mkdtempSync(join(tmpdir(), "proto-"));
   try {
     execFileSync("sh", [join(root, "scripts/proto.sh"), folder], { cwd: root, stdio: "pipe" });

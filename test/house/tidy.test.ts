@@ -65,11 +65,15 @@ test("tidy: the source contains no open tasks", () => {
   expect(lines(code, (line) => later.test(line))).toEqual([]);
 });
 
-test("tidy: no test is skipped, focused or missing", () => {
+// Only a tag of test/support/needs.ts may skip a test.
+test("tidy: no test is skipped, focused, missing or retried", () => {
   const skipped =
     /\b(test|it|describe|suite)\.(skip|only|todo|skipIf|runIf|fails)\b|\bx(it|describe)\(/;
   const tests = code.filter((file) => file.path !== "test/house/tidy.test.ts");
   expect(lines(tests, (line) => skipped.test(line))).toEqual([]);
+  const options = /\b(retry: \d|(skip|only|todo|fails): true)|--retry\b/;
+  const configured = tests.filter(({ path }) => /\.test\.ts$|^vitest|^scripts/.test(path));
+  expect(lines(configured, (line) => options.test(line))).toEqual([]);
 });
 
 test("tidy: no local paths and no package registries", () => {

@@ -29,7 +29,7 @@ beforeAll(async () => {
   cpSync(join(root, "test/support/installed.ts"), join(project, "installed.ts"));
   const types = versionOf(join(root, "node_modules/@types/node"));
   await packages.npm(project, "install", archive, `@types/node@${types}`);
-}, 180_000);
+});
 
 afterAll(() => packages?.close());
 

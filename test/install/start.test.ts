@@ -1,5 +1,6 @@
 // Goal: `npm start` in a new clone creates a node, and a key file outside the data directory with
 // the advice to copy it. The second start uses both. SIGTERM stops the node with status 0.
+
 import {
   cpSync,
   existsSync,
@@ -11,8 +12,9 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { pause } from "../../src/platform/testing/wait.ts";
 import { Client } from "../support/resp.ts";
-import { freePort, Process, pause, root, temporaryFolder } from "../support/server.ts";
+import { freePort, Process, root, temporaryFolder } from "../support/server.ts";
 import { copyTree } from "../support/tree.ts";
 
 const folder = temporaryFolder();

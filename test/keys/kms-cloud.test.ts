@@ -1,12 +1,13 @@
 // Goal: a node works with a KEK of each cloud: it starts, restarts after a kill, gets a second KEK
 // while it serves, and survives the permanent loss of the first one, with no wrap of it left in any
 // file.
-// Method: real node processes. moto emulates AWS, or our own server if moto is not installed.
+// Method: real node processes. moto emulates AWS.
 // Google and Azure are emulated by servers that follow the documented protocols.
+// @module-tag moto
+// @module-tag openssl
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { AwsKmsServer } from "../../src/crypto/kek/aws/testing/server.ts";
 import { AzureKeyServer, makeTls, principal } from "../../src/crypto/kek/azure/testing/server.ts";
 import { GcpKmsServer, serviceAccount } from "../../src/crypto/kek/gcp/testing/server.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
@@ -31,13 +32,9 @@ const clouds: Record<string, (folder: string) => Promise<Peer>> = {
   aws: async () => {
     const environment = { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "test" };
     const moto = await startMoto();
-    if (moto !== null) {
-      const spec = `aws:${await moto.createKey()}?endpoint=${moto.endpoint}`;
-      return { spec, environment, close: () => moto.close() };
-    }
-    const server = await new AwsKmsServer().listen();
-    const spec = `aws:${server.createKey().arn}?endpoint=${server.origin}`;
-    return { spec, environment, close: () => server.close() };
+
+    const spec = `aws:${await moto.createKey()}?endpoint=${moto.endpoint}`;
+    return { spec, environment, close: () => moto.close() };
   },
   gcp: async (folder) => {
     const server = await new GcpKmsServer().listen();
@@ -84,7 +81,7 @@ test.each(Object.entries(clouds))("%s: the full life cycle of a cloud KEK", asyn
   writeKek(glass);
   writeFileSync(settings, `kek file:${glass}`);
   server.process?.signal("SIGHUP");
-  await expect.poll(() => server.process?.output, { timeout: 30_000 }).toMatch(/was reloaded/);
+  await expect.poll(() => server.process?.output).toMatch(/was reloaded/);
   const { kekId } = await adminOf(server).addKek({ spec: `file:${glass}` });
   await put(server, "second");
   await adminOf(server).rotateKey({ purpose: "storage" });

@@ -2,15 +2,16 @@
 // running node. A starting node waits for the KMS, unless another KEK opens the data.
 // Method: real node processes with a server that implements the HTTP API of Transit, and with a
 // SoftHSM token.
+
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { patternsOf, scanDirectory } from "../../src/cli/scan.ts";
 import { TransitServer } from "../../src/crypto/kek/vault/testing/server.ts";
-import { loadPkcs11 } from "../../src/platform/crypto/pkcs11.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
-import { pause, Server, temporaryFolder } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Server, temporaryFolder } from "../support/server.ts";
 import { expectKeys, put } from "../support/values.ts";
 
 const vaults: TransitServer[] = [];
@@ -187,8 +188,9 @@ test("the token is in no file and in no output", async () => {
   expect(seen.status, seen.output).toBe(0);
 });
 
-test("pkcs11: a node with a key in a token survives kill and restart", async () => {
-  if (loadPkcs11() === null) return;
+test("pkcs11: a node with a key in a token survives kill and restart", {
+  tags: ["addon", "softhsm"],
+}, async () => {
   const folder = temporaryFolder();
   const environment = tokenIn(folder);
   const server = new Server({ environment });

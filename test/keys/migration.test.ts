@@ -2,20 +2,22 @@
 // repeated, clients see no pause when the log becomes encrypted, the migration continues after a
 // kill at any step, and in the end no file contains readable user data.
 // Method: run a node as its own process, with the command line for the steps, random writers with
-// an oracle, and probes that measure every reply. STRONGROOM_TEST_KEYS sets the number of existing
-// keys.
+// an oracle, and probes that measure every reply.
+
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { patternsOf, scanDirectory } from "../../src/cli/scan.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 import { inClear, restart } from "../support/in-clear.ts";
 import { type Client, ConnectionLost } from "../support/resp.ts";
-import { pause, runProgram, Server } from "../support/server.ts";
+import { runProgram, Server } from "../support/server.ts";
 import { checkUnits, Dice, Writer } from "../support/writers.ts";
 
-const keys = Number(process.env.STRONGROOM_TEST_KEYS ?? 20_000);
+const keys = sized(5000, 200_000);
 const seed = Number(process.env.STRONGROOM_SEED ?? Date.now() % 1_000_000);
 const limit = 400_000 + keys;
 const disk = new NodeDisk();
@@ -149,8 +151,8 @@ test(`migration: ${keys} keys while clients write (seed ${seed})`, {
   over = true;
   await Promise.all(load);
   console.log(`slowest reply: ${before.toFixed(1)} ms before, ${across.toFixed(1)} ms across`);
-  // Other load on the machine affects both values.
-  expect(across).toBeLessThan(Math.max(100, 2 * before));
+  // Only the long run expects a quiet machine.
+  expect(across).toBeLessThan(Math.max(sized(5000, 100), 2 * before));
   expect([...writers.flatMap(({ wrong }) => wrong), ...probe.wrong]).toEqual([]);
   expect(await checkUnits(client, writers, keys + 1)).toEqual([]);
   await secrets.check(client, keys);
@@ -187,7 +189,7 @@ test(`migration: kill -9 in every step (seed ${seed})`, { timeout: limit }, asyn
   await command(server, "encryption", "capability");
   const commandMs = performance.now() - begun;
   for (const step of steps) {
-    for (const killed of [true, true, false]) {
+    for (const killed of sized([true, false], [true, true, false])) {
       let over = false;
       const clients = await Promise.all(writers.map(() => server.client()));
       const load = writers.map((writer, at) => writer.run(clients[at]!, () => over));

@@ -2,12 +2,14 @@
 // is lost, the repeated request returns the same result or completes the change, and all data can
 // be decrypted.
 // Method: run a node as its own process with random writers and an oracle, and kill it at moments
-// that are spread over the usual duration of each change. STRONGROOM_MUTATOR_KILLS sets the number
-// of kills for each change; STRONGROOM_MUTATOR selects a single change.
+// that are spread over the usual duration of each change.  STRONGROOM_MUTATOR selects a single
+// change.
 
 import { randomBytes } from "node:crypto";
 import { afterAll, expect, test } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 import {
   type AdminClient,
   connectAdmin,
@@ -18,10 +20,10 @@ import { spoilLog } from "../support/halting.ts";
 import { inClear, restart } from "../support/in-clear.ts";
 import { enter, type Ledger } from "../support/ledger.ts";
 import { cutovers, kekFlags, type Mutator, mutators, type Step } from "../support/mutators.ts";
-import { pause, Server, stateDir } from "../support/server.ts";
+import { Server, stateDir } from "../support/server.ts";
 import { checkUnits, Dice, Writer } from "../support/writers.ts";
 
-const moments = Number(process.env.STRONGROOM_MUTATOR_KILLS ?? 1);
+const moments = sized(1, 8);
 const seed = Number(process.env.STRONGROOM_SEED ?? Date.now() % 1_000_000);
 const only = process.env.STRONGROOM_MUTATOR ?? "";
 const limit = 120_000 + moments * 240_000;

@@ -1,20 +1,22 @@
 // Goal: a rewrite re-encrypts old data while clients write. They hardly notice it at the default
 // rate, it is fast without a limit, and a kill only repeats the current segment.
 // Method: run a node as its own process and control it through the admin port, with connections
-// that write random keys in small pipelines. STRONGROOM_REWRITE_KEYS sets the number of keys of 1
-// KiB. From 500,000 on the test checks the measured rates, below that it only prints them.
+// that write random keys in small pipelines. Only the long run checks the rates.
+
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { type AdminClient, connectAdmin, findNode } from "../../src/servers/admin/client.ts";
-import { pause, Server, stateDir } from "../support/server.ts";
+import { Server, stateDir } from "../support/server.ts";
 
-const keys = Number(process.env.STRONGROOM_REWRITE_KEYS ?? 20_000);
-const large = keys >= 500_000;
-const measureMs = large ? 10_000 : 1500;
+const keys = sized(20_000, 500_000);
+const large = sized(false, true);
+const measureMs = large ? 10_000 : 600;
 const connections = 16;
 const pipeline = 8;
 const valueBytes = 1024;
@@ -110,7 +112,7 @@ async function isDone(client: AdminClient, keyId: number): Promise<boolean> {
 }
 
 async function untilDone(client: AdminClient, keyId: number): Promise<void> {
-  while (!(await isDone(client, keyId))) await pause(50);
+  await until(async () => await isDone(client, keyId));
 }
 
 /** Rotates the key. Data under the old key stays there until a rewrite is requested. */
@@ -167,9 +169,9 @@ test(
     old = await rotated(client);
     const { rewrite: slow } = await client.startRewrite({
       keyId: old,
-      bytesPerSecond: quick.bytesTotal / 4,
+      bytesPerSecond: Math.ceil(quick.bytesTotal / 600),
     });
-    await pause(1500);
+    await pause(500);
     await server.kill();
     const left = under(old);
     expect(left).toBeGreaterThan(0);

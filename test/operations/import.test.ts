@@ -2,15 +2,18 @@
 // killed again and again.
 // Method: random commands on redis-server 7.0 before and during the import. In the end DEBUG DIGEST
 // returns the same on both sides.
+// @module-tag redis
+
 import { readFileSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { pause } from "../../src/platform/testing/wait.ts";
 import { RawClient } from "../differential/client.ts";
 import { randomCommand } from "../differential/generator.ts";
 import { Choices } from "../differential/random.ts";
 import { type Running, startRedis } from "../differential/redis.ts";
 import { readTree } from "../differential/wire.ts";
-import { type Ended, Process, pause, root, Server } from "../support/server.ts";
+import { type Ended, Process, root, Server } from "../support/server.ts";
 
 const program = join(root, "src/bin/strongroom.ts");
 const equalMsMax = 20_000;

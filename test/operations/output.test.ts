@@ -1,6 +1,8 @@
 // Goal: a full disk under a node's output neither keeps the node from starting nor ends it.
+
 import { expect, test } from "vitest";
-import { pause, Server } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Server } from "../support/server.ts";
 
 test("availability: a node whose output cannot be written starts, serves and stops", async () => {
   const prefix = ["sh", "-c", 'exec "$@" >/dev/full 2>/dev/full', "sh"];

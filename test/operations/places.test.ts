@@ -50,7 +50,9 @@ test("places: every command refuses an unusable data directory", async () => {
   expect([status.status, status.output]).toEqual([1, expect.stringMatching(/ADMIN_NOT_RUNNING/)]);
 });
 
-test("places: a disk that is read-only or full is refused at the start", async () => {
+test("places: a disk that is read-only or full is refused at the start", {
+  tags: "mounts",
+}, async () => {
   const clear = ["serve", "--encryption", "off", "--admin-port", "0", "--data-dir"];
   const data = join(place, "data");
   const ro = await mounted(`mount -t tmpfs -o ro tmpfs ${place}`, ...clear, data);
@@ -59,7 +61,9 @@ test("places: a disk that is read-only or full is refused at the start", async (
   expectRefused(none, data, "ENOSPC");
 });
 
-test("places: a start that waits for disk space stops on SIGTERM and SIGINT", async () => {
+test("places: a start that waits for disk space stops on SIGTERM and SIGINT", {
+  tags: "mounts",
+}, async () => {
   const kek = join(folder, "kek");
   writeKek(kek);
   const script = `mount -t tmpfs -o size=64k tmpfs ${place} && exec "$@"`;
@@ -70,7 +74,7 @@ test("places: a start that waits for disk space stops on SIGTERM and SIGINT", as
     const state = ["--state-dir", join(folder, signal)];
     const argv = [...program, ...serve, ...state];
     const started = new Process([...namespace, "sh", "-c", script, "sh", ...argv]);
-    await expect.poll(() => started.output, { timeout: 30_000 }).toMatch(/\[SIDECAR_DISK_FULL\]/);
+    await expect.poll(() => started.output).toMatch(/\[SIDECAR_DISK_FULL\]/);
     started.signal(signal);
     const { status, output } = await started.ended;
     expect([status, output]).toEqual([0, expect.stringContaining(`"reason":"${signal}"`)]);
@@ -89,12 +93,14 @@ test("places: a start can create a key after one without a key was refused", asy
   expect(existsSync(join(folder, "new"))).toBe(false);
   const argv = [...program, ...serve, ...socket, "--default-key-file"];
   const started = new Process(argv, { environment: { HOME: home } });
-  await expect.poll(() => started.output, { timeout: 30_000 }).toMatch(/is ready/);
+  await expect.poll(() => started.output).toMatch(/is ready/);
   started.signal("SIGTERM");
   expect((await started.ended).status).toBe(0);
 });
 
-test("places: verify reads a read-only backup, with and without a lock file", async () => {
+test("places: verify reads a read-only backup, with and without a lock file", {
+  tags: "mounts",
+}, async () => {
   const server = await filled();
   await server.stop();
   const copy = join(server.folder, "copy");
@@ -109,7 +115,9 @@ test("places: verify reads a read-only backup, with and without a lock file", as
   }
 });
 
-test("places: verify on a read-only mount asks the node that uses the directory", async () => {
+test("places: verify on a read-only mount asks the node that uses the directory", {
+  tags: "mounts",
+}, async () => {
   const server = await filled();
   const { status, output } = await mounted(readOnly(server.dataDir), "verify", "--data-dir", place);
   expect(output).toMatch(/^records +\d+\nlog entries +\d+\ndamage: 0/);

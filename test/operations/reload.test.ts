@@ -1,6 +1,7 @@
 // Goal: an operator can change KEKs, certificates and the log level of a running node without a
 // restart, and nobody else can. SIGHUP never ends a node.
 // Method: a real node with a configuration file, SIGHUP and the command line.
+
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync, copyFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -8,12 +9,13 @@ import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { expect, test } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 import { findNode } from "../../src/servers/admin/client.ts";
-import { freePort, pause, Server, stateDir, writeKek } from "../support/server.ts";
+import { freePort, Server, stateDir, writeKek } from "../support/server.ts";
 import { expectKeys, put } from "../support/values.ts";
 
 async function printed(server: Server, text: RegExp): Promise<void> {
-  await expect.poll(() => server.process?.output ?? "", { timeout: 30_000 }).toMatch(text);
+  await expect.poll(() => server.process?.output ?? "").toMatch(text);
 }
 
 test("reload: after SIGHUP, KEKs from the configuration can be added, and no others", async () => {
@@ -63,7 +65,7 @@ test("reload: /readyz reports a deleted key file while the node runs", async () 
   expect((await ready()).warnings.join()).toMatch(/no KEK can open all data after a restart/);
   expect(await (await fetch(`${url}/metrics`)).text()).toMatch(/kek_lost\{[^}]*\} 1/);
   writeKek(server.kek, key);
-  await expect.poll(async () => (await ready()).warnings, { timeout: 30_000 }).toEqual([]);
+  await expect.poll(async () => (await ready()).warnings).toEqual([]);
   expect((await server.stop()).status).toBe(0);
 });
 

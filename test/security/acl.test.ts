@@ -1,11 +1,13 @@
 // Goal: a restricted user of a running node cannot read or change a forbidden key, whichever way
 // the command takes. Users survive a kill. ACL SAVE and LOAD use a file outside the data directory.
+
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { open } from "../../src/index.ts";
+import { until } from "../../src/platform/testing/wait.ts";
 import { type Client, ServerError } from "../support/resp.ts";
-import { pause, Server, temporaryFolder } from "../support/server.ts";
+import { Server, temporaryFolder } from "../support/server.ts";
 
 const noPermission = /^NOPERM/;
 
@@ -73,7 +75,7 @@ test("acl: a client that waits gets an error when its command becomes forbidden"
   const ann = await server.client();
   await ann.call("AUTH", "ann", "x");
   const waiting = ann.send("BLPOP", "q", "0");
-  while (!/flags=b/.test(String(await admin.call("CLIENT", "LIST")))) await pause(5);
+  await until(async () => /flags=b/.test(String(await admin.call("CLIENT", "LIST"))));
   await admin.call("ACL", "SETUSER", "ann", "resetkeys");
   expect(String(await waiting)).toMatch(/NOPERM/);
   await admin.call("RPUSH", "q", "element");

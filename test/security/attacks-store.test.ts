@@ -2,9 +2,11 @@
 // version of a value, a deleted key or a forged value. The node may refuse to start or to read.
 // Method: run a node as its own process, and change its segments (with correct checksums) while it
 // is stopped and while it serves.
+
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { pause } from "../../src/platform/testing/wait.ts";
 import {
   areVersions,
   type Frame,
@@ -14,7 +16,7 @@ import {
 } from "../../src/storage/store/testing/frames.ts";
 import { inClear } from "../support/in-clear.ts";
 import { ServerError } from "../support/resp.ts";
-import { pause, Server } from "../support/server.ts";
+import { Server } from "../support/server.ts";
 
 interface Placed extends Frame {
   readonly path: string;

@@ -1,6 +1,7 @@
 // Goal: every security event creates one line in the audit log, with source and result and without
 // user data. Password guessing cannot fill the disk. A start is refused if the file cannot be
 // written.
+
 import { randomBytes } from "node:crypto";
 import {
   chmodSync,
@@ -16,6 +17,7 @@ import { expect, test } from "vitest";
 import { open } from "../../src/index.ts";
 import { stateFolderOf } from "../../src/node/state-directory.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { Client } from "../support/resp.ts";
 import { Server, type ServerOptions, stateDir, temporaryFolder } from "../support/server.ts";
@@ -142,10 +144,10 @@ test("audit: each event is recorded once, with source and result, no user data",
   expect(statSync(join(path, "..")).mode & 0o777).toBe(0o700);
 });
 
-test("audit: 100,000 wrong passwords become a few lines with their number", async () => {
+test("audit: many wrong passwords become a few lines with their number", async () => {
   const { server, path } = audited({ password: "right" });
   await server.start();
-  for (let connection = 0; connection < 10; connection++) {
+  for (let connection = 0; connection < sized(2, 10); connection++) {
     const guesser = await Client.open({ port: server.port });
     for (let round = 0; round < 10; round++)
       await Promise.all(
@@ -156,7 +158,7 @@ test("audit: 100,000 wrong passwords become a few lines with their number", asyn
   await server.stop();
   const failed = linesOf(path).filter(({ code }) => code === "WRONGPASS");
   const count = failed.reduce((sum, line) => sum + Number(line.count ?? 1), 0);
-  expect(count).toBe(100_000);
+  expect(count).toBe(sized(20_000, 100_000));
   expect(failed.length).toBeLessThan(40);
   expect(failed.at(-1)).toMatchObject({ from: "127.0.0.1", since: expect.any(String) });
 });

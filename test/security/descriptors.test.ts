@@ -1,10 +1,12 @@
 // Goal: clients, with or without a password, cannot use up the file descriptors that the node
 // itself needs. The log and the store continue, other clients are served, and excess clients get an
 // error.
+
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { freePort, pause, root, Server } from "../support/server.ts";
+import { until } from "../../src/platform/testing/wait.ts";
+import { freePort, root, Server } from "../support/server.ts";
 
 const sockets: Socket[] = [];
 const servers: Server[] = [];
@@ -24,7 +26,7 @@ function limited(descriptors: number, flags: readonly string[] = []): Server {
 }
 
 /** Opens idle connections and returns what the server sends them. */
-async function crowd(port: number): Promise<string[]> {
+async function crowd(port: number, refused: number): Promise<string[]> {
   const replies = Array.from({ length: 200 }, (_, n) => {
     const socket = connect(port, "127.0.0.1");
     sockets.push(socket);
@@ -34,7 +36,7 @@ async function crowd(port: number): Promise<string[]> {
     socket.on("close", () => said.push(`closed ${n}`.slice(0, 6)));
     return said;
   });
-  await pause(1000);
+  await until(() => replies.filter((said) => said.includes("closed")).length >= refused);
   return replies.map((said) => said.join(" "));
 }
 
@@ -54,12 +56,12 @@ test("descriptors: idle clients leave the node enough descriptors", async () => 
   const first = await server.client();
   expect(server.process?.output).toMatch(/"asked":10000,"maxclients":40,"msg":"maxclients was low/);
   expect(await first.call("CONFIG", "GET", "maxclients")).toEqual(["maxclients", "40"]);
-  const replies = await crowd(server.port);
+  const replies = await crowd(server.port, 200 - 39);
   const refused = replies.filter((said) => said !== "");
   expect(refused.length).toBe(200 - 39);
   expect(new Set(refused)).toEqual(new Set(["-ERR max number of clients reached\r\n closed"]));
   for (const socket of sockets.splice(0, 2)) socket.destroy();
-  await pause(100);
+  await until(async () => /connected_clients:38/.test(String(await first.call("INFO", "clients"))));
   await work(server);
   first.close();
   expect((await server.stop()).status).toBe(0);
@@ -70,7 +72,7 @@ test("descriptors: unfinished TLS handshakes count as clients", async () => {
   const tls = ["--tls-port", `${tlsPort}`, "--tls-cert", pem("cert"), "--tls-key", pem("key")];
   const server = await limited(120, [...tls, "--maxclients", "5"]).start();
   const client = await server.client();
-  const replies = await crowd(tlsPort);
+  const replies = await crowd(tlsPort, 196);
   expect(replies.filter((said) => said === "closed").length).toBe(196);
   await client.call("CONFIG", "SET", "maxclients", "10");
   await work(server);

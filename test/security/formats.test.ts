@@ -3,6 +3,7 @@
 // Method: a Python program that shares no code with the product reads the directory of a node. The
 // node was unencrypted or encrypted at first, rotated its keys, expired and deleted keys, and was
 // killed.
+// @module-tag python
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,14 +1,16 @@
 // Goal: no file and no output contains readable user data: not after a mixed workload with rotation
 // and compaction, not while the node runs, and not after SIGKILL or SIGTERM. Old ciphertext
 // disappears: after its data is overwritten, no segment under the old key remains.
+
 import { randomBytes } from "node:crypto";
 import { lstatSync, readdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { expect, test } from "vitest";
 import { patternsOf, scanDirectory, scanFile } from "../../src/cli/scan.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 import { type Client, ServerError } from "../support/resp.ts";
-import { pause, Server } from "../support/server.ts";
+import { Server } from "../support/server.ts";
 
 const disk = new NodeDisk();
 const canary = (what: string) => `${what}-${randomBytes(9).toString("base64url")}`;

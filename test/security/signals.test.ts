@@ -1,8 +1,10 @@
 // Goal: no other user of the machine can open Node's debugger in a process that has keys in memory.
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Process, pause, root, Server, temporaryFolder } from "../support/server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Process, root, Server, temporaryFolder } from "../support/server.ts";
 
 test("signals: SIGUSR1 opens no debugger, and the node still serves", async () => {
   const server = await new Server().start();

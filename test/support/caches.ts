@@ -2,11 +2,12 @@
  * Checks that clients with a local cache never keep a stale value, whatever changes the keys.
  * @module
  */
+
 import { Redis } from "ioredis";
 import { BasicClientSideCache, createClient } from "redis";
 import { expect } from "vitest";
+import { until } from "../../src/platform/testing/wait.ts";
 import { Choices } from "../differential/random.ts";
-import { pause } from "./server.ts";
 
 const strings = ["a", "b", "c", "d"];
 const hashes = ["h", "i"];
@@ -86,12 +87,10 @@ export async function checkCaches(
     }
     const [name, ...args] = choices.of(remapping);
     if (choices.once(3)) await writer.call(name, ...args);
-    // Every expiry has passed, but the node deletes expired keys some moments later.
-    await pause(10);
-    const values = await valuesOf(plain);
-    await expect
-      .poll(() => Promise.all(clients.map(valuesOf)), { timeout: 5000 })
-      .toEqual(clients.map(() => values));
+    // The node deletes expired keys some moments after their time, so all values are read again.
+    await until(
+      async () => new Set(await Promise.all([plain, ...clients].map(valuesOf))).size === 1,
+    );
   }
   for (const cache of caches) expect(cache.stats().hitCount).toBeGreaterThan(rounds);
   for (const client of [...clients, plain]) client.destroy();

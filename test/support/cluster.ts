@@ -2,10 +2,12 @@
  * Starts `npm run cluster` for a test, without the steps that install something.
  * @module
  */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { freePort, Process, pause, root, temporaryFolder } from "./server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { freePort, Process, root, temporaryFolder } from "./server.ts";
 
 export interface ListedProcess {
   readonly kind: "node" | "etcd";

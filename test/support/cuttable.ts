@@ -3,6 +3,7 @@
  * before the timeout, as in a network partition. They also record requests, to send them again.
  * @module
  */
+
 import {
   type GrpcCall,
   GrpcConnection,
@@ -10,7 +11,7 @@ import {
   type GrpcStreamEvents,
   grpcStatus,
 } from "../../src/platform/net/grpc.ts";
-import { pause } from "./server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 
 export class Network {
   cut = false;

@@ -6,6 +6,7 @@
 import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 import type { EtcdServers } from "../../src/storage/log/etcd/client/channel.ts";
 import type { EtcdLogLimits } from "../../src/storage/log/etcd/format/limits.ts";
 import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
@@ -16,7 +17,6 @@ import {
 } from "../../src/storage/log/etcd/open.ts";
 import { Network } from "./cuttable.ts";
 import type { EtcdCluster } from "./etcd.ts";
-import { pause } from "./server.ts";
 
 /** Tests wait less with a short period. A busy machine needs it not to be shorter. */
 export const testLimits: Partial<EtcdLogLimits> = { validMs: 1200, keptMs: 0 };

@@ -2,12 +2,14 @@
  * Runs etcd clusters on loopback. scripts/etcd.sh installs the server.
  * @module
  */
+
 import { cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { GrpcConnection, type GrpcTls } from "../../src/platform/net/grpc.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 import { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
-import { freePort, Process, pause, root, temporaryFolder } from "./server.ts";
+import { freePort, Process, root, temporaryFolder } from "./server.ts";
 
 const program = join(root, ".etcd/etcd");
 const readyMsMax = 30_000;

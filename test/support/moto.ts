@@ -2,10 +2,11 @@
  * Runs moto, an independent emulator of AWS KMS. scripts/moto.sh installs it.
  * @module
  */
-import { existsSync } from "node:fs";
+
 import { join } from "node:path";
 import { CreateKeyCommand, KMSClient } from "@aws-sdk/client-kms";
-import { Process, pause, root } from "./server.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
+import { Process, root } from "./server.ts";
 
 const readyMsMax = 30_000;
 
@@ -21,10 +22,9 @@ export interface Moto {
   close(): Promise<void>;
 }
 
-/** @returns null if moto is not installed. */
-export async function startMoto(): Promise<Moto | null> {
+export async function startMoto(): Promise<Moto> {
   const python = join(root, ".moto/bin/python");
-  if (!existsSync(python)) return null;
+
   const moto = new Process([python, "-m", "moto.server", "-H", "127.0.0.1", "-p", "0"]);
   const deadline = Date.now() + readyMsMax;
   let endpoint: string | undefined;

@@ -3,12 +3,14 @@
  * expected result. Each can be requested many times.
  * @module
  */
+
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
+import { pause } from "../../src/platform/testing/wait.ts";
 import type { KeyInfo, KeyringInfo, RewriteInfo } from "../../src/replica/api/key-api.ts";
 import type { AdminClient, Done } from "../../src/servers/admin/client.ts";
-import { pause, type Server, writeKek } from "./server.ts";
+import { type Server, writeKek } from "./server.ts";
 
 export type Ask = (client: AdminClient, request: string) => Promise<Done>;
 

@@ -3,6 +3,7 @@
  * processes that it started, and ends all of them after the test file.
  * @module
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes, randomInt } from "node:crypto";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -12,6 +13,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { pause } from "../../src/platform/testing/wait.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { Client, ServerError } from "./resp.ts";
 
@@ -19,12 +21,15 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 const program = join(root, "src/bin/strongroom.ts");
 const disk = new NodeDisk();
 const readyMsMax = 60_000;
-const stopMsMax = 20_000;
+const stopMsMax = 60_000;
 /**
  * Below the range from which the system assigns ports, so that no other program gets one of these.
  */
 const portsFrom = 12_000;
-const portCount = 20_000;
+/** Each worker has its own ports, and uses them in turn. */
+const portCount = 1200;
+const ownPorts = portsFrom + (Number(process.env.VITEST_POOL_ID ?? 0) % 8) * portCount;
+let portsTaken = randomInt(portCount / 2);
 
 const running = new Set<ChildProcess>();
 const folders: string[] = [];
@@ -41,15 +46,13 @@ export function temporaryFolder(): string {
   return folder;
 }
 
-export const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
-
 /** The state directory of all processes of this test file, separate from the developer's. */
 export const stateDir = join(temporaryFolder(), "state");
 
 /** A loopback port that was free a moment ago. */
 export async function freePort(): Promise<number> {
   for (;;) {
-    const port = portsFrom + randomInt(portCount);
+    const port = ownPorts + (portsTaken++ % portCount);
     const probe = createServer();
     const free = await new Promise<boolean>((resolve) => {
       probe.once("error", () => resolve(false));
@@ -224,7 +227,7 @@ export class Server {
   /** Starts the node and expects it to exit by itself. */
   async refused(): Promise<Ended> {
     const started = await this.spawn();
-    const timer = setTimeout(() => started.signal("SIGKILL"), 30_000);
+    const timer = setTimeout(() => started.signal("SIGKILL"), readyMsMax);
     const ended = await started.ended;
     clearTimeout(timer);
     return ended;

@@ -1,6 +1,7 @@
 // Goal: each command sends exactly the request that its arguments describe, and prints formats that
 // other tools rely on. Irreversible changes need --yes. After a lost response, the request is
 // repeated with the same id.
+
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,6 +10,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
 import { systemClock } from "../../platform/process/clock.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import type { KekInfo } from "../../replica/api/key-api.ts";
 import { tokenFile } from "../../servers/admin/run-file.ts";
 import { openTestPort, type TestPort } from "../../servers/admin/testing/port.ts";
@@ -235,7 +237,7 @@ test("rewrite --wait: shows progress, and ends with the rewrite", async () => {
 
 test("rewrite --wait: ends when damaged data pauses the rewrite", async () => {
   const ended = here("keys", "rewrite", "1", "--wait");
-  while (port.node.rewriting === null) await new Promise((done) => setTimeout(done, 5));
+  while (port.node.rewriting === null) await pause(5);
   port.node.rewriting = { ...port.node.rewriting, state: "paused" };
   expect(await ended).not.toBe(0);
   expect(out.join()).toContain("rewrite of key 1: paused");

@@ -1,13 +1,15 @@
 // Goal: SIGHUP applies new settings or changes nothing. No reload is lost, and none run at the same
 // time.
+
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import { resolveSettings, type Settings } from "../settings/resolve.ts";
 import { openLogger } from "./logger.ts";
 import { needRestart, Reload } from "./reload.ts";
 
 const logger = openLogger("silent");
-const turn = () => new Promise((resolve) => setTimeout(resolve, 5));
+const turn = () => pause(5);
 const settings = (kek: string) => ({ kek: [kek] }) as unknown as Settings;
 
 test("reload: a request during the start runs when the node serves", async () => {

@@ -16,10 +16,10 @@ const prefix = "STRONGROOM_";
 /** Variables that are not settings, and those of this repository's tests and benchmarks. */
 const others = ["CONFIG", "NATIVE", "PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"];
 const ofTests = [
-  ...["AWS_KMS_ENDPOINT", "BENCH_DIR", "FAULT_SECONDS", "FAULT_SEED", "KILL_ROUNDS", "LARGE_MIB"],
-  ...["MUTATOR", "MUTATOR_KILLS"],
-  ...["OTHER_KEK", "REWRITE_KEYS", "SEED", "SEEDS", "TEST_DIR", "TEST_EVERY", "TEST_KEK"],
-  ...["TEST_KEK_2", "TEST_KEYS", "TEST_MINUTES"],
+  ...["BENCH_DIR", "FAULT_SECONDS", "FAULT_SEED"],
+  ...["MUTATOR"],
+  ...["OTHER_KEK", "SEED", "SEEDS", "TEST_DIR", "TEST_LONG", "TEST_KEK"],
+  ...["TEST_KEK_2", "TEST_MINUTES"],
 ];
 
 const suggested = [...settingNames.map(environmentName), ...others.map((name) => prefix + name)];

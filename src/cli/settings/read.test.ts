@@ -8,7 +8,9 @@ import type { CliContext } from "../context.ts";
 import { checkMemory } from "./check.ts";
 import { settingsOf } from "./read.ts";
 
-test("settings: a configuration file that other users can write is refused", () => {
+test("settings: a configuration file that other users can write is refused", {
+  tags: "root",
+}, () => {
   const directory = mkdtempSync(join(tmpdir(), "settings-"));
   const path = join(directory, "strongroom.conf");
   const read = () =>
@@ -26,8 +28,6 @@ test("settings: a configuration file that other users can write is refused", () 
       expect(read, mode.toString(8)).toThrow(unsafe);
     }
     chmodSync(path, 0o600);
-    // Only root can change the owner of a file.
-    if (process.geteuid?.() !== 0) return;
     chownSync(path, 54_321, 0);
     expect(read).toThrow(unsafe);
   } finally {

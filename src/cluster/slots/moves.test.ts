@@ -3,11 +3,14 @@
 // Method: clients append unique tokens to lists. Meanwhile slots move back and forth, the test ends
 // leaderships and kills nodes, and requests between the groups are lost, answered in vain or
 // executed a second time much later. All of this follows a seeded sequence.
+
 import { expect, test } from "vitest";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { allSlots, parseSlots, slotCount, union } from "../../base/slots.ts";
-import { type TestNode, until } from "../../node/testing/harness.ts";
+import type { TestNode } from "../../node/testing/harness.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
+import { sized } from "../../platform/testing/sized.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
@@ -17,7 +20,6 @@ import { closeAll, leaderOf, TestCluster } from "../testing/nodes.ts";
 import { SlotMoves } from "./slot-moves.ts";
 
 const lists = Array.from({ length: 12 }, (_, n) => `list${n}`);
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 interface Member extends TestNode {
   readonly moves: SlotMoves;
@@ -98,8 +100,8 @@ async function carryOut(leader: Member | undefined, to: number, slots: SlotTable
   );
 }
 
-for (const seed of [1, 2])
-  test(`slots: moves lose and double no write, seed ${seed}`, { timeout: 120_000 }, async () => {
+for (const seed of sized([1], [1, 2]))
+  test(`slots: moves lose and double no write, seed ${seed}`, async () => {
     const random = chooser(seed);
     const call = async (number: number, request: Buffer): Promise<Buffer> => {
       const { leader } = groups[number];

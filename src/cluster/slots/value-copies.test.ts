@@ -1,12 +1,14 @@
 // Goal: large values of every type arrive unchanged in small parts, whatever clients do meanwhile.
 // Method: two nodes with different keys. Random commands and evictions run between the parts, and
 // every part arrives twice.
+
 import { expect, test } from "vitest";
 import { allSlots, parseSlots } from "../../base/slots.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { closeAll } from "../testing/nodes.ts";
 import { SlotMoves } from "./slot-moves.ts";
@@ -136,8 +138,7 @@ test.for([
   await run(source, "set k v px 1000");
   const exists = async (node: TestNode) => (await run(node, "exists k")) === ":1\r\n";
   const { row } = await move(source, target, async () => {
-    while ((await exists(target)) && (await exists(source)))
-      await new Promise((resolve) => setTimeout(resolve, 10));
+    while ((await exists(target)) && (await exists(source))) await pause(10);
   });
   expect(row).toMatch(end);
   expect(await exists(source.node.engine.slots.text === "none" ? target : source)).toBe(false);

@@ -2,12 +2,14 @@
 // all data types, while that one serves. A crash at any moment leaves a node that begins again.
 // Nobody can cut off, reorder or change the stream unnoticed.
 // Method: whole nodes with in-memory disks, and the encrypted stream itself.
+
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { type TestNode, until } from "../../node/testing/harness.ts";
+import type { TestNode } from "../../node/testing/harness.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 import type { HeldFiles } from "../../replica/api/peer-api.ts";
 import type { LocalMember, Member } from "../../storage/log/cluster-log.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";

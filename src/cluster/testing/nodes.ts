@@ -4,11 +4,12 @@
  */
 
 import type { NodeDeps } from "../../node/open.ts";
-import { openTestNode, type TestNode, until } from "../../node/testing/harness.ts";
+import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { LocalPeers } from "../../node/testing/local-peers.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { stateHash } from "../../state/machine/testing/state-hash.ts";

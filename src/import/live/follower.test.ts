@@ -1,7 +1,9 @@
 // Goal: an import that lasts for weeks leaves no connections behind at the source.
+
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
+import { until } from "../../platform/testing/wait.ts";
 import type { ChangesTarget } from "./changes-target.ts";
 import { SourceFollower } from "./follower.ts";
 
@@ -29,6 +31,6 @@ test("follower: it closes each connection on which the source refuses INFO", asy
     },
   });
   await expect(follower.run(null)).rejects.toThrow("IMPORT_INTERRUPTED");
-  await vi.waitFor(() => expect(sockets.size).toBe(0));
+  await until(() => sockets.size === 0);
   server.close();
 });

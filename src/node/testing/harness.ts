@@ -106,14 +106,3 @@ export async function openTestNode(
 export function testClient(reply: RespWriter, completed: () => void): Client & { closed: boolean } {
   return { reply, closed: false, hasDeferredReads: true, completed, readReady: () => {} };
 }
-
-/**
- * Resolves once `condition` is true.
- * @throws after about ten seconds.
- */
-export async function until(condition: () => boolean): Promise<void> {
-  for (let turn = 0; !condition(); turn++) {
-    if (turn > 2000) throw new Error("it did not come");
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}

@@ -1,4 +1,5 @@
 // Goal: both implementations behave alike and produce the same bytes.
+
 import { mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { DiskFile } from "../../base/ports.ts";
 import { alignedBuffer } from "../disk/aligned.ts";
 import { NodeDisk } from "../disk/disk.ts";
@@ -15,19 +16,19 @@ import { nativePrimitives } from "./native.ts";
 import { loadPrimitives } from "./primitives.ts";
 import { primitivesSuite } from "./suite.ts";
 
-const addon = loadNative();
 const node = loadPrimitives("node");
 primitivesSuite(node);
 
 test("primitives: node:crypto replaces a missing addon unless native is forced", () => {
-  if (addon === null) {
+  if (loadNative() === null) {
     expect(() => loadPrimitives("native")).toThrow(/not available/);
     expect(loadPrimitives().kind).toBe("node");
   } else expect(loadPrimitives().kind).toBe("native");
 });
 
-if (addon !== null) {
-  const native = loadPrimitives("native");
+describe("with the addon", { tags: "addon" }, () => {
+  const addon = loadNative()!;
+  const native = loadPrimitives();
   primitivesSuite(native);
 
   test("primitives: both implementations produce the same bytes", () => {
@@ -188,4 +189,4 @@ if (addon !== null) {
       expect(addon.pageOffset(alignedBuffer(bytes))).toBe(0);
     expect(addon.pageOffset(alignedBuffer(8192).subarray(100))).toBe(100);
   });
-}
+});

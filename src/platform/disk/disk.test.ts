@@ -1,9 +1,10 @@
 // Goal: all disks meet the contract of the port: the real one with and without the addon, and the
 // one in memory.
+
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { FileLock } from "../../base/ports.ts";
 import { loadNative } from "../native/native.ts";
 import { MemoryDisk } from "../testing/memory-disk.ts";
@@ -18,8 +19,9 @@ function realDirectory() {
 
 diskSuite("node, without the addon", () => ({ disk: new NodeDisk(null), ...realDirectory() }));
 
-if (loadNative() !== null)
+describe("with the addon", { tags: "addon" }, () => {
   diskSuite("node, with the addon", () => ({ disk: new NodeDisk(), ...realDirectory() }));
+});
 
 for (const direct of [true, false])
   diskSuite(`memory, ${direct ? "direct" : "buffered"}`, () => {
@@ -28,8 +30,7 @@ for (const direct of [true, false])
     return { disk, directory: "/data", cleanUp() {} };
   });
 
-test("disk: released pages return to the system at once", () => {
-  if (loadNative() === null) return;
+test("disk: released pages return to the system at once", { tags: "addon" }, () => {
   const disk = new NodeDisk();
   const memory = disk.alignedBuffer(64 << 20);
   memory.fill(1);
@@ -71,9 +72,8 @@ test("disk: readMany does not read a closed file whose descriptor was reused", (
   cleanUp();
 });
 
-test("disk: a lock on a removed file does not count", () => {
-  const native = loadNative();
-  if (native === null) return;
+test("disk: a lock on a removed file does not count", { tags: "addon" }, () => {
+  const native = loadNative()!;
   const { directory, cleanUp } = realDirectory();
   const path = join(directory, "lock");
   const first = lockFile(path, native);

@@ -3,10 +3,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { loadNative } from "../native/native.ts";
 import { NodeDisk } from "./disk.ts";
 
-const disks = [new NodeDisk(null), ...(loadNative() === null ? [] : [new NodeDisk()])];
+const disks = [new NodeDisk(null), new NodeDisk()];
 let directory = "";
 
 beforeEach(() => {

@@ -20,7 +20,9 @@ test("secret files: only a trusted group may read the file, and no group may wri
     }
 });
 
-test("secret files: the group is trusted if root owns the file, or the process is in it", () => {
+test("secret files: the group is trusted if root owns the file, or the process is in it", {
+  tags: "root",
+}, () => {
   const directory = mkdtempSync(join(tmpdir(), "strongroom-secret-"));
   const path = join(directory, "key");
   const trusted = (): boolean => {
@@ -34,8 +36,6 @@ test("secret files: the group is trusted if root owns the file, or the process i
     writeFileSync(path, "x");
     chmodSync(path, 0o440);
     expect(trusted()).toBe(true);
-    // Only root can create files of other users. Without root the test ends here.
-    if (process.geteuid?.() !== 0) return;
     const strange = 54_321;
     for (const [uid, gid, expected] of [
       [0, strange, true],

@@ -1,6 +1,7 @@
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, test } from "vitest";
+import { pause } from "../testing/wait.ts";
 import { GrpcConnection } from "./grpc.ts";
 
 test("grpc: a connection may be closed before it is established", async () => {
@@ -15,7 +16,7 @@ test("grpc: a connection may be closed before it is established", async () => {
     if (n % 2 === 0) connection.close();
     else setImmediate(() => connection.close());
   }
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await pause(100);
   process.off("uncaughtException", note);
   server.close();
   expect(failures).toEqual([]);

@@ -39,11 +39,11 @@ test("heap: the heap is trimmed again after a while, even without new free memor
   expect(after).toEqual([1, 1, 2, 2, 3]);
 });
 
-const native = loadNative();
+const native = loadNative()!;
 
-test("heap: holes between live blocks are returned to the system", () => {
-  // 0: the allocator is not that of glibc.
-  if (native === null || native.heapFree() === 0) return;
+test("heap: holes between live blocks are returned to the system", {
+  tags: ["addon", "glibc"],
+}, () => {
   // Smaller than the blocks that the allocator maps separately.
   const blocks: (ArrayBuffer | null)[] = [];
   for (let n = 0; n < 2000; n++) {

@@ -6,10 +6,10 @@ import { expect, test } from "vitest";
 import { loadNative } from "../native/native.ts";
 import { requestShortTimeSlices } from "./time-slices.ts";
 
-const native = loadNative();
-
-test("slices: a thread keeps its nice value, and errors of the kernel are returned", () => {
-  if (native === null) return expect(requestShortTimeSlices()).toBe(0);
+test("slices: a thread keeps its nice value, and errors of the kernel are returned", {
+  tags: "addon",
+}, () => {
+  const native = loadNative()!;
   const nice = getPriority(process.pid);
   const result = native.setSlice(process.pid, 200_000);
   // Below zero: a sandbox refuses the call.
@@ -21,6 +21,7 @@ test("slices: a thread keeps its nice value, and errors of the kernel are return
 
 test("slices: the main thread and the pool get short time slices if supported", async () => {
   await readFile(new URL(import.meta.url));
+  const native = loadNative();
   const known = native !== null && native.setSlice(process.pid, 150_000) > 0;
   const count = requestShortTimeSlices();
   if (known) expect(count).toBeGreaterThan(1);

@@ -3,25 +3,19 @@
  * accepted end in the addon, which records its events.
  * @module
  */
+
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { expect } from "vitest";
 import type { ListenEvents, NativeSocket, NativeSockets, SocketEvents } from "../net/sockets.ts";
-
-/** Waits until `holds` is true. The limit allows for a busy machine. */
-export async function until(holds: () => boolean, seconds = 10): Promise<void> {
-  const end = performance.now() + seconds * 1000;
-  while (!holds() && performance.now() < end)
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  expect(holds()).toBe(true);
-}
+import { pause, until } from "./wait.ts";
 
 /** Waits until the event loop is idle for most of 100 ms. Other processes may delay that. */
 export async function untilAsleep(): Promise<void> {
   let utilization = 1;
   for (let n = 0; n < 30 && utilization >= 0.5; n++) {
     const before = performance.eventLoopUtilization();
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await pause(100);
     utilization = performance.eventLoopUtilization(before).utilization;
   }
   expect(utilization).toBeLessThan(0.5);

@@ -1,12 +1,14 @@
 // Goal: the addon's bulk encoder leaves the same run and the same entries as encoding one by one.
 // Method: random sets of entries of every kind (deleted, in dropped databases, with long names,
 // with values in their own memory, changed during encoding), and a run without room.
+
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import { nativePrimitives } from "../../platform/crypto/native.ts";
 import type { EncodeRecords } from "../../platform/native/native.ts";
 import { loadNative } from "../../platform/native/native.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import type { RecordSource } from "../../state/keyspace/resident/ports.ts";
@@ -16,7 +18,7 @@ import type { Store } from "../../storage/store/store.ts";
 import { Encoder } from "./record-encoder.ts";
 
 const ids = Uint32Array.of(1, 2, 9);
-const native = loadNative();
+const native = loadNative()!;
 
 const entry = fc.record({
   name: fc.oneof(
@@ -90,13 +92,13 @@ function play({ entries, changed }: { entries: Drawn[]; changed: number[] }, one
 
 const many = (one: boolean): [EncodeRecords | null] | [] => (one ? [null] : []);
 
-if (native !== null) {
+describe("with the addon", { tags: "addon" }, () => {
   test("encoder: bulk encoding leaves the same result as encoding one by one", () => {
     fc.assert(
       fc.property(drawn, (set) => {
         expect(play(set, false)).toEqual(play(set, true));
       }),
-      { numRuns: 150 },
+      { numRuns: sized(40, 150) },
     );
   });
 
@@ -158,4 +160,4 @@ if (native !== null) {
     keys.dispose();
     expect(() => call(lines, arena.pieces, list, run, order())).toThrow("disposed");
   });
-}
+});

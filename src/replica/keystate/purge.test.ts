@@ -1,9 +1,11 @@
 // Goal: after a key is retired or a KEK removed, no file contains one of their wraps in any form.
 // All other data is intact.
+
 import { expect, test } from "vitest";
 import { openKek } from "../../crypto/kek/open.ts";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 
 const request = (n: number): string => n.toString(16).padStart(32, "0");
 
@@ -51,8 +53,7 @@ test("retire: no file holds a wrap of the key, also after a restart", async () =
   await keys.rotate(request(1), "storage", 0);
   await keys.rotate(request(2), "log", 0);
   await keys.startRewrite(fresh(), 1, 0);
-  for (let turn = 0; turn < 2000 && keys.rewrite(1)?.state !== "done"; turn++)
-    await new Promise((resolve) => setTimeout(resolve, 5));
+  await until(() => keys.rewrite(1)?.state === "done");
   for (const [id, forms] of before) {
     await keys.retire(request(10 + id), id);
     expect([id, holders(disk, forms)]).toEqual([id, []]);

@@ -1,8 +1,10 @@
 // Goal: a rewrite leaves no data under its key. It can be paused, throttled and cancelled, and it
 // resumes by itself after a stop.
+
 import { expect, test } from "vitest";
-import { fresh, openTestNode, type TestNode, until } from "../../node/testing/harness.ts";
+import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 
 const request = (n: number): string => n.toString(16).padStart(32, "0");
 
@@ -21,7 +23,7 @@ function under(disk: MemoryDisk, keyId: number): number {
 
 /** Waits for the background deletion of files that left the manifest. */
 function removals(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 50));
+  return pause(50);
 }
 
 test("rewrite: moves all data to the new key and reports progress", async () => {
@@ -59,7 +61,7 @@ test("rewrite: a paused one does nothing; a running one is throttled", async () 
     const before = under(disk, 1);
     expect(before).toBeGreaterThan(100_000);
     await fill(node, 3);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await pause(50);
     expect(node.node.keys.rewrite(1)).toMatchObject({ state: "paused", currentBytesPerSecond: 0 });
     expect(node.node.keys.rewrite(1)?.etaMs).toBe(-1);
     expect(under(disk, 1)).toBe(before);
@@ -69,7 +71,7 @@ test("rewrite: a paused one does nothing; a running one is throttled", async () 
   const resumed = await node.node.keys.resumeRewrite(fresh(), 1);
   expect(resumed).toMatchObject({ state: "running", bytesPerSecond: 20_000 });
   expect(resumed.etaMs).toBeGreaterThan(1000);
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  await pause(300);
   expect(under(disk, 1)).toBeGreaterThan(100_000);
   await node.node.keys.throttleRewrite(fresh(), 1, 0);
   await until(() => node.node.keys.rewrite(1)?.state === "done");
@@ -88,7 +90,7 @@ test("rewrite: a cancelled one changes nothing until it is started again", async
   await removals();
   const before = under(disk, 1);
   await fill(node, 5);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await pause(50);
   expect(under(disk, 1)).toBe(before);
   await expect(keys.pauseRewrite(fresh(), 1)).rejects.toMatchObject({ code: "REWRITE_NOT_FOUND" });
   await keys.startRewrite(fresh(), 1, 0);

@@ -3,9 +3,10 @@
 
 import { expect, test, vi } from "vitest";
 import { noLogDigest } from "../../formats/codec/log-entry.ts";
-import { openTestNode, until } from "../../node/testing/harness.ts";
+import { openTestNode } from "../../node/testing/harness.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { set } from "../../state/commands/strings/set.ts";
@@ -172,10 +173,13 @@ test("estimate: batches with SWAPDB or expired keys are counted until released",
 
 test("estimate: expired keys are proposed once, even if that waits long", async () => {
   const node = await openTestNode(new MemoryDisk());
+  node.node.engine.setActiveExpiry(false);
   for (let n = 0; n < 100; n++) await node.run("set", `k${n}`, "v", "px", "100");
+  node.node.engine.setActiveExpiry(true);
   const backpressure = vi.spyOn(Flusher.prototype, "backpressure", "get").mockReturnValue(true);
   const proposals = vi.spyOn(Proposer.prototype, "expire").mock.calls;
-  await new Promise((done) => setTimeout(done, 800));
+  await until(() => proposals.length > 0);
+  await pause(500);
   backpressure.mockRestore();
   expect(proposals.length).toBe(1);
   await node.run("set", "k", "v");
@@ -187,7 +191,7 @@ test("estimate: writers wait while the store is slow, and are answered afterward
   let slow = false;
   const scheduler = {
     yieldNow: async () => {
-      while (slow) await new Promise((done) => setTimeout(done, 5));
+      while (slow) await pause(5);
       return systemScheduler.yieldNow();
     },
     delay: (ms: number) => systemScheduler.delay(ms),
@@ -205,12 +209,13 @@ test("estimate: writers wait while the store is slow, and are answered afterward
   const replies: Promise<string>[] = [];
   for (let n = 0; n < 8000; n++) {
     replies.push(node.run("expire", `k${n}`, "1000"));
-    if (n % 50 === 0) await new Promise((done) => setTimeout(done, 1));
+    if (n % 50 === 0) await pause(1);
   }
-  await new Promise((done) => setTimeout(done, 50));
+  await pause(50);
   let answered = 0;
   for (const reply of replies) void reply.then(() => answered++);
-  await new Promise((done) => setTimeout(done, 50));
+  await until(() => node.node.engine.busy && answered > 3000);
+  await pause(50);
   expect(node.node.engine.busy).toBe(true);
   expect(answered).toBeGreaterThan(3000);
   expect(answered).toBeLessThan(5000);

@@ -3,6 +3,7 @@
 // Method: collections of some hundred pages, with limits that are smaller than these.
 
 import { expect, test } from "vitest";
+import { sized } from "../../platform/testing/sized.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandContext, CommandSpec } from "../../state/commands/command.ts";
@@ -124,7 +125,8 @@ test("large: the changes of one entry count at most the size of their collection
   const subject = new Large();
   for (const line of ["rpush list new", "hset hash KEY new", "zadd sorted 0 KEY"]) {
     subject.run("exists list");
-    for (const member of members) subject.runNext(line.replace("KEY", member));
+    for (const member of sized(members.slice(0, 4000), members))
+      subject.runNext(line.replace("KEY", member));
     expect(subject.resident.entryBytes, line).toBeLessThan(count * 200);
   }
 });

@@ -1,9 +1,10 @@
 // Goal: active expiry keeps up with the keys that expire, and measures their lifetimes.
 
 import { expect, test } from "vitest";
-import { openTestNode, testClient, until } from "../../node/testing/harness.ts";
+import { openTestNode, testClient } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";

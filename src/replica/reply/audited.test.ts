@@ -1,9 +1,11 @@
 // Goal: a write that empties or swaps databases is recorded with its outcome, also in a
 // transaction. A write that was refused is not recorded as successful.
+
 import { expect, test } from "vitest";
 import type { AuditEvent } from "../../audit/event.ts";
-import { openTestNode, type TestNode, testClient, until } from "../../node/testing/harness.ts";
+import { openTestNode, type TestNode, testClient } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";

@@ -1,17 +1,17 @@
 // Goal: each expired key is reported once, when a write finds it or when the node deletes it.
 // Events never make a command fail, and a restart repeats none.
+
 import { expect, test } from "vitest";
 import { damagedDisk } from "../../node/testing/damage.ts";
-import { openTestNode, type TestNode, until } from "../../node/testing/harness.ts";
+import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 
 function observe({ node }: TestNode, classes: string): string[] {
   const events: string[] = [];
   node.engine.keyEvents.select(classes, (db, event, key) => events.push(`${db} ${event} ${key}`));
   return events;
 }
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 test("key events: a write reports an expired key, and its deletion does not", async () => {
   const disk = new MemoryDisk();

@@ -1,11 +1,13 @@
 // Goal: clients receive the node's responses unchanged and its errors with their codes. The files
 // of a killed node mean "not running".
+
 import { cpSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import { type AdminClient, connectAdmin, findNode } from "./client.ts";
 import { removeRunFile, writeRunFile } from "./run-file.ts";
 import { nodeStatus } from "./testing/double.ts";
@@ -89,7 +91,7 @@ test("admin: a rewrite can be controlled and watched until its end", async () =>
   const watched = all(client.watchRewrite({ keyId: 1 }));
   await client.throttleRewrite({ keyId: 1, bytesPerSecond: 0 });
   expect(node.calls.at(-1)).toEqual(["throttleRewrite", expect.any(String), 1, 0]);
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  await pause(300);
   expect((await client.pauseRewrite({ keyId: 1 })).rewrite.state).toBe("paused");
   expect((await client.resumeRewrite({ keyId: 1 })).rewrite.state).toBe("running");
   expect((await client.cancelRewrite({ keyId: 1 })).rewrite.state).toBe("cancelled");

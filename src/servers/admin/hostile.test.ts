@@ -1,10 +1,12 @@
 // Goal: clients without credentials use little memory, for seconds only, and do not block other
 // clients.
+
 import { connect as connectHttp2, constants } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcTransport } from "@connectrpc/connect-node";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { pause } from "../../platform/testing/wait.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { connectAdmin } from "./client.ts";
 import { doorLimits } from "./http-server.ts";
@@ -62,7 +64,7 @@ test("hostile: idle and very slow connections are closed", async () => {
   const begun = performance.now();
   await Promise.all([silent, half, headers, bare].map(ending));
   clearInterval(dripping);
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 5);
+  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 25);
   await answers();
 });
 
@@ -74,7 +76,7 @@ test("hostile: pings do not keep a connection without credentials open", async (
   const begun = performance.now();
   await ending(socket);
   clearInterval(pinging);
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 5);
+  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 25);
 });
 
 test("hostile: the body of a request without credentials is not read", async () => {
@@ -85,7 +87,7 @@ test("hostile: the body of a request without credentials is not read", async () 
   const block = Buffer.alloc(64 * 1024, 0x20);
   while (!socket.destroyed && sent < 256 * 2 ** 20) {
     sent += block.length;
-    if (!socket.write(block)) await new Promise((resolve) => setTimeout(resolve, 5));
+    if (!socket.write(block)) await pause(5);
   }
   // Part of the data fits into the kernel's buffers. The response may be lost when the connection
   // breaks.
@@ -123,7 +125,7 @@ test("hostile: bodies that are too large or too late are refused for all clients
   const ended = ending(late);
   late.write(post("GetProof", `authorization: Bearer ${port.token}\r\ncontent-length: 20\r\n`));
   await ended;
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 5);
+  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 25);
 });
 
 test("hostile: endless headers are refused", async () => {

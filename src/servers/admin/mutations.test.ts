@@ -1,12 +1,14 @@
 // Goal: a change happens once for its request id, however often it is requested. The client waits
 // for a limited time and then learns what is known. Preconditions are checked before anything is
 // proposed.
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import { type AdminClient, connectAdmin } from "./client.ts";
 import { Mutations, mutationLimits } from "./mutations.ts";
 import { checkPreconditions, keyringFileProbe } from "./preconditions.ts";
@@ -120,7 +122,7 @@ test("mutations: over the network, a late change returns its id and happens once
     client.rotateKey({ purpose: "log", ifActive: 0, requestId: id("9") }),
     client.rotateKey({ purpose: "log", ifActive: 0, requestId: id("9") }),
   ];
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await pause(20);
   open();
   const [one, other] = await Promise.all(both);
   expect(one).toEqual(other);

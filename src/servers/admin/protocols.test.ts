@@ -100,7 +100,7 @@ async function curl(...args: string[]): Promise<string> {
 
 const json = ["-H", "content-type: application/json"];
 
-test("protocols: curl gets JSON with all fields", async () => {
+test("protocols: curl gets JSON with all fields", { tags: "curl" }, async () => {
   const { keyId, clean } = await port.node.proof(1);
   const bearer = ["-H", `authorization: Bearer ${port.token}`];
   const proof = await curl(...bearer, ...json, "-d", '{"keyId":1}', `${port.url}${path}GetProof`);
@@ -120,7 +120,7 @@ test("protocols: curl gets JSON with all fields", async () => {
   expect(refusal).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("protocols: curl gets errors as JSON with our code", async () => {
+test("protocols: curl gets errors as JSON with our code", { tags: "curl" }, async () => {
   port.node.bootstrapped = false;
   const bearer = ["-H", `authorization: Bearer ${port.token}`];
   const response = await curl(...bearer, ...json, "-d", "{}", `${port.url}${path}RegisterWriter`);
@@ -133,7 +133,7 @@ test("protocols: curl gets errors as JSON with our code", async () => {
   expect(stranger).not.toContain(port.token);
 });
 
-test("protocols: curl over HTTP/2 without TLS", async () => {
+test("protocols: curl over HTTP/2 without TLS", { tags: "curl" }, async () => {
   const response = await curl("--http2-prior-knowledge", "-i", `${port.url}/healthz`);
   expect(response).toMatch(/^HTTP\/2 200[\s\S]*\{"status":"ok"\}/);
 });

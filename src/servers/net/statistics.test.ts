@@ -1,9 +1,11 @@
 // Goal: every error reply is counted, whether the server, the engine, the state machine or a full
 // disk caused it. Every counter exists from the start.
 // Method: a real node behind a server without sockets.
+
 import { expect, test } from "vitest";
-import { openTestNode, until } from "../../node/testing/harness.ts";
+import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { until } from "../../platform/testing/wait.ts";
 import { commands } from "../../state/commands/table.ts";
 import { families, metricsPage } from "../admin/metrics/page.ts";
 import { commandMetrics } from "../redis/server/command-metrics.ts";

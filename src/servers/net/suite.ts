@@ -4,19 +4,13 @@
  * leave no resources behind.
  * @module
  */
+
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import type { Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { pause, until } from "../../platform/testing/wait.ts";
 import { encode, exchange, type Options, Rig, read } from "./testing/rig.ts";
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-
-/** Waits until `holds` is true, for at most a few seconds. */
-async function until(holds: () => boolean): Promise<void> {
-  for (let n = 0; n < 500 && !holds(); n++) await sleep(10);
-  expect(holds()).toBe(true);
-}
 
 /** Resets the connection. A Unix socket has no reset, so it is closed. */
 function reset(socket: Socket): void {
@@ -142,7 +136,7 @@ function bounds(name: string, rig: Rig): void {
     const other = await rig.open();
     for (let i = 0; i < 20; i++) {
       await exchange(other, "PING\r\n", "+PONG\r\n");
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await pause(10);
     }
     expect(process.memoryUsage().rss - before).toBeLessThan(200 << 20);
     const header = `$65536\r\n`.length;
@@ -163,7 +157,7 @@ function bounds(name: string, rig: Rig): void {
     const late = await rig.open();
     expect((await read(late, 1000)).toString()).toBe("-ERR max number of clients reached\r\n");
     many[0]?.destroy();
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await until(() => rig.clients < 300);
     await exchange(await rig.open(), "PING\r\n", "+PONG\r\n");
   });
 
@@ -180,11 +174,10 @@ function bounds(name: string, rig: Rig): void {
     const floods = Array.from({ length: 10 }, flood);
     let ticks = 0;
     const timer = setInterval(() => ticks++, 5);
-    await sleep(400);
+    await until(() => ticks > 5);
     clearInterval(timer);
     flooding = false;
     await Promise.all(floods);
-    expect(ticks).toBeGreaterThan(5);
   });
 
   test(`${name}: a paused subscriber receives all messages in order`, async () => {
@@ -218,7 +211,7 @@ function bounds(name: string, rig: Rig): void {
     await exchange(socket, encode("SET", "large", value), "+OK\r\n");
     socket.pause();
     socket.write(Buffer.concat([encode("GET", "large"), encode("GET", "large"), encode("PING")]));
-    await sleep(50);
+    await pause(50);
     socket.write(encode("ECHO", "last"));
     const one = `$${value.length}\r\n${value.toString("latin1")}\r\n`;
     const reply = `${one}${one}+PONG\r\n$4\r\nlast\r\n`;
@@ -276,7 +269,7 @@ function ends(name: string, rig: Rig): void {
     await exchange(socket, encode("SET", "big", Buffer.alloc(1 << 20, 1)), "+OK\r\n");
     socket.pause();
     socket.write(Buffer.concat(Array(50).fill(encode("GET", "big"))));
-    await sleep(100);
+    await pause(100);
     reset(socket);
     await until(() => rig.clients === 0);
     await exchange(await rig.open(), "PING\r\n", "+PONG\r\n");
@@ -287,7 +280,7 @@ function ends(name: string, rig: Rig): void {
     await exchange(slow, encode("SET", "big", Buffer.alloc(1 << 20, 1)), "+OK\r\n");
     slow.pause();
     slow.write(Buffer.concat(Array(20).fill(encode("GET", "big"))));
-    await sleep(50);
+    await pause(50);
     const closed = once(idle, "close");
     idle.resume();
     await rig.listening.close();

@@ -1,8 +1,9 @@
 // Goal: plain connections behave the same with the addon's sockets and with Node's.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { nativeSockets } from "../../platform/net/sockets.ts";
 import { suite } from "./suite.ts";
 
@@ -11,10 +12,9 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 suite("node", { nodeSockets: true });
 suite("node, unix", { nodeSockets: true, unixSocket: join(folder, "node") });
-// Without the addon these run Node's sockets again.
-suite("native", {});
-suite("native, unix", { unixSocket: join(folder, "native") });
+describe("with the addon", { tags: "addon" }, () => {
+  suite("native", {});
+  suite("native, unix", { unixSocket: join(folder, "native") });
 
-test("transport: the addon provides sockets unless it is disabled", () => {
-  expect(nativeSockets() !== null).toBe(process.env.STRONGROOM_NATIVE !== "off");
+  test("transport: the addon provides sockets", () => expect(nativeSockets()).not.toBeNull());
 });

@@ -2,12 +2,14 @@
  * Two nodes over real sockets.
  * @module
  */
+
 import { readFileSync } from "node:fs";
 import { type AddressInfo, connect as connectPlain, createServer, type Socket } from "node:net";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { afterEach, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import type { PeerCalls } from "../../replica/api/peer-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { aheadBytesMax } from "./calls.ts";
@@ -77,7 +79,7 @@ test("a snapshot is sent only as fast as the receiver reads", async () => {
   await node("b", 22211, key, counting);
   let received = 0;
   for await (const chunk of a.to(member("b", 22211)).snapshot(100 as LogIndex)) {
-    if (received === 0) await new Promise((resolve) => setTimeout(resolve, 100));
+    if (received === 0) await pause(100);
     expect(chunk.equals(Buffer.alloc(100_000, received++))).toBe(true);
     expect((made - received) * 100_000).toBeLessThan(aheadBytesMax + 2 * windowBytes);
   }
@@ -87,7 +89,7 @@ test("a snapshot is sent only as fast as the receiver reads", async () => {
 test("a connection whose handshake ends after the close does not delay the close", async () => {
   const b = await node("b", 22211);
   const socket = connectPlain({ host, port: 22211 });
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await pause(100);
   const closed = b.close();
   const secure = connectTls({ ...new PeerTls(key).client, socket });
   secure.on("error", () => {});

@@ -2,8 +2,10 @@
 // pages are resident, and leave no page behind.
 // Method: random calls on Maps and arrays, on a fully resident keyspace and on one that flushes and
 // evicts everything at random. Collections grow beyond their compact encodings and disappear.
+
 import { expect, test } from "vitest";
 import { Choices } from "../../../test/differential/random.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import type { Database } from "../keyspace/api.ts";
 import { flag, pageBit } from "../keyspace/resident/entries.ts";
 import { OracleKeyspace } from "./testing/oracle.ts";
@@ -81,7 +83,7 @@ function pagesOf(subject: ResidentSubject): number {
 }
 
 test.each(["hash", "set", "list", "zset"])("collections: a %s equals its model", (type) => {
-  for (let seed = 1; seed <= 3; seed++) {
+  for (let seed = 1; seed <= sized(1, 3); seed++) {
     const choices = new Choices(seed);
     const oracle = new OracleKeyspace();
     const subjects = [new ResidentSubject(), new ResidentSubject()];

@@ -1,6 +1,8 @@
 // Goal: no number of arguments makes a command fail in a way that would halt a node. Every request
 // gets a reply or an error of Redis.
+
 import { expect, test } from "vitest";
+import { sized } from "../../platform/testing/sized.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "./args.ts";
 import type { CommandSpec } from "./command.ts";
@@ -9,7 +11,7 @@ import { commands } from "./table.ts";
 import { ResidentSubject } from "./testing/resident.ts";
 
 /** More than JavaScript can pass to a function. A request may have three times as many. */
-const most = 300_000;
+const most = sized(140_000, 300_000);
 
 /** Initial arguments of commands whose first arguments are not keys, and the repeated ones. */
 const beginnings: Record<string, { first: string[]; repeated: string[] }> = {

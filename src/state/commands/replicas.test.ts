@@ -2,10 +2,12 @@
 // time passes and keys expire.
 // Method: random commands and clock steps on three keyspaces: plain Maps, a fully resident one, and
 // one that flushes, evicts and reloads at random.
+
 import { expect, test } from "vitest";
 import { sameReply } from "../../../test/differential/compare.ts";
 import { randomCommand } from "../../../test/differential/generator.ts";
 import { Choices } from "../../../test/differential/random.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import type { Keyspace } from "../keyspace/api.ts";
 import { Args } from "./args.ts";
@@ -51,27 +53,30 @@ function stamps(keyspace: Keyspace): string[] {
   return keyspace.directory.scan(0, 0n, 10_000).keys.map((key) => JSON.stringify(db.modified(key)));
 }
 
-test.each([1, 2, 3])("commands: replicas agree whatever is resident, seed %i", (seed) => {
-  const choices = new Choices(seed);
-  const oracle = new OracleKeyspace();
-  const resident = new ResidentSubject(oracle.nowMs);
-  const moving = new ResidentSubject(oracle.nowMs);
-  for (let n = 0; n < commandCount; n++) {
-    const args = randomCommand(choices);
-    oracle.nowMs += choices.of(pauses);
-    resident.nextEntry();
-    moving.nextEntry();
-    if (choices.once(3)) moving.unload();
-    resident.keyspace.nowMs = oracle.nowMs;
-    moving.keyspace.nowMs = oracle.nowMs;
-    const expected = answer(oracle, args);
-    for (const { keyspace } of [resident, moving]) {
-      const actual = answer(keyspace, args);
-      const text = `${n}: ${args.join(" ")}: ${expected} ${actual}`;
-      expect(sameReply(args, expected, actual), text).toBe(true);
+test.each(sized([1], [1, 2, 3]))(
+  "commands: replicas agree whatever is resident, seed %i",
+  (seed) => {
+    const choices = new Choices(seed);
+    const oracle = new OracleKeyspace();
+    const resident = new ResidentSubject(oracle.nowMs);
+    const moving = new ResidentSubject(oracle.nowMs);
+    for (let n = 0; n < commandCount; n++) {
+      const args = randomCommand(choices);
+      oracle.nowMs += choices.of(pauses);
+      resident.nextEntry();
+      moving.nextEntry();
+      if (choices.once(3)) moving.unload();
+      resident.keyspace.nowMs = oracle.nowMs;
+      moving.keyspace.nowMs = oracle.nowMs;
+      const expected = answer(oracle, args);
+      for (const { keyspace } of [resident, moving]) {
+        const actual = answer(keyspace, args);
+        const text = `${n}: ${args.join(" ")}: ${expected} ${actual}`;
+        expect(sameReply(args, expected, actual), text).toBe(true);
+      }
     }
-  }
-  expect(contents(resident.keyspace, "sorted")).toEqual(contents(oracle, "sorted"));
-  expect(contents(moving.keyspace, "ordered")).toEqual(contents(resident.keyspace, "ordered"));
-  expect(stamps(moving.keyspace)).toEqual(stamps(resident.keyspace));
-});
+    expect(contents(resident.keyspace, "sorted")).toEqual(contents(oracle, "sorted"));
+    expect(contents(moving.keyspace, "ordered")).toEqual(contents(resident.keyspace, "ordered"));
+    expect(stamps(moving.keyspace)).toEqual(stamps(resident.keyspace));
+  },
+);

@@ -131,7 +131,7 @@ test("databases: random changes with random residency equal plain Maps", () => {
   );
   expect(early).toBeGreaterThan(10);
   expect(loads).toBeGreaterThan(500);
-}, 60_000);
+});
 
 test("residency: eviction stops early while every entry is pinned", () => {
   const model = new Model();

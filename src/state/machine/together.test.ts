@@ -2,10 +2,12 @@
 // replies, records, dirty entries and table contents.
 // Method: two machines run the same random batches, evictions and flushes. One of them uses the
 // addon.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Command } from "../../formats/codec/testing/batches.ts";
 import { nativeEntries } from "../../platform/native/entries.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import { flag } from "../keyspace/resident/entries.ts";
 import type { ResidentSet } from "../keyspace/resident/resident.ts";
 import { command, Rig } from "./testing/rig.ts";
@@ -94,27 +96,28 @@ function expectSame(one: Rig, other: Rig): void {
   expect(contents(b)).toEqual(contents(a));
 }
 
-if (nativeEntries !== null)
-  test("bulk: batches applied in bulk leave the same tables as single commands", () => {
-    let grouped = 0;
-    let all = 0;
-    fc.assert(
-      fc.property(fc.array(entry, { minLength: 1, maxLength: 12, size: "max" }), (entries) => {
-        const steady = new Rig(1);
-        const quick = new Rig(1, nativeEntries);
-        for (const { commands: list, before } of entries) {
-          for (const step of before) for (const rig of [steady, quick]) storage(rig, step);
-          expect(quick.batch(10_000, ...list)).toEqual(steady.batch(10_000, ...list));
-          expectSame(steady, quick);
-          all += list.length;
-        }
-        expect(quick.hash()).toBe(steady.hash());
-        grouped += quick.sink.grouped;
-      }),
-      { numRuns: 60, endOnFailure: true },
-    );
-    expect(grouped).toBeGreaterThan(all / 4);
-  }, 120_000);
+test("bulk: batches applied in bulk leave the same tables as single commands", {
+  tags: "addon",
+}, () => {
+  let grouped = 0;
+  let all = 0;
+  fc.assert(
+    fc.property(fc.array(entry, { minLength: 1, maxLength: 12, size: "max" }), (entries) => {
+      const steady = new Rig(1);
+      const quick = new Rig(1, nativeEntries);
+      for (const { commands: list, before } of entries) {
+        for (const step of before) for (const rig of [steady, quick]) storage(rig, step);
+        expect(quick.batch(10_000, ...list)).toEqual(steady.batch(10_000, ...list));
+        expectSame(steady, quick);
+        all += list.length;
+      }
+      expect(quick.hash()).toBe(steady.hash());
+      grouped += quick.sink.grouped;
+    }),
+    { numRuns: sized(15, 200), endOnFailure: true },
+  );
+  expect(grouped).toBeGreaterThan(all / 4);
+});
 
 test("bulk: a truncated batch is refused, in bulk or not", () => {
   for (const native of [null, nativeEntries]) {

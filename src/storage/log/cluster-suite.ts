@@ -3,8 +3,10 @@
  * applies entries to a list, follows until it leads, and follows again when it is deposed.
  * @module
  */
+
 import { beforeEach, describe, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import type { ClusterLog } from "./cluster-log.ts";
 import { numbered } from "./suite.ts";
 
@@ -17,15 +19,6 @@ export interface ClusterHarness {
   isolate(log: ClusterLog): Promise<void>;
   /** Provides a new, empty log. */
   reset(): Promise<void>;
-}
-
-const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
-
-/** Waits until `holds` is true. The limit allows for a busy machine. */
-async function until(holds: () => boolean, seconds = 20): Promise<void> {
-  const endMs = performance.now() + seconds * 1000;
-  while (!holds() && performance.now() < endMs) await pause(3);
-  expect(holds()).toBe(true);
 }
 
 /** A node whose state is the list of its entries. */

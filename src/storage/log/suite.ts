@@ -103,9 +103,11 @@ export function logSuite(name: string, harness: LogHarness, has: LogCapabilities
 
     test("entries in allocated memory are kept like others, whatever the order", async () => {
       const log = await harness.open();
-      if (log.allocate === undefined) return;
+
       const done: Promise<Outcome>[] = [];
-      const buffers = Array.from({ length: 20 }, (_, n) => log.allocate!(100 + n * 5000));
+      const buffers = Array.from({ length: 20 }, (_, n) =>
+        (log.allocate?.bind(log) ?? Buffer.alloc)(100 + n * 5000),
+      );
       buffers.forEach((buffer, n) => {
         buffer.fill(n + 1);
       });

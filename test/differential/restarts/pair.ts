@@ -5,7 +5,7 @@
  * expired.
  * @module
  */
-import { pause } from "../../support/server.ts";
+import { pause } from "../../../src/platform/testing/wait.ts";
 import { BulkClient } from "../bulk.ts";
 import { sameReply } from "../compare.ts";
 import { clearing } from "../redis.ts";

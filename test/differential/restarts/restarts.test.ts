@@ -4,8 +4,11 @@
 // differs, print the shortest script that shows it, for src/state/commands/testdata, or for
 // `scripts.txt` here if it needs a restart, an eviction or a transaction. STRONGROOM_TEST_MINUTES
 // sets the time.
+// @module-tag redis
+
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { sized } from "../../../src/platform/testing/sized.ts";
 import { readScripts } from "../../../src/state/commands/testing/script.ts";
 import { Choices, seeds } from "../random.ts";
 import { type Running, startRedis } from "../redis.ts";
@@ -15,7 +18,7 @@ import { NodeSubject } from "./node.ts";
 import { Pair } from "./pair.ts";
 import { randomSteps } from "./steps.ts";
 
-const minutes = Number(process.env.STRONGROOM_TEST_MINUTES ?? 0.25);
+const minutes = Number(process.env.STRONGROOM_TEST_MINUTES ?? sized(0.05, 5));
 const stepsOfRound = 5000;
 
 let redis: Running;

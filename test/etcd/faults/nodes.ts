@@ -2,13 +2,15 @@
  * The processes of the fault test, and the faults.
  * @module
  */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { pause } from "../../../src/platform/testing/wait.ts";
 import type { EtcdCluster } from "../../support/etcd.ts";
 import { newRoot } from "../../support/etcd-log.ts";
-import { pause, temporaryFolder } from "../../support/server.ts";
+import { temporaryFolder } from "../../support/server.ts";
 import { type NodeCalls, type Report, Talk, type TestCalls } from "./messages.ts";
 
 const program = fileURLToPath(new URL("node.ts", import.meta.url));

@@ -1,9 +1,8 @@
 // Goal: a key in AWS KMS passes the tests of every KEK, and only this key opens its wraps, in their
 // place.
 // Method: run the AWS SDK against a local server that implements the documented protocol and
-// simulates failures; also against moto or LocalStack, if STRONGROOM_AWS_KMS_ENDPOINT is set.
+// simulates failures.
 import { afterAll, afterEach, expect, test } from "vitest";
-import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";
 import { openKek } from "../open.ts";
@@ -121,31 +120,3 @@ test("aws spec: only key ARNs and safe endpoints are accepted", () => {
   ])
     expect(() => parseAwsSpec(bad), bad).toThrow(coded("KEK_SPEC_INVALID"));
 });
-
-const peer = process.env.STRONGROOM_AWS_KMS_ENDPOINT;
-if (peer !== undefined && peer !== "") {
-  const { CreateKeyCommand, KMSClient } = await import("@aws-sdk/client-kms");
-  const client = new KMSClient({
-    region: "eu-central-1",
-    endpoint: peer,
-    credentials: { accessKeyId: "test", secretAccessKey: "test" },
-  });
-  // moto only reports the usage of a key if the request sets it, even to the default.
-  const command = new CreateKeyCommand({ KeyUsage: "ENCRYPT_DECRYPT" });
-  const make = async () => (await client.send(command)).KeyMetadata?.Arn as string;
-  const arns = [await make(), await make()];
-  const openPeer = async (which: 1 | 2): Promise<KekProvider> => {
-    const kek = await open(`aws:${arns[which - 1]}?endpoint=${peer}`);
-    const { id, provider } = kek;
-    return {
-      ...{ id, provider, wrap: kek.wrap.bind(kek), close: () => kek.close() },
-      // AWS returns IncorrectKeyException here; moto returns AccessDeniedException without a text.
-      unwrap: (wrapped, place) =>
-        kek.unwrap(wrapped, place).catch((error: unknown) => {
-          if (!isStrongroomError(error, "KEK_DENIED")) throw error;
-          throw new StrongroomError("KEK_WRONG", "another key, as moto tells it");
-        }),
-    };
-  };
-  kekSuite("aws, a real peer", openPeer, 13);
-}

@@ -2,11 +2,12 @@
 // place and no forged signature opens a wrap. Old wraps can be opened after a rotation.
 // Method: run the Azure SDK over TLS against a local server that implements the documented REST API
 // and simulates failures; compare the layout with golden bytes.
+// @module-tag openssl
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";
 import { openKek } from "../open.ts";
@@ -16,7 +17,7 @@ import { kekSuite } from "../suite.ts";
 import { azureFailure } from "./errors.ts";
 import { decodeWrap, encodeWrap, signedDigest } from "./layout.ts";
 import { parseAzureSpec } from "./spec.ts";
-import { AzureKeyServer, makeTls, principal } from "./testing/server.ts";
+import { AzureKeyServer, makeTls, principal, type TlsFiles } from "./testing/server.ts";
 
 // Loading the SDK takes longer than the time limits of these tests.
 await import("@azure/keyvault-keys");
@@ -25,7 +26,10 @@ await import("@azure/identity");
 const servers: AzureKeyServer[] = [];
 const keks: KekProvider[] = [];
 const folder = mkdtempSync(join(tmpdir(), "strongroom-azure-"));
-const tls = makeTls(folder);
+let tls: TlsFiles;
+beforeAll(() => {
+  tls = makeTls(folder);
+});
 afterEach(() => {
   for (const kek of keks.splice(0)) kek.close();
 });

@@ -1,11 +1,13 @@
 // Goal: a key in a PKCS #11 token passes the tests of every KEK. The node waits for an unavailable
 // token, and does not use a rejected PIN again.
 // Method: use a real SoftHSM token, and a driver that simulates the return codes of failures.
+// @module-tag addon
+// @module-tag softhsm
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import {
   loadPkcs11,
   type Pkcs11Answer,
@@ -60,7 +62,7 @@ function prepare(): void {
   makeKey("strongroom", "twice", "05");
   writeFileSync(join(folder, "pin"), `${pin}\n`, { mode: 0o600 });
 }
-prepare();
+beforeAll(prepare);
 
 const query = `module-path=${module}&pin-source=file:${join(folder, "pin")}`;
 const specOf = (key: string, token = "strongroom") => `pkcs11:token=${token};${key}?${query}`;
@@ -77,59 +79,57 @@ const coded = (code: string) => expect.objectContaining({ code });
 const dek = () => Buffer.from(Array.from({ length: 32 }, (_, i) => 255 - i));
 const binding = Buffer.from("00112233445566778899aabbccddeeff0100000003", "hex");
 
-// Without the addon, tokens are not supported; a separate test below checks that error.
-const driver = loadPkcs11();
+const driver = loadPkcs11()!;
 const limits = { ...quickLimits, attemptMsMax: 4000, callMsMax: 8000 };
-if (driver !== null) {
-  test("kek pkcs11: a token that is connected later is found", async () => {
-    const late = await open(specOf("object=kek", "late"), { limits });
-    await expect(late.wrap(dek(), binding)).rejects.toThrow(/token/);
-    initToken("late");
-    makeKey("late", "kek", "01");
-    const wrapped = await late.wrap(dek(), binding);
-    expect((await late.unwrap(wrapped, binding)).equals(dek())).toBe(true);
-  });
 
-  kekSuite("pkcs11", (which) => open(kekSpec(which), { limits }), 7);
+test("kek pkcs11: a token that is connected later is found", async () => {
+  const late = await open(specOf("object=kek", "late"), { limits });
+  await expect(late.wrap(dek(), binding)).rejects.toThrow(/token/);
+  initToken("late");
+  makeKey("late", "kek", "01");
+  const wrapped = await late.wrap(dek(), binding);
+  expect((await late.unwrap(wrapped, binding)).equals(dek())).toBe(true);
+});
 
-  remoteKekSuite("pkcs11", async (): Promise<RemoteHarness> => {
-    const answer = (step: Pkcs11Answer["step"], code: number): Pkcs11Answer => ({
-      ...{ step, code, output: Buffer.alloc(0) },
-    });
-    const faults: Partial<Record<Fault, Pkcs11Answer>> = {
-      down: answer("token-absent", 0),
-      broken: answer("session", 0x30),
-      denied: answer("login", 0xa4),
-      missing: answer("key-absent", 0),
-    };
-    let fault: { kind: Fault; left: number } | null = null;
-    let calls = 0;
-    const failing: Pkcs11Driver = (request) => {
-      calls++;
-      const met = fault !== null && fault.left-- > 0 ? fault.kind : null;
-      if (met === "hang") return new Promise(() => {});
-      const failed = met === null ? undefined : faults[met];
-      return failed === undefined ? driver(request) : Promise.resolve(failed);
-    };
-    return {
-      faults: ["down", "broken", "missing"],
-      open: (which, given) => open(kekSpec(which), { limits: given, pkcs11: () => failing }),
-      fail: async (kind, count) => {
-        fault = { kind, left: count };
-      },
-      calm: async () => {
-        fault = null;
-      },
-      calls: () => calls,
-      secrets: [pin],
-    };
+kekSuite("pkcs11", (which) => open(kekSpec(which), { limits }), 7);
+
+remoteKekSuite("pkcs11", async (): Promise<RemoteHarness> => {
+  const answer = (step: Pkcs11Answer["step"], code: number): Pkcs11Answer => ({
+    ...{ step, code, output: Buffer.alloc(0) },
   });
-}
+  const faults: Partial<Record<Fault, Pkcs11Answer>> = {
+    down: answer("token-absent", 0),
+    broken: answer("session", 0x30),
+    denied: answer("login", 0xa4),
+    missing: answer("key-absent", 0),
+  };
+  let fault: { kind: Fault; left: number } | null = null;
+  let calls = 0;
+  const failing: Pkcs11Driver = (request) => {
+    calls++;
+    const met = fault !== null && fault.left-- > 0 ? fault.kind : null;
+    if (met === "hang") return new Promise(() => {});
+    const failed = met === null ? undefined : faults[met];
+    return failed === undefined ? driver(request) : Promise.resolve(failed);
+  };
+  return {
+    faults: ["down", "broken", "missing"],
+    open: (which, given) => open(kekSpec(which), { limits: given, pkcs11: () => failing }),
+    fail: async (kind, count) => {
+      fault = { kind, left: count };
+    },
+    calm: async () => {
+      fault = null;
+    },
+    calls: () => calls,
+    secrets: [pin],
+  };
+});
 
 test("pkcs11: golden wrap layout; the id contains only the token and the key", async () => {
   const kek = await open(kekSpec(1), { limits });
   expect(kek.id).toBe("pkcs11:token=strongroom;object=kek%201");
-  if (driver === null) return;
+
   const wrapped = await kek.wrap(dek(), binding);
   expect([wrapped.length, wrapped[0]]).toEqual([61, 1]);
 });
@@ -142,7 +142,6 @@ test("pkcs11: without the addon, the error says what to install", async () => {
 });
 
 test("pkcs11: missing, ambiguous and unsuitable keys have their own codes", async () => {
-  if (driver === null) return;
   const wrap = async (spec: string): Promise<Buffer> =>
     (await open(spec, { limits })).wrap(dek(), binding);
   const cases: readonly (readonly [string, string])[] = [
@@ -160,7 +159,6 @@ test("pkcs11: missing, ambiguous and unsuitable keys have their own codes", asyn
 });
 
 test("pkcs11: a rejected PIN is not used again until it changes", async () => {
-  if (driver === null) return;
   const path = join(folder, "wrong-pin");
   writeFileSync(path, "0000", { mode: 0o600 });
   let calls = 0;
@@ -178,7 +176,6 @@ test("pkcs11: a rejected PIN is not used again until it changes", async () => {
 });
 
 test("pkcs11: the PIN comes from a private file, or a variable that is then removed", async () => {
-  if (driver === null) return;
   const environment = { STRONGROOM_PKCS11_PIN: pin, OTHER: "stays" };
   const spec = `pkcs11:token=strongroom;id=%01?module-path=${module}`;
   const kek = await open(spec, { limits, environment });
@@ -191,7 +188,6 @@ test("pkcs11: the PIN comes from a private file, or a variable that is then remo
 });
 
 test("pkcs11: concurrent calls use separate sessions", async () => {
-  if (driver === null) return;
   const [one, two] = [await open(kekSpec(1), { limits }), await open(kekSpec(2), { limits })];
   const asked = Array.from({ length: 3 }, async (_, at) => {
     const kek = at % 2 === 0 ? one : two;
@@ -201,7 +197,6 @@ test("pkcs11: concurrent calls use separate sessions", async () => {
 });
 
 test("pkcs11: each call opens its own session, so lost ones do not matter", async () => {
-  if (driver === null) return;
   const codes = [0xb0, 0xb3, 0x101, 0x32, 0x190];
   const losing: Pkcs11Driver = (request) => {
     const code = codes.shift();
@@ -216,7 +211,6 @@ test("pkcs11: each call opens its own session, so lost ones do not matter", asyn
 });
 
 test("pkcs11: a device failure is not reported as a wrong wrap", async () => {
-  if (driver === null) return;
   const kek = await open(kekSpec(1), { limits });
   const wrapped = await kek.wrap(dek(), binding);
   const broken: Pkcs11Driver = async ({ operation }) =>

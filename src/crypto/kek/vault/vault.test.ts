@@ -278,7 +278,9 @@ test("vault: redirects of a standby are followed, but not from https to http", a
   expect(active.requests).toEqual([]);
 });
 
-test("vault over TLS: only the configured CA is trusted, also after a redirect", async () => {
+test("vault over TLS: only the configured CA is trusted, also after a redirect", {
+  tags: "openssl",
+}, async () => {
   const [keyFile, ca] = [join(folder, "tls.key"), join(folder, "tls.pem")];
   const subject = ["-subj", "/CN=vault", "-addext", "subjectAltName=IP:127.0.0.1"];
   execFileSync(

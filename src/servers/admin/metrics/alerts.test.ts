@@ -116,14 +116,13 @@ test("alerts: each rule has a test", () => {
   expect(tested.sort()).toEqual(named.map(([, name]) => name).sort());
 });
 
-if (spawnSync(promtool, ["--version"]).status === 0)
-  test("alerts: each rule fires for its problem, and only for that", () => {
-    const folder = mkdtempSync(join(tmpdir(), "strongroom-alerts-"));
-    const file = join(folder, "tests.json");
-    const missing: Case = ["Missing", 3, {}];
-    const tests = [...cases, missing].map(testOf);
-    writeFileSync(file, JSON.stringify({ rule_files: [rules], evaluation_interval: "1m", tests }));
-    const { status, stdout, stderr } = spawnSync(promtool, ["test", "rules", file]);
-    rmSync(folder, { recursive: true });
-    expect([status, `${stdout}${stderr}`]).toEqual([0, expect.stringContaining("SUCCESS")]);
-  });
+test("alerts: each rule fires for its problem, and only for that", { tags: "promtool" }, () => {
+  const folder = mkdtempSync(join(tmpdir(), "strongroom-alerts-"));
+  const file = join(folder, "tests.json");
+  const missing: Case = ["Missing", 3, {}];
+  const tests = [...cases, missing].map(testOf);
+  writeFileSync(file, JSON.stringify({ rule_files: [rules], evaluation_interval: "1m", tests }));
+  const { status, stdout, stderr } = spawnSync(promtool, ["test", "rules", file]);
+  rmSync(folder, { recursive: true });
+  expect([status, `${stdout}${stderr}`]).toEqual([0, expect.stringContaining("SUCCESS")]);
+});

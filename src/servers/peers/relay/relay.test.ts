@@ -1,7 +1,9 @@
 // Goal: a client notices no difference between a leader and a node that relays its commands. After
 // a change of the leader it gets no wrong reply, and no write is sent twice.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { sized } from "../../../platform/testing/sized.ts";
 import type { KeyChangeSink } from "../../redis/engine-api.ts";
 import { FakeServer } from "../../redis/testing/fake.ts";
 import { RelayPair } from "../testing/relay-pair.ts";
@@ -58,7 +60,7 @@ test("relay: a pipeline gets the same replies as at the leader", async () => {
         expect(client.transport.sent()).toBe(expected);
       },
     ),
-    { numRuns: 200 },
+    { numRuns: sized(60, 200) },
   );
 });
 

@@ -1,8 +1,10 @@
 // Goal: replies keep the order of the requests, and each read sees the state right after the write
 // before it, whatever is pending. A client that does not read, or sends too much, uses bounded
 // memory.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { sized } from "../../../platform/testing/sized.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { FakeServer } from "../testing/fake.ts";
 import { outputBytesHigh } from "./connection.ts";
@@ -59,7 +61,7 @@ test("connection: a pipeline gets the same replies as single commands", () => {
       }
       expect(piped.transport.sent() + piped.call(...lines.slice(at))).toBe(expected);
     }),
-    { numRuns: 400 },
+    { numRuns: sized(150, 400) },
   );
 });
 

@@ -1,7 +1,8 @@
 // Goal: a bulk operation leaves the same state as single operations, and accesses no memory outside
 // the given buffers.
+
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { nativeEntries } from "../../../platform/native/entries.ts";
 import { BulkEntries, cachePrefetchKeysMax } from "./bulk-entries.ts";
 import { EntryTable } from "./entries.ts";
@@ -69,8 +70,8 @@ test("many: the addon and JavaScript compute equal hashes for every key length",
   }
 });
 
-if (nativeEntries !== null) {
-  const native = nativeEntries;
+describe("with the addon", { tags: "addon" }, () => {
+  const native = nativeEntries!;
   const slotsOfLines = 64;
   /** The tables of an empty set, with room for `slotsOfLines` entries. */
   const tablesFor = (lines: Int32Array): Int32Array[] => {
@@ -173,4 +174,4 @@ if (nativeEntries !== null) {
       { numRuns: 300 },
     );
   });
-}
+});

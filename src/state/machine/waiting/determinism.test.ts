@@ -2,11 +2,13 @@
 // flushes or restarts.
 // Method: a steady and a restless machine apply the same random entries. A third one restarts from
 // the last finished flush and applies the rest. All replies must be equal.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteWriter } from "../../../base/bytes.ts";
 import { endWaitCode } from "../../../formats/codec/batch.ts";
 import type { BatchItem, Command } from "../../../formats/codec/testing/batches.ts";
+import { sized } from "../../../platform/testing/sized.ts";
 import { Restless, storageSteps } from "../testing/restless.ts";
 import { command, Rig } from "../testing/rig.ts";
 
@@ -105,8 +107,8 @@ test("waiting: eviction, flushes and restarts do not change who is served", () =
       left += again.machine.waiting.queue.size;
       expect(again.machine.waiting.queue.size).toBe(steady.machine.waiting.queue.size);
     }),
-    { numRuns: 200, endOnFailure: true },
+    { numRuns: sized(80, 200), endOnFailure: true },
   );
   expect(served).toBeGreaterThan(100);
   expect(left).toBeGreaterThan(100);
-}, 120_000);
+});

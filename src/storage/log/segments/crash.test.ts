@@ -4,13 +4,14 @@
 // a disk that stops after the n-th operation, for every n, with every outcome for unsynced data.
 // Then repeat this with a second crash during recovery. In another test each sync fails in turn,
 // the next process continues, and then the power fails.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";
 import { isStrongroomError } from "../../../base/errors.ts";
 import { systemScheduler as scheduler } from "../../../platform/process/scheduler.ts";
-import { crashStride } from "../../../platform/testing/crash-stride.ts";
 import { type CrashVariant, MemoryDisk } from "../../../platform/testing/memory-disk.ts";
+import { sized } from "../../../platform/testing/sized.ts";
 import { appendOne, numbered } from "../suite.ts";
 import { entriesOf, stoppedClock } from "../testing/segments.ts";
 import { openSegmentLog, type SegmentLog } from "./open.ts";
@@ -104,7 +105,7 @@ async function check(disk: MemoryDisk, oracle: Oracle): Promise<void> {
 }
 
 /** Each kind of disk crashes at every fourth operation, so that together they cover all of them. */
-const stride = crashStride(8);
+const stride = sized(12, 1);
 const variants: CrashVariant[] = [{ kind: "dropped" }, { kind: "kept" }, { kind: "torn", seed: 1 }];
 
 for (const [first, direct, loop] of [
@@ -130,7 +131,7 @@ for (const [first, direct, loop] of [
         await check(found.fork({ kind: "dropped" }), known);
       }
     }
-  }, 120_000);
+  });
 }
 
 test("any failed sync, then a restart, then a power failure", async () => {
@@ -149,7 +150,7 @@ test("any failed sync, then a restart, then a power failure", async () => {
       await check(disk.fork(variant), { ...oracle, tried: [...oracle.tried] });
     if (!met) expect(nth).toBeGreaterThan(30);
   }
-}, 60_000);
+});
 
 test("repeated crashes at random points of recovery", async () => {
   const stops = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 2, maxLength: 6 });
@@ -173,5 +174,5 @@ test("repeated crashes at random points of recovery", async () => {
       await check(disk, oracle);
     },
   );
-  await fc.assert(property, { numRuns: 150 });
-}, 60_000);
+  await fc.assert(property, { numRuns: sized(40, 150) });
+});

@@ -192,4 +192,4 @@ test("random damage to any file: refused, or all entries are found", () => {
     },
   );
   fc.assert(property, { numRuns: 400 });
-}, 60_000);
+});

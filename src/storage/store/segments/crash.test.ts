@@ -5,8 +5,8 @@
 // second test each sync fails in turn, the next process continues, and then the power fails.
 
 import { expect, test } from "vitest";
-import { crashStride } from "../../../platform/testing/crash-stride.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
+import { sized } from "../../../platform/testing/sized.ts";
 import { fingerprint } from "../testing/faults.ts";
 import { TestKeys } from "../testing/keys.ts";
 import { Oracle, openTestStore, script } from "../testing/world.ts";
@@ -76,10 +76,10 @@ test("store: after a crash at any disk operation recovery equals the oracle", as
   const operations = await operationsOf();
   expect(operations).toBeGreaterThan(100);
   const problems: string[] = [];
-  for (let operation = 1; operation < operations; operation += crashStride(2))
+  for (let operation = 1; operation < operations; operation += sized(5, 1))
     problems.push(...(await crashAt(operation)));
   expect(problems.slice(0, 10)).toEqual([]);
-}, 120_000);
+});
 
 test("store: after any failed sync the next process loses no acknowledged commit", async () => {
   const problems: string[] = [];
@@ -107,4 +107,4 @@ test("store: after any failed sync the next process loses no acknowledged commit
   }
   expect(problems.slice(0, 10)).toEqual([]);
   expect(nth).toBeGreaterThan(50);
-}, 60_000);
+});

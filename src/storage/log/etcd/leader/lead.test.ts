@@ -1,9 +1,11 @@
 // Goal: a node that resigns never keeps the leadership, also if etcd does not answer at first.
 // Method: a channel that fails until the test repairs it.
+
 import { expect, test } from "vitest";
 import { Signal } from "../../../../base/signal.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { systemScheduler } from "../../../../platform/process/scheduler.ts";
+import { until } from "../../../../platform/testing/wait.ts";
 import type { EtcdTransaction } from "../client/requests.ts";
 import { GroupKeys } from "../format/keys.ts";
 import { LogTail } from "../group/tail.ts";
@@ -37,6 +39,6 @@ test("lead: a resignation is repeated until etcd has confirmed it", async () => 
   await leadership.resign(Promise.resolve());
   expect([leadership.leads, emptied]).toEqual([false, 0]);
   answers = true;
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await until(() => emptied > 0);
   expect(emptied).toBe(1);
 });

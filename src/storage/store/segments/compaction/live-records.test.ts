@@ -1,8 +1,9 @@
 // Goal: the native batch functions classify and relocate records exactly as the JavaScript code
 // does.
 // Method: random runs; one of their segments is compacted while the next run is indexed.
+
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { keyRecord, kindControl } from "../../../../formats/codec/record.ts";
 import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
 import { loadNative } from "../../../../platform/native/native.ts";
@@ -100,7 +101,7 @@ const sameKey: Step = {
 const native: Ways = { judge: nativeClassifyRecords, follow: nativeRelocateRecords };
 const single: Ways = { judge: null, follow: null };
 
-if (native.judge !== null) {
+describe("with the addon", { tags: "addon" }, () => {
   test("live records: the addon classifies and relocates like the JavaScript code", async () => {
     const steps = fc.array(stepOf(20), { minLength: 3, maxLength: 6 });
     const now = fc.constantFrom(0, 1, 1500, 2 ** 50);
@@ -158,7 +159,4 @@ if (native.judge !== null) {
     expect(() => judge([1, 0, 0])).toThrow(RangeError);
     expect(() => followed(new Uint32Array(3))).toThrow(RangeError);
   });
-} else
-  test("live records: without the addon only the JavaScript code is used", () => {
-    expect(native).toEqual(single);
-  });
+});

@@ -3,7 +3,7 @@
 // and without expiry, between marks and dropped keyspaces.
 
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { keyRecord } from "../../../../formats/codec/record.ts";
 import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
 import { loadNative } from "../../../../platform/native/native.ts";
@@ -43,7 +43,7 @@ async function play(steps: readonly Step[], native: typeof nativeIndexRecords) {
   return seen(storeState);
 }
 
-if (nativeIndexRecords !== null) {
+describe("with the addon", { tags: "addon" }, () => {
   test("index run: a native batch gives the same index as single records", async () => {
     const steps = fc.array(stepOf(keys.length), { minLength: 1, maxLength: 6 });
     await fc.assert(
@@ -126,7 +126,7 @@ if (nativeIndexRecords !== null) {
     indexRecords(words, wrong, generation, buffer, 1, rows, 1);
     expect(rows[3]).toBe(0);
   });
-}
+});
 
 test("index run: prefetching slots changes nothing and stops after the last key", () => {
   const { index } = new StoreState(false);

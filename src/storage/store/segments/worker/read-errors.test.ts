@@ -2,11 +2,13 @@
 // read. They never cause a wrong or silently missing value.
 // Method: after a clean shutdown, every kind of damage is applied to every kind of file, many
 // times.
+
 import { expect, test } from "vitest";
 import { isStrongroomError } from "../../../../base/errors.ts";
 import { physicalAt } from "../../../../formats/codec/record.ts";
 import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
+import { sized } from "../../../../platform/testing/sized.ts";
 import { commitAt, foresee, physicalOf, putText } from "../../suite.ts";
 import { damage, faultKinds, fingerprint, rewriteFile } from "../../testing/faults.ts";
 import { TestKeys } from "../../testing/keys.ts";
@@ -79,7 +81,7 @@ test.each(faultKinds)("store: %s is refused or reported, never accepted", async 
   const outcomes = new Map<string, number>();
   const problems: string[] = [];
   const dice = new Oracle();
-  for (let trial = 0; trial < 90; trial++) {
+  for (let trial = 0; trial < sized(30, 90); trial++) {
     const copy = disk.fork({ kind: "kept" });
     const done = damage(copy, kind, older, (bound) => dice.draw(bound));
     if (done === null) continue;

@@ -1,0 +1,53 @@
+/**
+ * Programs and permissions that tests need, as tags of vitest. If one is missing, vitest skips the
+ * tests with its tag, and scripts/tally.ts prints the reason.
+ * @module
+ */
+import { execSync } from "node:child_process";
+import { join } from "node:path";
+
+declare module "vitest" {
+  interface TaskMeta {
+    /** The reason why a test is skipped. */
+    needs?: string;
+  }
+}
+
+const root = join(import.meta.dirname, "../..");
+const unshare = process.getuid?.() === 0 ? "unshare" : "unshare --map-root-user";
+
+/** By tag: the need in words, and a shell command that succeeds if it is met. */
+const needs: Readonly<Record<string, readonly [text: string, check: string]>> = {
+  addon: [
+    "the native addon (a C compiler)",
+    'test -f native/build/strongroom.node -a "$STRONGROOM_NATIVE" != off',
+  ],
+  curl: ["curl", "command -v curl"],
+  etcd: ["etcd (scripts/etcd.sh)", "test -x .etcd/etcd"],
+  glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION"],
+  go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults"],
+  moto: ["moto (scripts/moto.sh)", "test -f .moto/installed"],
+  mounts: ["permission to mount in a namespace", `${unshare} --mount mount -t tmpfs tmpfs test`],
+  networks: [
+    "iproute2, /dev/net/tun and permission to create namespaces",
+    `${unshare} --mount --net --pid --fork --mount-proc ip link && test -w /dev/net/tun`,
+  ],
+  openssl: ["openssl", "command -v openssl"],
+  promtool: ["promtool (scripts/promtool.sh)", "test -x .promtool/promtool || command -v promtool"],
+  python: [
+    "python3 with cryptography and zstandard",
+    "python3 -c 'import cryptography, zstandard'",
+  ],
+  redis: ["redis-server and redis-cli", "command -v redis-server && command -v redis-cli"],
+  root: ["the user root", 'test "$(id -u)" = 0'],
+  softhsm: ["softhsm2 and opensc", "command -v softhsm2-util && command -v pkcs11-tool"],
+};
+
+export const tags = Object.entries(needs).map(([name, [text, check]]) => {
+  try {
+    execSync(check, { cwd: root, stdio: "ignore" });
+    return { name };
+  } catch {
+    return { name, skip: true, meta: { needs: text } };
+  }
+});
