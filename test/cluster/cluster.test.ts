@@ -74,9 +74,15 @@ test("cluster: ACL users are the same on every node, and every node enforces the
 
 test("cluster: no acknowledged write is lost or repeated when processes die", async () => {
   const appenders = cluster.nodes.map(({ port }) => new Appender(port));
-  await pause(1000);
+  const progress = (): Promise<void> => {
+    const before = appenders.map(({ acknowledged }) => acknowledged.length);
+    return until(() =>
+      appenders.every(({ acknowledged }, n) => acknowledged.length > before[n] + 20),
+    );
+  };
+  await progress();
   await cluster.kill(await cluster.leader());
-  await pause(3000);
+  await progress();
   const leader = await cluster.leader();
   const follower = cluster.nodes.find(({ name }) => name !== leader.name);
   expect(follower).toBeDefined();
@@ -87,7 +93,7 @@ test("cluster: no acknowledged write is lost or repeated when processes die", as
   }
   const member = cluster.named("etcd-2");
   if (member !== undefined) await cluster.kill(member);
-  await pause(3000);
+  await progress();
   for (const appender of appenders) await appender.stop();
   for (const { port } of cluster.nodes) {
     const client = new Redis({ port, maxRetriesPerRequest: null });

@@ -103,7 +103,7 @@ test("groups: one node changes the keys of all groups", async () => {
   await expect(keys("retire 999 --yes --group all")).rejects.toThrow(/GROUPS_FAILED.*group 0, 1/);
   await keys(`rewrite ${old[1]} --wait --group 1`);
   // The follower may finish its rewrite later than the leader.
-  await vi.waitFor(() => keys(`retire ${old[1]} --yes --group 1`), 30_000);
+  await vi.waitFor(() => keys(`retire ${old[1]} --yes --group 1`), 60_000);
   const states = (await keyrings()).map(
     (one, n) => one.keys.find(({ id }) => id === old[n])?.state,
   );
@@ -189,11 +189,15 @@ test("groups: no acknowledged write is lost when leaders and then all processes 
         );
   };
   const counting = count();
-  await pause(1000);
+  const progress = (): Promise<void> => {
+    const before = new Map(counts);
+    return until(() => [...before].every(([name, value]) => counts.get(name)! > value + 1));
+  };
+  await progress();
   for (const group of [/^node/, /^group-1/]) {
     const nodes = cluster.nodes.filter(({ name }) => group.test(name));
     await cluster.kill(await cluster.leader(nodes));
-    await pause(3000);
+    await progress();
   }
   over = true;
   await counting;

@@ -4,7 +4,7 @@
 // @module-tag redis
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { pause } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { Server } from "../support/server.ts";
 import { RawClient } from "./client.ts";
 import { randomCommand } from "./generator.ts";
@@ -45,6 +45,10 @@ class Observed {
     await client.call("CONFIG", "SET", "notify-keyspace-events", classes);
     await subscriber.call("PSUBSCRIBE", "*");
     return new Observed(client, subscriber);
+  }
+
+  async hasNoExpiries(): Promise<boolean> {
+    return !/expires=[1-9]/.test(String(await this.client.call("INFO", "keyspace")));
   }
 
   /** Sends the commands together. @returns the messages, in order. */
@@ -118,7 +122,7 @@ test.each(["KEA", "K$", "Eg$", "KEx", "Eh", "KA", "An", "AKn", "KExm", ""])(
         // Every server deletes the expired key here, or has deleted it before.
         await pause(20);
         const second = await observed.run(later);
-        await pause(500);
+        await until(() => observed.hasNoExpiries());
         const third = await observed.run([]);
         observed.close();
         return [...first, ...second, ...third];

@@ -25,8 +25,11 @@ afterAll(async () => {
   await ours?.close();
 });
 
-/** Everything that the server sends, and whether it closed the connection. */
-function exchange(port: number, bytes: Buffer): Promise<string> {
+/**
+ * Everything that the server sends, and whether it closed the connection.
+ * @param expected - With it, the wait for a server that has not sent this yet is much longer.
+ */
+function exchange(port: number, bytes: Buffer, expected?: string): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1");
     let received = "";
@@ -35,11 +38,16 @@ function exchange(port: number, bytes: Buffer): Promise<string> {
       socket.destroy();
       resolve(`${received}${how}`);
     };
-    let timer = setTimeout(() => end("<open>"), quietMs * 4);
+    const wait = (ms: number) => {
+      const isLate = expected !== undefined && mask(`${received}<open>`) !== mask(expected);
+      // Data that has arrived while this process did not run is read before setImmediate.
+      return setTimeout(() => setImmediate(() => end("<open>")), isLate ? 20_000 : ms);
+    };
+    let timer = wait(quietMs * 4);
     socket.on("data", (data) => {
       received += data.toString("latin1");
       clearTimeout(timer);
-      timer = setTimeout(() => end("<open>"), quietMs);
+      timer = wait(quietMs);
     });
     socket.on("error", () => end("<closed>"));
     socket.on("end", () => end("<closed>"));
@@ -56,7 +64,10 @@ function mask(text: string): string {
 async function compare(scripts: readonly (string | Buffer)[]): Promise<void> {
   const bytes = scripts.map((script) => Buffer.from(script as string));
   const pairs = await Promise.all(
-    bytes.map((script) => Promise.all([exchange(redis.port, script), exchange(ours.port, script)])),
+    bytes.map(async (script) => {
+      const expected = await exchange(redis.port, script);
+      return [expected, await exchange(ours.port, script, expected)];
+    }),
   );
   const differing = pairs.flatMap(([expected, found], i) =>
     mask(expected) === mask(found)

@@ -5,7 +5,7 @@
 
 import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { pause } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { Server } from "../support/server.ts";
 import { redisOfTests } from "./redis.ts";
 
@@ -62,15 +62,23 @@ class Talk {
   }
 
   /** Sends a line. @returns the data that all clients then receive, without ids. */
-  async say(name: string, line: string): Promise<string> {
+  async say(name: string, line: string, expected?: string): Promise<string> {
     Object.assign(this.received, { a: "", b: "", c: "" });
     const text = line.replace(/@(\w)/, (_all, other) => this.ids.get(other) as string);
     this.sockets.get(name)?.write(`${text}\r\n`);
-    const shown = (): string => JSON.stringify(this.received);
+    const shown = (): string =>
+      JSON.stringify(this.received).replace(/(id|redirect|-broken)\\r\\n:[1-9]\d*/g, "$1 ID");
+    if (expected !== undefined) await until(() => shown().length >= expected.length, shown);
+    if (line === "client id") await until(() => this.received[name] !== "");
     // Nothing arrives after some commands. Messages to others follow the reply at once.
-    for (let waited = 0; this.received[name] === "" && waited < 500; waited += 10) await pause(10);
+    for (
+      let waited = 0;
+      this.received[name] === "" && waited < (expected === undefined ? 500 : 0);
+      waited += 10
+    )
+      await pause(10);
     for (let last = ""; last !== shown(); await pause(25)) last = shown();
-    return shown().replace(/(id|redirect|-broken)\\r\\n:[1-9]\d*/g, "$1 ID");
+    return shown();
   }
 
   close(): void {
@@ -83,7 +91,8 @@ test("tracking: replies and messages are those of Redis", async () => {
   for (const talk of talks) await talk.open();
   for (const step of steps.split(/[;\n]/)) {
     const [name, line] = [step.slice(0, 1), step.slice(2)];
-    const [expected, found] = await Promise.all(talks.map((talk) => talk.say(name, line)));
+    const expected = await talks[0].say(name, line);
+    const found = await talks[1].say(name, line, expected);
     expect(found, step).toBe(expected);
   }
   for (const talk of talks) talk.close();

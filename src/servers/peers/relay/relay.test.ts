@@ -2,8 +2,9 @@
 // a change of the leader it gets no wrong reply, and no write is sent twice.
 
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";
+import { pause } from "../../../platform/testing/wait.ts";
 import type { KeyChangeSink } from "../../redis/engine-api.ts";
 import { FakeServer } from "../../redis/testing/fake.ts";
 import { RelayPair } from "../testing/relay-pair.ts";
@@ -205,19 +206,35 @@ test("relay: the replies of a client that does not read them wait at the leader"
   expect(relayed?.stats.outputBytes).toBeGreaterThan(20 * 1024 * 1024);
 });
 
+/** Stops the monotonic clock for this test. @returns a function that advances it. */
+function stopClock(): (pair: RelayPair, ms: number) => Promise<void> {
+  let nowMs = Math.ceil(performance.now());
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  return async (pair, ms) => {
+    await pair.settle();
+    nowMs += ms;
+    await pause(60);
+    await pair.settle();
+  };
+}
+
 /** The other node knows no leader, or takes a node for it that does not lead any more. */
 test.each([null, 0])("relay: without a leader only the first command waits (%s)", async (named) => {
   const pair = new RelayPair();
   pair.views[0].lead(null);
   pair.views[1].lead(named);
   const client = pair.follower.connect();
-  const begin = performance.now();
+  const passTime = stopClock();
   client.send("set a 1", "set a 2", "get a", "ping");
+  await passTime(pair, 4500);
+  expect(client.transport.sent()).toBe("");
+  // The clock stands still afterwards, so a second wait would never end.
+  await passTime(pair, 501);
   let sent = "";
   for (; !sent.includes("PONG"); sent += client.transport.sent()) await pair.settle();
   expect(sent.match(/^-CLUSTERDOWN/gm)).toHaveLength(3);
-  expect(performance.now() - begin).toBeGreaterThan(4500);
-  expect(performance.now() - begin).toBeLessThan(8000);
+
   expect(pair.leader.engine.pending).toEqual([]);
 });
 
@@ -225,7 +242,9 @@ test("relay: a transaction that began without a leader never runs in parts", asy
   const pair = new RelayPair();
   for (const view of pair.views) view.lead(null);
   const client = pair.follower.connect();
+  const passTime = stopClock();
   client.send("multi", "incr a");
+  await passTime(pair, 5001);
   let sent = "";
   for (; !sent.includes("CLUSTERDOWN"); sent += client.transport.sent()) await pair.settle();
   expect(sent).toMatch(/^\+OK\r\n-CLUSTERDOWN/);
