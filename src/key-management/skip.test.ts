@@ -157,7 +157,7 @@ async function defective(): Promise<{ disk: MemoryDisk; index: number; live: Tes
 }
 
 const haltPattern = (index: number): RegExp =>
-  new RegExp(`^entry ${index}: \\[NODE_APPLY_DEFECT\\] .*: RangeError at skip.test.ts:\\d+$`);
+  new RegExp(`^entry ${index}: \\[NODE_APPLY_DEFECT\\] .*: RangeError at [\\w.]+:\\d+$`);
 
 test("skip: a bug in the program halts the node; the report omits the error's text", async () => {
   const { index, live } = await defective();

@@ -68,12 +68,20 @@ async function open(
 const openOn = (server: AzureKeyServer, key = server.createKey()) =>
   open(server.specOf(key), credentials(server));
 
-const vault = await serve();
-const vaultKeys = [vault.createKey(), vault.createKey()] as const;
+let vault: AzureKeyServer;
+let vaultKeys: ReturnType<AzureKeyServer["createKey"]>[];
+beforeAll(async () => {
+  vault = await serve();
+  vaultKeys = [vault.createKey(), vault.createKey()];
+});
 kekSuite("azure key vault, RSA", (which) => openOn(vault, vaultKeys[which - 1]), 97);
 
-const hsm = await serve("managedhsm");
-const hsmKeys = [hsm.createKey("oct-HSM"), hsm.createKey("oct-HSM")] as const;
+let hsm: AzureKeyServer;
+let hsmKeys: ReturnType<AzureKeyServer["createKey"]>[];
+beforeAll(async () => {
+  hsm = await serve("managedhsm");
+  hsmKeys = [hsm.createKey("oct-HSM"), hsm.createKey("oct-HSM")];
+});
 kekSuite("azure managed HSM, AES", (which) => openOn(hsm, hsmKeys[which - 1]), 13);
 
 for (const [name, kty] of [

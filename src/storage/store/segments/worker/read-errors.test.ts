@@ -81,7 +81,7 @@ test.each(faultKinds)("store: %s is refused or reported, never accepted", async 
   const outcomes = new Map<string, number>();
   const problems: string[] = [];
   const dice = new Oracle();
-  for (let trial = 0; trial < sized(30, 90); trial++) {
+  for (let trial = 0; trial < (outcomes.size === 0 ? 500 : sized(30, 90)); trial++) {
     const copy = disk.fork({ kind: "kept" });
     const done = damage(copy, kind, older, (bound) => dice.draw(bound));
     if (done === null) continue;
