@@ -45,7 +45,7 @@ for (const file of readdirSync(folder)
   if (succeeded) continue;
   console.log(`failed: ${step}`);
   if (report !== undefined) explain(report);
-  if ((report?.numFailedTests ?? 0) === 0) tellOutput(join(folder, `${step}.log`));
+  if ((report?.numFailedTests ?? 0) === 0) printOutput(join(folder, `${step}.log`));
 }
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
@@ -68,18 +68,19 @@ function explain(report: Report): void {
   for (const { name, message, assertionResults } of report.testResults) {
     const file = relative(process.cwd(), name);
     const broken = assertionResults.filter(({ status }) => status === "failed");
-    if (broken.length === 0 && message !== "") tell(file, message);
-    for (const test of broken) tell(`${file} > ${test.fullName}`, test.failureMessages.join("\n"));
+    if (broken.length === 0 && message !== "") printFailure(file, message);
+    for (const test of broken)
+      printFailure(`${file} > ${test.fullName}`, test.failureMessages.join("\n"));
   }
 }
 
-function tell(what: string, message: string): void {
+function printFailure(what: string, message: string): void {
   console.log(`  ${what}`);
   for (const line of message.split("\n").slice(0, messageLines)) console.log(`    ${line}`);
 }
 
 /** Prints the errors outside of the tests or, if the output does not name any, its end. */
-function tellOutput(path: string): void {
+function printOutput(path: string): void {
   const lines = readFileSync(path, "utf8").split("\n");
   const at = lines.findIndex((line) => /Unhandled|Failed Suites|Startup Error/.test(line));
   const from = at < 0 ? Math.max(0, lines.length - outputLines) : at;

@@ -7,9 +7,18 @@ import { controlOpcodes } from "../formats/codec/control.ts";
 import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
 import { newestKek } from "./events.ts";
 import { detailMax, detailText, eventsMax, History } from "./history.ts";
-import { stateBytes, takeChangedRecords, toRecords } from "./records.ts";
+import { takeChangedRecords, toRecords } from "./records.ts";
 import { fromRecords } from "./restore.ts";
-import { add, Cluster, entryOf, key, outcomeText, sessionOf, wrapsOf } from "./testing/cluster.ts";
+import {
+  add,
+  Cluster,
+  entryOf,
+  key,
+  outcomeText,
+  sessionOf,
+  stateBytes,
+  wrapsOf,
+} from "./testing/cluster.ts";
 import { deps } from "./testing/world.ts";
 
 const request = (n: number): Buffer => {

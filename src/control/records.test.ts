@@ -2,9 +2,18 @@
 // changed or missing row is refused, never accepted in part.
 import { describe, expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
-import { type ControlRow, stateBytes, takeChangedRecords, toRecords } from "./records.ts";
+import { type ControlRow, takeChangedRecords, toRecords } from "./records.ts";
 import { fromRecords } from "./restore.ts";
-import { admit, Cluster, key, nodeA, nodeB, salt, sessionOf } from "./testing/cluster.ts";
+import {
+  admit,
+  Cluster,
+  key,
+  nodeA,
+  nodeB,
+  salt,
+  sessionOf,
+  stateBytes,
+} from "./testing/cluster.ts";
 import { deps } from "./testing/world.ts";
 
 const hex = (saltByte: number): string => salt(saltByte).toString("hex");

@@ -204,14 +204,6 @@ export function clearTouched(state: ControlState): void {
   state.history.touched.clear();
 }
 
-/** The state in canonical bytes, for hashes that replicas compare. */
-export function stateBytes(state: ControlState): Buffer {
-  const writer = new ByteWriter(1024);
-  for (const { table, key, value } of toRecords(state))
-    writer.u8(table).u16(key.length).bytes(key).u32(value.length).bytes(value);
-  return writer.finish();
-}
-
 /** Reads a row's key after the prefix of its table. */
 export function afterPrefix(key: Buffer, prefix: Buffer): ByteReader {
   if (key.length < prefix.length || !key.subarray(0, prefix.length).equals(prefix))

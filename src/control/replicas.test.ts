@@ -10,7 +10,7 @@ import { noLogDigest } from "../formats/codec/log-entry.ts";
 import { applyControl } from "./apply.ts";
 import { verifierOf } from "./macs.ts";
 import { identityOf } from "./planning.ts";
-import { type ControlRow, stateBytes, takeChangedRecords, toRecords } from "./records.ts";
+import { type ControlRow, takeChangedRecords, toRecords } from "./records.ts";
 import { fromRecords } from "./restore.ts";
 import type { ControlState } from "./state.ts";
 import {
@@ -22,6 +22,7 @@ import {
   macs,
   registrationOf,
   sessionOf,
+  stateBytes,
   wrapsOf,
 } from "./testing/cluster.ts";
 import { deps } from "./testing/world.ts";

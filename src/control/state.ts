@@ -138,11 +138,6 @@ export class ControlState {
     return null;
   }
 
-  /** True if the store must seal the data of the entry at `index`. */
-  storageSealedAt(index: number): boolean {
-    return this.storageCutover > 0 && index > this.storageCutover;
-  }
-
   /** True if the entry at `index` must be sealed in the log: only after the cutover. */
   logSealedAt(index: number): boolean {
     return this.logCutover > 0 && index > this.logCutover;

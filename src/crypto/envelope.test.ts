@@ -2,13 +2,7 @@
 // or key are refused.
 import { expect, test } from "vitest";
 import { AssertionError } from "../base/assert.ts";
-import {
-  checkEnvelope,
-  EnvelopeWriter,
-  envelopeOverhead,
-  flagCompressed,
-  parseEnvelope,
-} from "./envelope.ts";
+import { checkEnvelope, EnvelopeWriter, envelopeOverhead, flagCompressed } from "./envelope.ts";
 
 const identity = { keyId: 0xfedcba98, node16: 0x0102, epoch: 0x0304 };
 const coded = (code: string) => expect.objectContaining({ code });
@@ -27,8 +21,6 @@ test("envelope: has the documented bytes and writes no others", () => {
 
 test("envelope: survives a round trip", () => {
   const buffer = sample(flagCompressed);
-  const header = { flag: 1, keyId: identity.keyId, textLength: 5 };
-  expect(parseEnvelope(buffer, 3, buffer.length - 3)).toEqual(header);
   expect(checkEnvelope(buffer, 3, buffer.length - 3, identity.keyId)).toBe(1);
 });
 
@@ -36,10 +28,9 @@ test("envelope: every truncation is refused", () => {
   const buffer = sample();
   for (let length = 0; length < envelopeOverhead; length++) {
     const short = coded("CRYPTO_ENVELOPE_SHORT");
-    expect(() => parseEnvelope(buffer, 3, length)).toThrow(short);
     expect(() => checkEnvelope(buffer, 3, length, identity.keyId)).toThrow(short);
   }
-  expect(parseEnvelope(buffer, 3, envelopeOverhead).textLength).toBe(0);
+  expect(checkEnvelope(buffer, 3, envelopeOverhead, identity.keyId)).toBe(0);
 });
 
 test("envelope: other versions and reserved flag bits are refused", () => {
@@ -51,7 +42,6 @@ test("envelope: other versions and reserved flag bits are refused", () => {
       const buffer = sample();
       buffer[at] = value;
       const refused = coded("CRYPTO_ENVELOPE_VERSION");
-      expect(() => parseEnvelope(buffer, 3, 39)).toThrow(refused);
       expect(() => checkEnvelope(buffer, 3, 39, identity.keyId)).toThrow(refused);
     }
   expect(() => new EnvelopeWriter(identity).write(Buffer.alloc(40), 0, 2)).toThrow(AssertionError);
@@ -62,7 +52,6 @@ test("envelope: key id 0 and other key ids are refused as unknown", () => {
   const unknown = coded("CRYPTO_KEY_UNKNOWN");
   expect(() => checkEnvelope(buffer, 3, 39, identity.keyId - 1)).toThrow(unknown);
   buffer.fill(0, 5, 9);
-  expect(() => parseEnvelope(buffer, 3, 39)).toThrow(unknown);
   expect(() => checkEnvelope(buffer, 3, 39, 0)).toThrow(unknown);
   expect(() => new EnvelopeWriter({ ...identity, keyId: 0 })).toThrow(AssertionError);
 });

@@ -14,7 +14,6 @@
  * @module
  */
 import { assert, assertInteger } from "../base/assert.ts";
-import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { nonceBytes, tagBytes } from "../platform/crypto/primitives.ts";
 import { NonceCounter, type Writer } from "./nonce.ts";
@@ -77,34 +76,11 @@ export class EnvelopeWriter {
   }
 }
 
-/** The header of an envelope. It is not authentic until the text was decrypted. */
-export interface EnvelopeHeader {
-  readonly flag: number;
-  readonly keyId: KeyId;
-  /** Bytes of ciphertext. */
-  readonly textLength: number;
-}
-
-/**
- * Reads the header of the envelope at `buffer[at, at + length)`.
- * @throws CRYPTO_ENVELOPE_SHORT, CRYPTO_ENVELOPE_VERSION; CRYPTO_KEY_UNKNOWN for key id 0.
- */
-export function parseEnvelope(buffer: Uint8Array, at: number, length: number): EnvelopeHeader {
-  assert(at >= 0 && length >= 0 && at + length <= buffer.length, "an envelope in its buffer");
-  if (length < envelopeOverhead) throw new StrongroomError("CRYPTO_ENVELOPE_SHORT");
-  const flag = buffer[at + 1]!;
-  if (buffer[at] !== envelopeVersion || (flag & ~flagCompressed) !== 0)
-    throw new StrongroomError("CRYPTO_ENVELOPE_VERSION");
-  const keyId = readKeyId(buffer, at);
-  if (keyId === 0) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", "the envelope names key 0");
-  return { flag, keyId: keyId as KeyId, textLength: length - envelopeOverhead };
-}
-
 /**
  * Checks that the envelope at `buffer[at, at + length)` has key id `keyId`, without allocating an
  * object.
  * @returns Its flag.
- * @throws The errors of `parseEnvelope`; CRYPTO_KEY_UNKNOWN also for another key id.
+ * @throws CRYPTO_ENVELOPE_SHORT, CRYPTO_ENVELOPE_VERSION; CRYPTO_KEY_UNKNOWN for another key id.
  */
 export function checkEnvelope(
   buffer: Uint8Array,

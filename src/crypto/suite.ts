@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { nonceBytes, type Primitives, tagBytes } from "../platform/crypto/primitives.ts";
-import { EnvelopeWriter, envelopeOverhead, envelopeTextAt, parseEnvelope } from "./envelope.ts";
+import { EnvelopeWriter, envelopeOverhead, envelopeTextAt } from "./envelope.ts";
 import { Keystore } from "./keystore.ts";
 import { PhysicalKeys } from "./physical-keys.ts";
 import { deriveMacKey, deriveSubkey, type SubkeyPlace, subkeyInfo } from "./subkey.ts";
@@ -222,11 +222,6 @@ function frozenFormats(primitives: Primitives): void {
     expect(sealed.subarray(46).toString("hex")).toBe(
       "010000000007abcd00030000000000000001b96abd929d474fe326a33d07bbffbf40ee7f85be28",
     );
-    expect(parseEnvelope(sealed, 46, sealed.length - 46)).toEqual({
-      flag: 0,
-      keyId: 7,
-      textLength: 5,
-    });
   });
 }
 

@@ -6,7 +6,7 @@
 import { createHmac } from "node:crypto";
 import { assert } from "../../base/assert.ts";
 import type { Epoch, KeyId } from "../../base/brand.ts";
-import { equalBytes } from "../../base/bytes.ts";
+import { ByteWriter, equalBytes } from "../../base/bytes.ts";
 import {
   type ControlOpcode,
   controlOpcodes,
@@ -23,7 +23,7 @@ import { applyControl } from "../apply.ts";
 import { type MacSource, signControl, verifierOf } from "../macs.ts";
 import type { ControlEntry, ControlResult } from "../outcome.ts";
 import { identityOf, type NodeIdentity } from "../planning.ts";
-import { stateBytes } from "../records.ts";
+import { toRecords } from "../records.ts";
 import { ControlState } from "../state.ts";
 import { deps } from "./world.ts";
 
@@ -208,3 +208,11 @@ export const activate = (
   previous: key(previous),
   registrations: [registrationOf(id, nodeA, 1, saltByte)],
 });
+
+/** The state in canonical bytes, to compare two states. */
+export function stateBytes(state: ControlState): Buffer {
+  const writer = new ByteWriter(1024);
+  for (const { table, key, value } of toRecords(state))
+    writer.u8(table).u16(key.length).bytes(key).u32(value.length).bytes(value);
+  return writer.finish();
+}

@@ -63,8 +63,6 @@ export class ApplyLoop implements Applier {
     if (this.haltedBy === null) return "";
     return `${this.haltedAt === 0 ? "" : `entry ${this.haltedAt}: `}${this.haltedBy.message}`;
   }
-  /** Set if the last append found a full disk. */
-  logFull: Error | null = null;
   /** Entries that an operator has skipped, by index. */
   private readonly skips = new Map<number, Skip>();
   private readonly deps: ApplyLoopDeps;
@@ -93,7 +91,6 @@ export class ApplyLoop implements Applier {
   }
 
   committed(batch: PendingBatch, index: number): void {
-    this.logFull = null;
     batch.index = index;
     this.queue.push(batch);
     this.drain();
@@ -102,10 +99,7 @@ export class ApplyLoop implements Applier {
   /** After any error except a full disk nobody knows what is durable, so the group halts. */
   failed(batch: PendingBatch, error: Error): void {
     if (isStrongroomError(error, "LOG_WRITE_FAILED")) this.halt(error);
-    if (isStrongroomError(error, "LOG_DISK_FULL")) {
-      this.logFull = error;
-      this.deps.observer.diskFull();
-    }
+    if (isStrongroomError(error, "LOG_DISK_FULL")) this.deps.observer.diskFull();
     failAll(batch, error);
   }
 

@@ -13,8 +13,9 @@ import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import type { RecordSource } from "../../state/keyspace/resident/ports.ts";
 import { ResidentSet } from "../../state/keyspace/resident/resident.ts";
-import { ownMemory, SegmentRun } from "../../storage/store/segments/worker/run.ts";
+import { SegmentRun } from "../../storage/store/segments/worker/run.ts";
 import type { Store } from "../../storage/store/store.ts";
+import { ownMemory } from "../../storage/store/testing/drawn.ts";
 import { Encoder } from "./record-encoder.ts";
 
 const ids = Uint32Array.of(1, 2, 9);

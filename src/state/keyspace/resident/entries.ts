@@ -195,12 +195,6 @@ export class EntryTable {
     return false;
   }
 
-  /** Id in the first slot that a look-up of this hash reads, or 0. */
-  firstOf(hash: number): number {
-    const shard = this.shards[hash & (shardCount - 1)];
-    return shard[((hash >>> 5) & (shard.length - 1) & ~1) + 1];
-  }
-
   /** Whether an entry has this key. False for an unused id. */
   hasKey(id: number, keyspace: number, buffer: Uint8Array, start: number, end: number): boolean {
     const length = end - start;

@@ -361,10 +361,5 @@ test("store: the compactor's rate limits the bytes copied per second", async () 
   const { compactedBytes } = store.stats();
   expect(compactedBytes).toBeGreaterThan(15_000);
   expect(waitedMs).toBeGreaterThan(compactedBytes / 110);
-  waitedMs = 0;
-  store.compactor.setRate(Number.POSITIVE_INFINITY);
-  await flush(store, (run) => putText(run, "k2", "y"));
-  await store.compactor.compact();
-  expect([waitedMs, store.stats().compactedBytes > compactedBytes]).toEqual([0, true]);
   await store.close();
 });

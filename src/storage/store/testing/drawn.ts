@@ -3,8 +3,10 @@
  * tests can compare two implementations of a change.
  * @module
  */
+
 import { createHash } from "node:crypto";
 import fc from "fast-check";
+import { detachBuffer } from "../../../base/bytes.ts";
 import type { Scheduler } from "../../../base/ports.ts";
 import {
   collectionRecord,
@@ -15,7 +17,17 @@ import {
 } from "../../../formats/codec/record.ts";
 import { frameHeaderBytes } from "../../../formats/files/framing.ts";
 import type { Segment, StoreState } from "../segments/state/store-state.ts";
-import { ownMemory, SegmentRun } from "../segments/worker/run.ts";
+import { type RunMemory, SegmentRun } from "../segments/worker/run.ts";
+
+/** Private memory, for runs that are not shared with a thread or written to a file. */
+export const ownMemory: RunMemory = {
+  alignedBuffer: (bytes) => Buffer.alloc(bytes),
+  releasePages(buffer) {
+    const whole = buffer.length === buffer.buffer.byteLength;
+    if (whole) detachBuffer(buffer);
+    return whole;
+  },
+};
 
 /**
  * The keys lie in a few shards, so that these grow repeatedly. The first key is at the start of its

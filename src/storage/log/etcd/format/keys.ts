@@ -92,11 +92,6 @@ export class GroupKeys {
     return Buffer.from(`${this.partsPrefix(index, term)}${hex(number, partDigits)}`);
   }
 
-  /** All parts of an entry that was written in `term`. */
-  partsOf(index: number, term: number): Required<EtcdKeyRange> {
-    return below(this.partsPrefix(index, term));
-  }
-
   private partsPrefix(index: number, term: number): string {
     return `${this.parts}${hex(index, indexDigits)}/${hex(term, indexDigits)}/`;
   }

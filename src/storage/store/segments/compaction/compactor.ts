@@ -53,7 +53,6 @@ export class Compactor {
   private shortage = noShortage;
   compactions = 0;
   compactedBytes = 0;
-  private rate: number;
   private readonly options: CompactorOptions;
   private readonly input: CompactionInput;
   private readonly parts: StoreParts;
@@ -77,16 +76,10 @@ export class Compactor {
   ) {
     this.input = input;
     this.options = { ...compactorDefaults, ...input.options };
-    this.rate = this.options.bytesPerSecond;
     this.parts = parts;
     this.rotate = rotate;
     this.expired = new ExpiredBytes(parts.storeState.index);
     this.aside = new Quarantine(this.options.alarm);
-  }
-
-  /** @param bytesPerSecond - Infinity removes the limit. */
-  setRate(bytesPerSecond: number): void {
-    this.rate = bytesPerSecond;
   }
 
   /** Frees space more eagerly while there is little. Null: there is enough. */
@@ -192,7 +185,8 @@ export class Compactor {
    */
   private rateOf({ reason, keyId }: Work): number {
     const urgency = this.urgency();
-    const forSpace = this.rate * urgency * (this.parts.warmer.busy ? busyShare : 1);
+    const forSpace =
+      this.options.bytesPerSecond * urgency * (this.parts.warmer.busy ? busyShare : 1);
     if (reason === "space" || reason === "purge") return forSpace;
     const order = this.orders.of(keyId);
     const wished = order?.bytesPerSecond ?? this.options.backgroundBytesPerSecond;
@@ -347,7 +341,7 @@ export class Compactor {
   async rewrite(keyId: number): Promise<RewriteProgress> {
     await this.rotate();
     this.aside.retry();
-    this.orders.set({ keyId, bytesPerSecond: this.rate, paused: false });
+    this.orders.set({ keyId, bytesPerSecond: this.options.bytesPerSecond, paused: false });
     const pick = (): Work =>
       this.orders.of(keyId)?.paused === false
         ? this.under("order", keyId, this.candidates())

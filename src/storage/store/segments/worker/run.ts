@@ -8,7 +8,7 @@
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
-import { detachBuffer, putU32 } from "../../../../base/bytes.ts";
+import { putU32 } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import {
@@ -36,16 +36,6 @@ const runBytesMax = 0x7fff_0000;
 
 /** Allocates the memory of runs. */
 export type RunMemory = Pick<Disk, "alignedBuffer" | "releasePages">;
-
-/** Private memory, for runs that are not shared with a thread or written to a file. */
-export const ownMemory: RunMemory = {
-  alignedBuffer: (bytes) => Buffer.alloc(bytes),
-  releasePages(buffer) {
-    const whole = buffer.length === buffer.buffer.byteLength;
-    if (whole) detachBuffer(buffer);
-    return whole;
-  },
-};
 
 /**
  * Compresses the body of the frame at `at` if it is marked as compressible, and updates the mark.
