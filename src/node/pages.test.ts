@@ -104,7 +104,7 @@ async function judge(node: TestNode, allowed: readonly string[]): Promise<string
 }
 
 /** Disk operations between two crashes. */
-const stride = 5;
+const stride = sized(7, 1);
 const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
 
 test("pages: none leaks and none is lost, whatever replaces a collection", async () => {

@@ -8,6 +8,7 @@ import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { closeAll } from "../testing/nodes.ts";
@@ -83,41 +84,47 @@ const keyChanges = [
 ];
 
 for (const [type, { fill, read, changes }] of Object.entries(kinds))
-  test.for([1, 2])(`large values: a changing ${type} arrives unchanged, seed %i`, async (seed) => {
-    const random = chooser(seed);
-    const below = (bound: number): number => Math.floor(random() * bound);
-    const [source, target] = [await openNode(), await openNode()];
-    const write = (line: string): Promise<string> => {
-      const valued = line.replace(/V/g, () => `vN${"x".repeat(below(20) === 0 ? 600 : 0)}`);
-      return run(
-        source,
-        valued.replace(/N/g, () => String(below(2 * size))),
-      );
-    };
-    await Promise.all(Array.from({ length: size }, () => write(fill)));
-    const lines = [fill, ...changes.split(";")];
-    let round = 0;
-    const { row, bytesMax } = await move(source, target, async () => {
-      await Promise.all(Array.from({ length: 60 }, () => write(lines[below(lines.length)] ?? "")));
-      const steps = round++ < 5 ? keyChanges[(round + 2 * seed) % keyChanges.length] : undefined;
-      for (const step of steps?.split(";") ?? [])
-        await write(step === "FILL" ? fill.replace(" k ", " other ") : step);
-      if (round % 2 === 0) for (const { node } of [source, target]) await node.engine.evictAll();
-    });
-    expect(row).toBe(`1 ended 1 ${allSlots}`);
-    expect(bytesMax).toBeLessThan(512 << 10);
-    const content = async (node: TestNode): Promise<string> => {
-      // Each node has its own order of members.
-      const element = type === "hash" ? /(\$.*\r\n.*\r\n){2}/g : /\$.*\r\n.*\r\n/g;
-      const reply = await run(node, read);
-      const text = type === "hash" || type === "set" ? reply.match(element)?.sort().join() : reply;
-      return `${text} ${await run(node, "pexpiretime k")} ${await run(node, "dbsize")}`;
-    };
-    const expected = await content(source);
-    expect(expected.length).toBeGreaterThan(5 * size);
-    expect((await content(target)) === expected).toBe(true);
-    await closeAll([source, target]);
-  });
+  test.for(sized([1], [1, 2]))(
+    `large values: a changing ${type} arrives unchanged, seed %i`,
+    async (seed) => {
+      const random = chooser(seed);
+      const below = (bound: number): number => Math.floor(random() * bound);
+      const [source, target] = [await openNode(), await openNode()];
+      const write = (line: string): Promise<string> => {
+        const valued = line.replace(/V/g, () => `vN${"x".repeat(below(20) === 0 ? 600 : 0)}`);
+        return run(
+          source,
+          valued.replace(/N/g, () => String(below(2 * size))),
+        );
+      };
+      await Promise.all(Array.from({ length: size }, () => write(fill)));
+      const lines = [fill, ...changes.split(";")];
+      let round = 0;
+      const { row, bytesMax } = await move(source, target, async () => {
+        await Promise.all(
+          Array.from({ length: 60 }, () => write(lines[below(lines.length)] ?? "")),
+        );
+        const steps = round++ < 5 ? keyChanges[(round + 2 * seed) % keyChanges.length] : undefined;
+        for (const step of steps?.split(";") ?? [])
+          await write(step === "FILL" ? fill.replace(" k ", " other ") : step);
+        if (round % 2 === 0) for (const { node } of [source, target]) await node.engine.evictAll();
+      });
+      expect(row).toBe(`1 ended 1 ${allSlots}`);
+      expect(bytesMax).toBeLessThan(512 << 10);
+      const content = async (node: TestNode): Promise<string> => {
+        // Each node has its own order of members.
+        const element = type === "hash" ? /(\$.*\r\n.*\r\n){2}/g : /\$.*\r\n.*\r\n/g;
+        const reply = await run(node, read);
+        const text =
+          type === "hash" || type === "set" ? reply.match(element)?.sort().join() : reply;
+        return `${text} ${await run(node, "pexpiretime k")} ${await run(node, "dbsize")}`;
+      };
+      const expected = await content(source);
+      expect(expected.length).toBeGreaterThan(5 * size);
+      expect((await content(target)) === expected).toBe(true);
+      await closeAll([source, target]);
+    },
+  );
 
 test("large values: a long string arrives in pieces, with its expiry", async () => {
   const [source, target] = [await openNode(), await openNode()];

@@ -9,6 +9,7 @@ import { randomCommand } from "../../../test/differential/generator.ts";
 import { Choices } from "../../../test/differential/random.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { sha1Hex } from "../../platform/process/lua-file.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { type CommandContext, type CommandSpec, isWrite } from "../../state/commands/command.ts";
@@ -226,21 +227,24 @@ test("preload: an expired key is deleted without its record, except for one seco
   }
 });
 
-test.each([1, 2, 3])("preload: replicas agree whichever records are damaged, seed %i", (seed) => {
-  const replicas = new Replicas(seed);
-  for (let n = 0; n < writeCount; n++) {
-    const { choices, nowMs } = replicas;
-    const words = choices.once(2) ? deletion(choices, nowMs) : randomCommand(choices);
-    const [name, ...rest] = words.map((word) => Buffer.from(word)) as [Buffer, ...Buffer[]];
-    const spec = commandNamed(name.toString("latin1")) as CommandSpec;
-    if (!isWrite(spec) || !arityFits(spec.arity, rest.length)) continue;
-    replicas.write(spec, Args.of(...rest), `${n}: ${[name, ...rest].join(" ")}`);
-  }
-  replicas.damaged.shelf.damaged.clear();
-  expect(contents(replicas.damaged)).toEqual(contents(replicas.whole));
-  expect(replicas.refused).toBeGreaterThan(100);
-  expect(replicas.past).toBeGreaterThan(100);
-});
+test.each(sized([1], [1, 2, 3]))(
+  "preload: replicas agree whichever records are damaged, seed %i",
+  (seed) => {
+    const replicas = new Replicas(seed);
+    for (let n = 0; n < writeCount; n++) {
+      const { choices, nowMs } = replicas;
+      const words = choices.once(2) ? deletion(choices, nowMs) : randomCommand(choices);
+      const [name, ...rest] = words.map((word) => Buffer.from(word)) as [Buffer, ...Buffer[]];
+      const spec = commandNamed(name.toString("latin1")) as CommandSpec;
+      if (!isWrite(spec) || !arityFits(spec.arity, rest.length)) continue;
+      replicas.write(spec, Args.of(...rest), `${n}: ${[name, ...rest].join(" ")}`);
+    }
+    replicas.damaged.shelf.damaged.clear();
+    expect(contents(replicas.damaged)).toEqual(contents(replicas.whole));
+    expect(replicas.refused).toBeGreaterThan(100);
+    expect(replicas.past).toBeGreaterThan(100);
+  },
+);
 
 test("preload: without a working interpreter, no script reaches the log", () => {
   const { keyspace } = new ResidentSubject();

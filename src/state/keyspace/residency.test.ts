@@ -3,8 +3,10 @@
 // and store.
 // Method: random changes, with random loads, evictions, freezes, and completed or failed flushes
 // between them, compared with plain Maps.
+
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { sized } from "../../platform/testing/sized.ts";
 import { bytes, keys, Model } from "./testing/model.ts";
 
 const db = fc.integer({ min: 0, max: 2 });
@@ -127,7 +129,7 @@ test("databases: random changes with random residency equal plain Maps", () => {
       early += model.shelf.early;
       loads += model.shelf.loads;
     }),
-    { numRuns: 80, endOnFailure: true },
+    { numRuns: sized(50, 500), endOnFailure: true },
   );
   expect(early).toBeGreaterThan(10);
   expect(loads).toBeGreaterThan(500);

@@ -1,12 +1,14 @@
 // Goal: no script can leave the sandbox, run forever, use unlimited memory or stop the process.
 // Each of them ends with an error, and the next script runs normally.
+
 import { expect, test } from "vitest";
-import { Runner } from "./testing/runner.ts";
+import { sized } from "../../platform/testing/sized.ts";
+import { Runner, testFuel } from "./testing/runner.ts";
 
 const runner = new Runner();
 
-function ends(source: string, code: string): void {
-  expect(runner.run(source), source.slice(0, 80)).toContain(code);
+function ends(source: string, code: string, fuel = testFuel): void {
+  expect(runner.run(source, [], 0, fuel), source.slice(0, 80)).toContain(code);
   expect(runner.run("return 1")).toBe(":1\r\n");
 }
 
@@ -35,7 +37,9 @@ test.each([
   "local s = string.rep('x', 1e7) while true do pcall(struct.unpack, 's', s) end",
   "local t = {} for n = 1, 40 do t = {t, t} end return t",
   "local t = {} for n = 1, 40 do t = {t, t} end return cjson.encode(t)",
-])("attack: time is limited: %s", (source) => ends(source, "SCRIPT_TOO_"));
+])("attack: time is limited: %s", (source) =>
+  ends(source, "SCRIPT_TOO_", sized(testFuel / 5, testFuel)),
+);
 
 test.each([
   "local t = {} while true do t[#t + 1] = {} end",
