@@ -206,10 +206,11 @@ test("relay: the replies of a client that does not read them wait at the leader"
   expect(relayed?.stats.outputBytes).toBeGreaterThan(20 * 1024 * 1024);
 });
 
-/** Stops the monotonic clock for this test. @returns a function that advances it. */
+/** Nearly stops the monotonic clock in this test. @returns a function that advances it. */
 function stopClock(): (pair: RelayPair, ms: number) => Promise<void> {
   let nowMs = Math.ceil(performance.now());
-  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  let calls = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs + ++calls / 1000);
   onTestFinished(() => clock.mockRestore());
   return async (pair, ms) => {
     await pair.settle();
@@ -229,7 +230,7 @@ test.each([null, 0])("relay: without a leader only the first command waits (%s)"
   client.send("set a 1", "set a 2", "get a", "ping");
   await passTime(pair, 4500);
   expect(client.transport.sent()).toBe("");
-  // The clock stands still afterwards, so a second wait would never end.
+  // The clock hardly moves afterwards, so a second wait would never end.
   await passTime(pair, 501);
   let sent = "";
   for (; !sent.includes("PONG"); sent += client.transport.sent()) await pair.settle();
