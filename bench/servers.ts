@@ -142,8 +142,7 @@ async function makeOurs(name: string, folder: string, checkout: string): Promise
   return new ChildServer(name, port, [
     ...["env", `STRONGROOM_STATE_DIR=${join(folder, "state")}`, "sh"],
     // Same as `npm start`, with the same options for Node.
-    join(checkout, "scripts/run.sh"),
-    join(checkout, "src/bin/strongroom.ts"),
+    join(checkout, "scripts/strongroom.sh"),
     "serve",
     ...["--port", String(port), "--bind", "127.0.0.1", "--data-dir", join(folder, "data")],
     ...["--kek", `file:${kek}`, "--log-level", "error"],

@@ -1,9 +1,10 @@
 #!/bin/sh
-# Builds the native addon if there is a C compiler. Never fails: without the addon, Strongroom uses
-# node:crypto, which is slower. Quick and silent if the addon is up to date.
+# Builds the bundle of the program, and the native addon if there is a C compiler. Never fails:
+# Strongroom also runs from its sources and with node:crypto, but more slowly. Quick and silent if
+# both are up to date.
 set -u
 . "$(dirname -- "$0")/node.sh"
-[ -f "$root/native/build.mjs" ] || exit 0
 find_node || exit 0
+sh "$root/scripts/program.sh" --build >/dev/null
 "$node_bin" "$root/native/build.mjs" >&2 || echo "strongroom: the native addon was not built" >&2
 exit 0

@@ -52,8 +52,8 @@ function compile(): void {
   if (run.status !== 0) throw new Error("the sources do not compile");
 }
 
-/** Import paths that the compiler does not rewrite: those in declarations, and worker URLs. */
-const leftover = /((?:\bfrom |\bimport\(|\bimport |\bnew URL\()"\.{1,2}\/[^"\n]*)\.ts"/g;
+/** Import paths that the compiler does not rewrite: those in declarations. */
+const leftover = /((?:\bfrom |\bimport\(|\bimport )"\.{1,2}\/[^"\n]*)\.ts"/g;
 
 function nameJavaScript(): void {
   for (const entry of readdirSync(dist, { recursive: true, withFileTypes: true })) {
@@ -66,8 +66,8 @@ function nameJavaScript(): void {
 }
 
 /**
- * Removes the pinned Node from the dependencies: its `node` would come before the one of the user
- * in PATH.
+ * Removes the bundler and the pinned Node from the dependencies. That `node` would come before the
+ * one of the user in PATH.
  */
 function packedManifest(source: Record<string, unknown>): Record<string, unknown> {
   const { scripts, devDependencies, optionalDependencies, ...kept } = source;

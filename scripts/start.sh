@@ -4,5 +4,4 @@
 set -eu
 here=$(dirname -- "$0")
 sh "$here/install.sh"
-sh "$here/build.sh"
-exec sh "$here/run.sh" "$here/../src/bin/strongroom.ts" serve --default-key-file "$@"
+exec sh "$here/strongroom.sh" serve --default-key-file "$@"

@@ -46,7 +46,7 @@ export function nodeServices(options: ClusterOptions, ports: Ports): NodeService
       "admin-port": ports.admin[at],
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)]);
-    const program = ["sh", join(root, "scripts/run.sh"), join(root, "src/bin/strongroom.ts")];
+    const program = ["sh", join(root, "scripts/strongroom.sh")];
     const command = async (): Promise<string[]> => [...program, "serve", ...args, ...etcd];
     return { kind: "node", name, port, dataDir, command, leadsFirst: n === group % nodes };
   });

@@ -2,6 +2,7 @@
  * Three members of etcd and three nodes per group, each on its own machine with a small disk.
  * @module
  */
+
 import { execFileSync, spawn } from "node:child_process";
 import {
   closeSync,
@@ -20,13 +21,14 @@ import { type Service, Supervisor } from "../../scripts/cluster/supervisor.ts";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { program as bundle } from "../support/program.ts";
 import type { Network } from "./network.ts";
 import { groups, members, nodes } from "./options.ts";
 
 export const clientPort = 6379;
 const etcdPorts = { etcd: [2379, 2379, 2379], etcdPeers: [2380, 2380, 2380] };
 const root = join(import.meta.dirname, "../..");
-const strongroom = ["sh", join(root, "scripts/run.sh"), join(root, "src/bin/strongroom.ts")];
+const strongroom = ["sh", join(root, "scripts/run.sh"), bundle];
 const diskMebibytes = { etcd: 1024, node: 256 };
 
 const flagsOf = (flags: Readonly<Record<string, string | number>>): string[] =>

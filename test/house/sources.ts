@@ -14,6 +14,7 @@ const ignored = new Set([
   "node_modules",
   "coverage",
   "dist",
+  ".bundle",
   "native/build",
   "data",
   ".moto",

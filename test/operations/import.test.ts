@@ -13,9 +13,9 @@ import { randomCommand } from "../differential/generator.ts";
 import { Choices } from "../differential/random.ts";
 import { type Running, startRedis } from "../differential/redis.ts";
 import { readTree } from "../differential/wire.ts";
-import { type Ended, Process, root, Server } from "../support/server.ts";
+import { program } from "../support/program.ts";
+import { type Ended, Process, Server } from "../support/server.ts";
 
-const program = join(root, "src/bin/strongroom.ts");
 const equalMsMax = 20_000;
 
 const words = (...all: (string | Buffer)[]): Buffer[] => all.map((word) => Buffer.from(word));

@@ -4,10 +4,11 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { type Ended, Process, root, Server, temporaryFolder, writeKek } from "../support/server.ts";
+import { program as bundle } from "../support/program.ts";
+import { type Ended, Process, Server, temporaryFolder, writeKek } from "../support/server.ts";
 
 const namespace = process.getuid?.() === 0 ? ["unshare", "-m"] : ["unshare", "-Urm"];
-const program = [process.execPath, join(root, "src/bin/strongroom.ts")];
+const program = [process.execPath, bundle];
 const folder = temporaryFolder();
 const place = join(folder, "place");
 mkdirSync(place);

@@ -15,10 +15,10 @@ import { afterAll } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
+import { program } from "./program.ts";
 import { Client, ServerError } from "./resp.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
-const program = join(root, "src/bin/strongroom.ts");
 const disk = new NodeDisk();
 const readyMsMax = 60_000;
 const stopMsMax = 60_000;

@@ -6,6 +6,7 @@
  */
 import { destination, type Logger, pino } from "pino";
 import { StrongroomError } from "../../base/errors.ts";
+import { framesOf } from "../../platform/process/stack.ts";
 
 export type { Logger } from "pino";
 
@@ -36,12 +37,6 @@ export function loggableFields(error: unknown): Record<string, unknown> {
   return {
     kind: error.name,
     ...(typeof code === "string" ? { code } : {}),
-    at: placesOf(error),
+    at: framesOf(error).slice(0, 20),
   };
-}
-
-/** The `at …` lines of a stack, without the error message. */
-function placesOf(error: Error): string[] {
-  const lines = (error.stack ?? "").split("\n").map((line) => line.trim());
-  return lines.filter((line) => /^at .*:\d+:\d+\)?$/.test(line)).slice(0, 20);
 }

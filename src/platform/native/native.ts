@@ -5,7 +5,6 @@
  * @module
  */
 import { createRequire } from "node:module";
-import { fileURLToPath } from "node:url";
 
 /**
  * Adds records to the record index, as `RecordIndex.place` does for one record. `run` contains the
@@ -274,13 +273,13 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const path = fileURLToPath(new URL("../../../native/build/strongroom.node", import.meta.url));
 const version = 16;
 
 function load(): NativeAddon | null {
   if (process.env.STRONGROOM_NATIVE === "off") return null;
   try {
-    const addon = createRequire(import.meta.url)(path) as NativeAddon;
+    // package.json has the path, which is the same for the sources, the bundle and the package.
+    const addon = createRequire(import.meta.url)("#addon") as NativeAddon;
     return addon.version === version ? addon : null;
   } catch {
     return null;

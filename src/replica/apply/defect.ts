@@ -6,6 +6,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
+import { framesOf } from "../../platform/process/stack.ts";
 
 /** True unless the cause can lie outside the program. */
 export function isDefect(error: unknown): boolean {
@@ -26,8 +27,8 @@ export function haltOf(cause: unknown, atEntry: boolean): StrongroomError {
 /** For example `RangeError at append.ts:41`. */
 function placeOf(error: unknown): string {
   if (!(error instanceof Error)) return "unknown error";
-  const ours = /^\s+at (?!.*node:).*?([\w.-]+\.[cm]?[jt]s:\d+):\d+\)?$/;
-  for (const line of (error.stack ?? "").split("\n")) {
+  const ours = /^at (?!.*node:).*?([\w.-]+\.[cm]?[jt]s:\d+):\d+\)?$/;
+  for (const line of framesOf(error)) {
     const place = ours.exec(line)?.[1];
     if (place !== undefined) return `${error.name} at ${place}`;
   }

@@ -4,6 +4,7 @@
  * durable, so every later job fails.
  * @module
  */
+import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Job, JobExecutor, JobOutcome } from "../../storage/store/segments/worker/jobs.ts";
 
@@ -13,8 +14,10 @@ export class WorkerExecutor implements JobExecutor {
   private dead: string | null = null;
 
   constructor() {
+    // The sources end in .ts, the files of a bundle or a package in .js.
+    const file = new URL(`store-worker${extname(import.meta.url)}`, import.meta.url);
     // The worker needs none of the process's flags and arguments.
-    this.worker = new Worker(new URL("./store-worker.ts", import.meta.url), {
+    this.worker = new Worker(file, {
       execArgv: [],
       argv: [],
       resourceLimits: { maxOldGenerationSizeMb: 256, maxYoungGenerationSizeMb: 3 },

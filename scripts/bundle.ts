@@ -1,0 +1,23 @@
+/**
+ * `bundle.ts FOLDER` joins the program and the packages that it uses into a few JavaScript files
+ * with source maps. `program.sh` calls it. See docs/decisions/0017-one-bundled-program.md.
+ * @module
+ */
+import { build } from "rolldown";
+import manifest from "../package.json" with { type: "json" };
+
+await build({
+  input: ["src/bin/strongroom.ts", "src/replica/flush/store-worker.ts"],
+  platform: "node",
+  // The operator installs the SDK of a cloud only if a KEK needs it.
+  external: Object.keys(manifest.peerDependencies),
+  logLevel: "warn",
+  output: {
+    dir: process.argv[2],
+    format: "esm",
+    sourcemap: "hidden",
+    sourcemapExcludeSources: true,
+    // V8 keeps the text of a module in memory. The names stay, for profiles and crash reports.
+    minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } },
+  },
+});

@@ -1,0 +1,42 @@
+#!/bin/sh
+# Prints the path of the program: the bundle of today's sources, or else the sources themselves,
+# which start more slowly. With --build, it first builds the bundle if that is missing.
+#
+# The folder of a bundle is named after the checksum of its sources. So an outdated bundle never
+# starts, and a build never changes the files of a running node.
+set -eu
+. "$(dirname -- "$0")/node.sh"
+cd "$root"
+
+checksum() {
+  find src package.json package-lock.json tsconfig.json scripts/bundle.ts -type f \
+    ! -name '*.test.ts' -exec cksum {} + | LC_ALL=C sort | cksum | tr ' ' -
+}
+
+# Removes the bundles that are older than an hour, unless a process runs them.
+prune() {
+  find .bundle -mindepth 1 -maxdepth 1 -mmin +60 | while read -r old; do
+    echo "$old/" | grep -qsFf - /proc/[0-9]*/cmdline || rm -rf "$old"
+  done
+}
+
+# The folder gets its name when it is complete. Of two builds at once, the first one wins.
+build() {
+  partial=.bundle/partial-$$
+  mkdir -p "$partial" || return 1
+  [ ! -d /proc/self ] || prune
+  if sh scripts/run.sh scripts/bundle.ts "$partial" && [ "$(checksum)" = "$sum" ]; then
+    [ -f "$program" ] || mv "$partial" ".bundle/$sum"
+  fi
+  rm -rf "$partial" ".bundle/$sum/partial-$$"
+  [ -f "$program" ]
+}
+
+sum=$(checksum)
+program=.bundle/$sum/strongroom.js
+if [ ! -f "$program" ] && [ "${1:-}" = --build ] && ! build >&2; then
+  echo "strongroom: the program was not bundled. It runs from its sources, and starts more" \
+    "slowly. Check the error above, and that $root/.bundle is writable" >&2
+fi
+[ -f "$program" ] || program=src/bin/strongroom.ts
+echo "$root/$program"
