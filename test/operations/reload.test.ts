@@ -82,7 +82,10 @@ test("reload: SIGHUP does not end a node that is still starting", async () => {
 });
 
 const pem = (path: string) => new URL(`../../src/${path}`, import.meta.url).pathname;
-const first = { cert: pem("servers/net/testdata/cert.pem"), key: pem("net/testdata/key.pem") };
+const first = {
+  cert: pem("servers/net/testdata/cert.pem"),
+  key: pem("servers/net/testdata/key.pem"),
+};
 const second = {
   cert: pem("servers/admin/testdata/server.pem"),
   key: pem("servers/admin/testdata/server.key.pem"),
