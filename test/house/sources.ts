@@ -17,6 +17,7 @@ const ignored = new Set([
   ".bundle",
   "native/build",
   "data",
+  "cluster",
   ".moto",
 ]);
 
