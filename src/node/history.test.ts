@@ -1,7 +1,7 @@
 // Goal: an attacker who can write to the disk but has no keys cannot remove, insert, reorder or
 // replace log entries. Only the end of the log can be cut off.
 // Method: several starts write a log that the store has not flushed. The test writes selected
-// entries to a new log, as the scripts in test/attacks do.
+// entries to a new log.
 import { expect, test } from "vitest";
 import type { GroupId } from "../base/brand.ts";
 import { readKeyringFile } from "../control/keeper.ts";

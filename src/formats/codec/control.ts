@@ -1,6 +1,6 @@
 /**
  * Unencrypted control entries: 0x03 registration, 0x04 bootstrap, 0x05 keyring change
- * (keychange.ts). They must be readable before the keys are available, and contain no secrets.
+ * (key-change.ts). They must be readable before the keys are available, and contain no secrets.
  *
  * The hazard: an attacker with write access to the log could forge a "retire", or a bootstrap with
  * copied wraps. The bootstrap and all later control entries therefore end with `mac key_id u32 |

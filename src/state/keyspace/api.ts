@@ -179,7 +179,7 @@ export interface Keyspace {
   /** Thresholds of the compact encodings. Only a write may change them. */
   readonly limits: EncodingLimits;
   readonly users: TextRows;
-  /** The hash slots of this group. See `commands/server/slotrows.ts`. */
+  /** The hash slots of this group. See `commands/server/slot-rows.ts`. */
   readonly slots: TextRows;
   /**
    * A pseudorandom integer in [0, bound). In a write, every replica gets the same sequence, which
