@@ -1,5 +1,5 @@
 /**
- * Types that connections, the dispatcher and the commands in this folder share. These commands
+ * Types that connections, the server and the commands in this folder share. These commands
  * concern a connection or the server. They access data only through the engine.
  * @module
  */
@@ -290,6 +290,9 @@ export interface TrackingTable {
   report(client: ClientConnection, keys: readonly string[] | null): void;
   /** Notes the keys of a command that runs now. */
   note(client: ClientConnection, access: CommandAccess, args: Args): void;
+  /** Keeps a submitted command until `noteAnswered`, which notes its keys. */
+  noteLater(client: ClientConnection, access: CommandAccess, args: Args): void;
+  noteAnswered(client: ClientConnection): void;
 }
 
 /** CLIENT PAUSE. */

@@ -5,6 +5,7 @@
  * the limits of pub/sub apply to it.
  * @module
  */
+import type { Clock } from "../../base/ports.ts";
 import { parseMemory } from "./memory-size.ts";
 
 export interface OutputLimit {
@@ -19,7 +20,7 @@ export interface OutputLimit {
  * Limit for classes without a hard limit. A client with more unread output than this is
  * disconnected when another reply is added. A single reply may have any size.
  */
-export const outputBytesHard = 64 * 1024 * 1024;
+const outputBytesHard = 64 * 1024 * 1024;
 
 const classes = ["normal", "slave", "pubsub"] as const;
 type Class = (typeof classes)[number];
@@ -80,5 +81,43 @@ export class OutputLimits {
     ]);
     this.leastBytes = Math.min(outputBytesHard, ...bounds.filter((bytes) => bytes > 0));
     return null;
+  }
+}
+
+/** Compares the unread output of one connection with its limit. */
+export class UnreadOutput {
+  /** Unread output in bytes after the previous reply. */
+  level = 0;
+  /** A reply exceeded the hard limit while it was written. Nothing more is sent. */
+  isOver = false;
+  /** Monotonic ms at which the output exceeded the soft limit; 0 if it is below. */
+  private softSinceMs = 0;
+  private readonly limits: OutputLimits;
+  private readonly clock: Clock;
+
+  constructor(limits: OutputLimits, clock: Clock) {
+    this.limits = limits;
+    this.clock = clock;
+  }
+
+  /** True if the client must be disconnected with so many unread bytes. */
+  exceeds(bytes: number, client: { readonly listens: boolean }): boolean {
+    if (this.isOver) return true;
+    if (bytes >= this.limits.leastBytes) return this.exceedsLimit(bytes, client.listens);
+    this.softSinceMs = 0;
+    return false;
+  }
+
+  private exceedsLimit(bytes: number, listens: boolean): boolean {
+    const { hardBytes, softBytes, softSeconds } = this.limits.of(listens);
+    if (hardBytes > 0 && bytes >= hardBytes) return true;
+    if (hardBytes === 0 && this.level > outputBytesHard && bytes > this.level) return true;
+    if (softBytes === 0 || bytes < softBytes) {
+      this.softSinceMs = 0;
+      return false;
+    }
+    const now = this.clock.monotonicMs();
+    if (this.softSinceMs === 0) this.softSinceMs = now;
+    return now - this.softSinceMs > softSeconds * 1000;
   }
 }

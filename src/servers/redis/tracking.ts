@@ -41,6 +41,11 @@ export function mayRead({ flags, spec }: TableEntry): boolean {
   return flags.has("readonly") || spec?.runsScripts === true;
 }
 
+/** True if the keys that this command reads are noted. */
+export function notes(session: Session, entry: TableEntry): boolean {
+  return mayRead(entry) && notesReads(session);
+}
+
 /** CLIENT CACHING is valid for one command or one transaction. @param command - Its name. */
 export function endCaching({ tracking, transaction }: Session, command: string): void {
   if (tracking !== null && transaction === null && !command.startsWith("client|"))
@@ -57,6 +62,8 @@ export class ClientTracking implements TrackingTable {
   /** Sum of the numbers of readers. */
   private items = 0;
   private readonly prefixes = new Map<string, Prefix>();
+  /** Submitted commands that read keys, such as PFCOUNT. A client has at most one. */
+  private readonly submitted = new Map<ClientConnection, [CommandAccess, Args]>();
   private isScheduled = false;
 
   constructor(server: Pick<ServerContext, "clients" | "host" | "engine" | "relays">) {
@@ -102,6 +109,7 @@ export class ClientTracking implements TrackingTable {
     }
     client.session.tracking = null;
     this.clients.delete(client);
+    this.submitted.delete(client);
     client.refresh();
     if (this.clients.size > 0) return;
     this.clearReaders();
@@ -112,6 +120,17 @@ export class ClientTracking implements TrackingTable {
   note(client: ClientConnection, access: CommandAccess, args: Args): void {
     for (const { at } of access.findKeys(args)) this.addReader(args.text(at), client.id);
     if (this.keysMax > 0) this.forgetOldest();
+  }
+
+  noteLater(client: ClientConnection, access: CommandAccess, args: Args): void {
+    this.submitted.set(client, [access, args]);
+  }
+
+  noteAnswered(client: ClientConnection): void {
+    const command = this.submitted.get(client);
+    if (command === undefined) return;
+    this.submitted.delete(client);
+    this.note(client, ...command);
   }
 
   private addReader(key: string, id: number): void {

@@ -1,6 +1,6 @@
 /**
  * Sends the commands of one client to the leader of the cluster, and its replies to the client.
- * Hazard: replies must stay in order. The dispatcher therefore counts the commands that are under
+ * Hazard: replies must stay in order. The connection therefore counts the commands that are under
  * way as one pending write, so that this node's own replies follow theirs.
  *
  * A write that was under way when the leader was lost may have been executed or not. Then the

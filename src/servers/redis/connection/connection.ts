@@ -2,26 +2,59 @@
  * One connection without its socket: receives bytes and writes replies. Hazard: a client that sends
  * faster than it is served, or never reads, would fill the memory. The connection then stops
  * parsing, and its socket stops reading. While the client does not read its replies, the socket
- * reads on, up to a limit.
+ * reads on, up to a limit. Arguments are views into a buffer that is reused, so every waiting
+ * command needs a copy. Replies behind a pending write wait in `order`.
  * @module
  */
+
+import type { AuditEvent } from "../../../audit/event.ts";
 import { detachBuffer } from "../../../base/bytes.ts";
+import { RespParser } from "../../../resp/parser.ts";
 import type { BufferPool } from "../../../resp/pool.ts";
+import type { Reply } from "../../../resp/reply.ts";
+import { type OutputGuard, RespWriter } from "../../../resp/writer.ts";
+import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
+import { arityFits, arityText } from "../../../state/commands/errors.ts";
+import type { ScriptDenial } from "../../../state/machine/script-permissions.ts";
 import {
   type ConnectionServer,
+  type ParkedConnection,
   type PauseReason,
   pauseReasons,
   type Transport,
 } from "../connection-api.ts";
-import type { ClientMemory, TableEntry } from "../context.ts";
-import type { WaitEnd } from "../engine-api.ts";
-import { outputBytesHard } from "../output-limits.ts";
-import { Dispatcher } from "./dispatcher.ts";
-import { subscriptions } from "./session.ts";
+import type { ClientMemory, Session, TableEntry, Transaction } from "../context.ts";
+import type { Client, QueuedCommand, WaitEnd, WatchToken } from "../engine-api.ts";
+import { UnreadOutput } from "../output-limits.ts";
+import { endCaching, notes } from "../tracking.ts";
+import { ClientRelay, type RelayedConnection } from "./client-relay.ts";
+import {
+  execRefusal,
+  isHeldAsWrite,
+  isHttp,
+  isPlainData,
+  isQueued,
+  isReadingExec,
+  plainRefusal,
+  rejectReason,
+  specFor,
+  subcommandOf,
+  unknownCommand,
+} from "./command-checks.ts";
+import { copyArgs } from "./copy-args.ts";
+import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
+import { RecordedReply } from "./recorded-reply.ts";
+import type { WaitingCommand } from "./reply-queue.ts";
+import { ReplyQueue } from "./reply-queue.ts";
+import { needsPassword, newSession, subscriptions } from "./session.ts";
 import { WaitingInput } from "./waiting-input.ts";
 
 const { running, order, output, promised, barrier, ended, blocked } = pauseReasons;
+const { engineBusy, paused, leader } = pauseReasons;
+
+/** Maximum number of reads and replies that wait for pending writes. */
+const deferredMax = 1024;
 
 /** Unread output in bytes at which the connection stops serving commands until the client reads. */
 export const outputBytesHigh = 1024 * 1024;
@@ -35,21 +68,43 @@ const blockedBytesMax = 64 * 1024;
 /** Two pipelined GETs take at least 40 bytes. */
 const aheadBytesMin = 40;
 
-export class Connection extends Dispatcher {
+export class Connection implements Client, RelayedConnection, ParkedConnection, OutputGuard {
+  readonly id: number;
+  readonly writer: RespWriter;
+  readonly sinceMs: number;
+  activeMs: number;
+  lastCommand = "NULL";
+  closed = false;
+  session: Session;
+  private readonly server: ConnectionServer;
+  private readonly parser: RespParser;
+  private readonly order = new ReplyQueue();
+  /** Commands need further checks. */
+  private guarded = false;
+  /** The barrier or the promise that the waiting command needs has completed. */
+  private passed = false;
+  /** True if this node has checked that it leads since the current commands arrived. */
+  private confirmed = false;
+  /** Reads are noted for CLIENT TRACKING. */
+  private tracked = false;
+  /** The user may not run everything. */
+  private restricted = false;
+  private pausedBy: PauseReason = running;
+  private waiting: WaitingCommand | null = null;
+  private readonly args = new Args();
+  /** CLIENT REPLY SKIP: discard the reply of the current command. */
+  private skipping = false;
+  /** The connection to the leader, once this node had to use it. */
+  private relay: ClientRelay | null = null;
   readonly relayed: boolean;
   private readonly transport: Transport;
   private parsing = false;
   private readingPaused = false;
   /** In the server's list of connections to flush at the end of the tick. */
   private listed = false;
-  /** Unread output in bytes after the previous reply. */
-  private level = 0;
-  /** Monotonic ms at which the output exceeded the soft limit; 0 if it is below. */
-  private softSinceMs = 0;
+  private readonly unread: UnreadOutput;
   private broken = false;
   private readonly input = new WaitingInput();
-  /** A reply exceeded the hard limit while it was written. Nothing more is sent. */
-  private overLimit = false;
   /** `sentMark` of the transport at the last check, at most a second ago. */
   private sentMark = 0;
   /** Position in the parser's chunk up to which GETs were announced to the engine. */
@@ -58,9 +113,70 @@ export class Connection extends Dispatcher {
   private looked = false;
 
   constructor(server: ConnectionServer, transport: Transport, id: number, pool: BufferPool) {
-    super(server, id, pool);
+    this.server = server;
+    this.id = id;
+    this.writer = new RespWriter(pool, this);
+    this.parser = new RespParser(server.limits);
+    this.session = newSession(server.users);
+    this.sinceMs = this.activeMs = server.nowMs;
+    this.refresh();
+    this.unread = new UnreadOutput(server.outputLimits, server.host.clock);
     this.transport = transport;
     this.relayed = transport.relayed === true;
+  }
+
+  abandon(): void {
+    this.kill();
+  }
+
+  get reply(): Reply {
+    return this.writer;
+  }
+  get out(): Reply {
+    return this.writer;
+  }
+  get protocol(): 2 | 3 {
+    return this.writer.resp3 ? 3 : 2;
+  }
+  set protocol(protocol: 2 | 3) {
+    this.writer.resp3 = protocol === 3;
+  }
+
+  /** The user whose permissions apply to scripts; null: everything is allowed. */
+  private get scriptUser(): string | null {
+    return this.restricted ? this.session.user.name : null;
+  }
+
+  mute(muted: boolean): void {
+    this.writer.muted = muted;
+  }
+
+  refresh(): void {
+    const { session, server } = this;
+    const isUnknown = needsPassword(server.users, session);
+    this.parser.authenticated = !isUnknown;
+    this.restricted = !session.user.unrestricted;
+    const { tracking } = session;
+    this.tracked = tracking !== null && tracking.mode !== "broadcast";
+    this.guarded =
+      isUnknown ||
+      // CLIENT CACHING is valid for one command.
+      (this.tracked && tracking?.mode !== "all") ||
+      session.transaction !== null ||
+      session.replies !== "on" ||
+      subscriptions(session) > 0;
+  }
+  private get idle(): boolean {
+    return this.order.idle;
+  }
+
+  submitted(): void {
+    this.order.submitted++;
+  }
+
+  noted({ spec, args }: QueuedCommand): void {
+    const entry = this.server.entryOf.get(spec as CommandSpec);
+    if (entry !== undefined && !this.closed) this.server.tracking.note(this, entry.access, args);
   }
 
   get address(): string {
@@ -151,7 +267,7 @@ export class Connection extends Dispatcher {
       this.activeMs = this.server.nowMs;
       this.transport.flush();
     }
-    this.level = this.transport.unsentBytes;
+    this.unread.level = this.transport.unsentBytes;
     if (this.pausedBy === ended && this.idle) this.transport.end();
   }
 
@@ -204,7 +320,11 @@ export class Connection extends Dispatcher {
     if (from === promised) this.passed = false;
     const { waiting } = this;
     this.waiting = null;
-    if (waiting !== null) this.runWaiting(waiting);
+    if (waiting !== null) {
+      this.guard(waiting.entry, waiting.args, waiting.shown);
+      // The end of a barrier is valid for one command only.
+      this.passed = false;
+    }
     this.endSkip();
     this.proceed();
     this.wake();
@@ -222,7 +342,8 @@ export class Connection extends Dispatcher {
   }
 
   completed(count: number): void {
-    this.answered(count);
+    this.order.completed += count;
+    if (this.tracked) this.noteIfAnswered();
     if (this.order.waiting > 0) this.answerDue();
     if (this.closed) return;
     const { pausedBy } = this;
@@ -243,7 +364,7 @@ export class Connection extends Dispatcher {
     if (this.closed) return;
     if (this.enforceOutputLimit()) return;
     const unread = this.writer.pending + this.transport.unsentBytes;
-    this.level = unread;
+    this.unread.level = unread;
     if (this.listed || (unread === 0 && this.pausedBy !== ended)) return;
     this.listed = true;
     this.server.flushAtTickEnd(this);
@@ -256,8 +377,8 @@ export class Connection extends Dispatcher {
   overflows(bytes: number): boolean {
     const { hardBytes } = this.server.outputLimits.of(this.listens);
     if (hardBytes === 0 || bytes + this.transport.unsentBytes < hardBytes) return false;
-    if (!this.overLimit && !this.closed) {
-      this.overLimit = true;
+    if (!this.unread.isOver && !this.closed) {
+      this.unread.isOver = true;
       this.pausedBy = ended;
       this.waiting = null;
       this.server.flushAtTickEnd(this);
@@ -268,9 +389,7 @@ export class Connection extends Dispatcher {
   /** Closes the connection if it has too much unread output. @returns whether it is closed. */
   enforceOutputLimit(): boolean {
     const unread = this.writer.pending + this.transport.unsentBytes;
-    if (!this.closed && !this.overLimit && unread < this.server.outputLimits.leastBytes)
-      this.softSinceMs = 0;
-    else if (!this.closed && (this.overLimit || this.exceeds(unread)))
+    if (!this.closed && this.unread.exceeds(unread, this))
       this.disconnect("its unread output exceeds client-output-buffer-limit");
     return this.closed;
   }
@@ -290,21 +409,8 @@ export class Connection extends Dispatcher {
     if (!waits && !this.listens && this.activeMs < sinceMs) this.kill();
   }
 
-  private get listens(): boolean {
+  get listens(): boolean {
     return this.session.monitor || subscriptions(this.session) > 0;
-  }
-
-  private exceeds(unread: number): boolean {
-    const { hardBytes, softBytes, softSeconds } = this.server.outputLimits.of(this.listens);
-    if (hardBytes > 0 && unread >= hardBytes) return true;
-    if (hardBytes === 0 && this.level > outputBytesHard && unread > this.level) return true;
-    if (softBytes === 0 || unread < softBytes) {
-      this.softSinceMs = 0;
-      return false;
-    }
-    const now = this.server.host.clock.monotonicMs();
-    if (this.softSinceMs === 0) this.softSinceMs = now;
-    return now - this.softSinceMs > softSeconds * 1000;
   }
 
   /**
@@ -312,7 +418,7 @@ export class Connection extends Dispatcher {
    * error for an element of it, so the connection is closed.
    * @param pending - Output before the command.
    */
-  protected failRead(entry: TableEntry, error: unknown, pending: number): void {
+  private failRead(entry: TableEntry, error: unknown, pending: number): void {
     const text = this.server.errorText(error);
     this.server.countError(entry, text);
     if (this.writer.pending === pending) this.writer.error(text);
@@ -348,7 +454,7 @@ export class Connection extends Dispatcher {
         continue;
       }
       this.perform();
-      if (writer.pending > outputBytesHigh && !this.overLimit) this.awaitOutput();
+      if (writer.pending > outputBytesHigh && !this.unread.isOver) this.awaitOutput();
     }
     this.parsing = this.confirmed = false;
     this.relay?.flush();
@@ -397,5 +503,331 @@ export class Connection extends Dispatcher {
     this.broken = true;
     this.refuse(null, text);
     this.closeAfterReplies();
+  }
+
+  /** True if all received commands have replied, and the socket has the replies. */
+  get quiet(): boolean {
+    const { parser, writer } = this;
+    return this.pausedBy === running && this.idle && parser.pendingBytes + writer.pending === 0;
+  }
+
+  submitExec(transaction: Transaction, watches: WatchToken[]): void {
+    this.order.submitted++;
+    try {
+      const commands = checkedAgain(this.server, this, transaction.commands);
+      this.server.engine.exec(this, commands, watches);
+    } catch (error) {
+      this.order.submitted--;
+      throw error;
+    }
+    if (transaction.local) this.awaitOrder();
+    this.pauseIfBusy();
+  }
+
+  private pauseIfBusy(): void {
+    if (!this.server.engine.busy || this.pausedBy !== running) return;
+    this.pausedBy = engineBusy;
+    this.server.awaitEngine(this);
+  }
+
+  private awaitOrder(): void {
+    if (!this.idle && this.pausedBy === running) this.pausedBy = order;
+  }
+
+  parked(): void {
+    if (this.restricted) recheckWait(this.server, this);
+  }
+
+  denied(denial: ScriptDenial): void {
+    noteScriptDenial(this.server, this, denial);
+  }
+
+  pause(reason: PauseReason): void {
+    if (this.pausedBy === running) this.pausedBy = reason;
+  }
+
+  audited(record: AuditEvent): void {
+    this.server.audit.wrote(this, record);
+  }
+
+  readReady(): void {
+    this.passed = true;
+    this.server.resumeAtTickEnd(this);
+  }
+
+  private perform(): void {
+    const { parser, server, args } = this;
+    server.stats.commands++;
+    args.buffer = parser.buffer;
+    args.starts = parser.starts;
+    args.ends = parser.ends;
+    args.first = 1;
+    args.count = parser.argc - 1;
+    const entry = server.table.find(parser.buffer, parser.starts[0], parser.ends[0]);
+    if (this.relay?.continues(entry, args) === true) return;
+    if (entry === null) {
+      this.unknown();
+      return;
+    }
+    if (!arityFits(entry.arity, parser.argc - 1)) {
+      this.refuse(entry, arityText(entry.name));
+      return;
+    }
+    if (this.guarded || server.guardsAll || !isPlainData(entry)) this.guard(entry, args);
+    else {
+      const isChecked = this.restricted || server.isDivided;
+      const text = isChecked ? plainRefusal(server, this, entry, args) : null;
+      if (text === null) this.performData(entry, args, this.session.db);
+      else this.reject(entry, text);
+    }
+  }
+
+  private unknown(): void {
+    const { parser, session } = this;
+    if (isHttp(parser.buffer, parser.starts[0], parser.ends[0])) {
+      this.kill();
+      return;
+    }
+    if (session.transaction !== null) session.transaction.aborted = true;
+    this.refuse(null, unknownCommand(parser.buffer, parser.starts, parser.ends, parser.argc));
+  }
+
+  /** Runs a command with all checks. `args` begin after its name. */
+  private guard(entry: TableEntry, args: Args, shown = false): void {
+    const { server, session } = this;
+    const found = subcommandOf(entry, args);
+    if ("text" in found) {
+      this.refuse(found.entry, found.text);
+      return;
+    }
+    const text = rejectReason(server, this, found, args);
+    if (text !== null) {
+      this.reject(found, text);
+      return;
+    }
+    if (this.held(found, args)) return;
+    this.lastCommand = found.name;
+    if (server.monitors.size > 0 && !shown) server.feedMonitors(this, found, args);
+    // The MONITOR line may have closed this connection, if it is a monitor itself.
+    if (this.closed) return;
+    if (session.replies === "skip" && !this.beginSkip(found, args)) return;
+    const { transaction } = session;
+    if (server.relays) this.relay ??= new ClientRelay(this, server);
+    if (server.relays && this.relay?.needs(found, args)) this.sendToLeader(this.relay, found, args);
+    else if (transaction !== null && isQueued(found)) this.queue(transaction, found, args);
+    else if (found.spec !== null) this.performData(found, args, session.db);
+    else this.performServer(found, args);
+    if (this.skipping) this.endSkip();
+    if (this.tracked && this.waiting === null) endCaching(session, found.name);
+  }
+
+  async synchronize(): Promise<void> {
+    const { server } = this;
+    if (!server.relays || this.session.localReads) return;
+    this.relay ??= new ClientRelay(this, server);
+    await this.relay.synchronize();
+  }
+
+  private reject(entry: TableEntry, text: string): void {
+    this.server.audit.refused(this, entry, text);
+    this.refuse(entry, text);
+  }
+
+  private sendToLeader(relay: ClientRelay, entry: TableEntry, args: Args): void {
+    const text = relay.refusal();
+    if (text !== null && (entry.name === "multi" || entry.name === "discard"))
+      this.performServer(entry, args);
+    else if (text !== null) this.refuse(entry, text);
+    else if (!this.idle && !relay.inFlight) this.waitWith(order, entry, args);
+    else if (!relay.ready()) this.waitWith(leader, entry, args);
+    else relay.submit(entry, args);
+  }
+
+  /** True if the command has to wait for the end of CLIENT PAUSE. */
+  private held(entry: TableEntry, args: Args): boolean {
+    const { server, session } = this;
+    if (session.monitor || !server.pause.holds(isHeldAsWrite(session, entry))) return false;
+    this.waitWith(paused, entry, args);
+    server.pause.add(this);
+    return true;
+  }
+
+  private waitWith(pausedBy: PauseReason, entry: TableEntry, args: Args): void {
+    // `resume` looks the subcommand up again, starting from its container.
+    const whole = copyArgs(args);
+    whole.count += whole.first - 1;
+    whole.first = 1;
+    const found = this.server.table.byName(entry.name.split("|")[0]) ?? entry;
+    this.waiting = { entry: found, args: whole, shown: pausedBy !== paused };
+    this.pausedBy = pausedBy;
+  }
+
+  private performData(entry: TableEntry, args: Args, db: number): void {
+    // CLIENT CACHING must still be valid when the command runs.
+    if (this.tracked && this.guarded && !this.idle) {
+      this.waitWith(order, entry, args);
+      return;
+    }
+    entry.stats.calls++;
+    const { engine } = this.server;
+    const spec = specFor(entry, args);
+    const isWrite = entry.isWrite || spec !== entry.spec;
+    const isRead = !isWrite || (this.idle && engine.changesNothing(spec, db, args));
+    if (!isRead) this.submit(entry, args, db, spec);
+    else if (!this.mayRead()) {
+      entry.stats.calls--;
+      this.waitWith(barrier, entry, args);
+    } else if (this.idle) this.read(entry, args, db);
+    else {
+      this.order.deferRead(entry, copyArgs(args), db);
+      this.boundDeferred();
+    }
+  }
+
+  /** If false, `readReady` follows. A leader reads two clocks, so a pipeline asks only once. */
+  private mayRead(): boolean {
+    if (this.passed || this.confirmed || this.session.localReads) return true;
+    this.confirmed = this.server.engine.mayRead(this);
+    return this.confirmed;
+  }
+
+  private submit(entry: TableEntry, args: Args, db: number, spec: CommandSpec): void {
+    this.passed = false;
+    this.order.submitted++;
+    try {
+      this.server.engine.write(this, spec, db, args, this.scriptUser);
+    } catch (error) {
+      this.order.submitted--;
+      this.fail(entry, this.server.errorText(error));
+    }
+    if (this.tracked && notes(this.session, entry)) {
+      this.server.tracking.noteLater(this, entry.access, copyArgs(args));
+      this.noteIfAnswered();
+      this.awaitOrder();
+    }
+    // Later commands run after the reply, which may take any time.
+    if (spec.waits !== undefined && !this.idle) this.pausedBy = blocked;
+    this.pauseIfBusy();
+  }
+
+  private read(entry: TableEntry, args: Args, db: number): void {
+    const { server } = this;
+    this.passed = false;
+    const calls = server.callsToTime(entry);
+    const begin = calls > 0 ? server.host.clock.monotonicMs() : 0;
+    const { pending } = this.writer;
+    if (this.tracked && notes(this.session, entry)) server.tracking.note(this, entry.access, args);
+    try {
+      server.engine.read(entry.spec!, db, args, this.writer, this, this.scriptUser);
+    } catch (error) {
+      this.failRead(entry, error, pending);
+    }
+    if (calls > 0) server.timed(this, entry, args, begin, calls);
+  }
+
+  private boundDeferred(): void {
+    if (this.order.waiting >= deferredMax || this.relay?.inFlight === true) this.awaitOrder();
+  }
+
+  private answerDue(): void {
+    for (let item = this.order.nextReady(); item !== null; item = this.order.nextReady()) {
+      if (item.recorded !== null) item.recorded.replay(this.writer);
+      else this.read(item.entry!, item.args!, item.db);
+    }
+  }
+
+  /** Writes an error in order. Aborts an open transaction, or discards it if EXEC fails. */
+  private refuse(entry: TableEntry | null, reason: string): void {
+    if (entry !== null) entry.stats.rejected++;
+    const { session } = this;
+    let text = reason;
+    if (entry?.name === "exec") {
+      session.transaction = null;
+      session.watches = [];
+      this.refresh();
+      text = execRefusal(reason);
+    } else if (session.transaction !== null) session.transaction.aborted = true;
+    this.server.countError(null, text);
+    if (this.session.replies === "skip") this.session.replies = "on";
+    else this.answer((reply) => reply.error(text));
+  }
+
+  private fail(entry: TableEntry, text: string): void {
+    this.server.countError(entry, text);
+    this.answer((reply) => reply.error(text));
+  }
+
+  private answer(write: (reply: Reply) => void): void {
+    if (this.idle) {
+      write(this.writer);
+      return;
+    }
+    const recorded = new RecordedReply(this.writer.resp3);
+    write(recorded);
+    if (recorded.empty) return;
+    this.order.deferReply(recorded);
+    this.boundDeferred();
+  }
+
+  private queue(transaction: Transaction, entry: TableEntry, args: Args): void {
+    const text = this.server.queue(this, transaction, entry, args);
+    if (text !== null) this.refuse(entry, text);
+    else this.answer((reply) => reply.queued());
+  }
+
+  private performServer(entry: TableEntry, args: Args): void {
+    const command = entry.server!;
+    const reads = isReadingExec(entry, this.session);
+    const inOrder = command.when === "in-order" || this.relay?.inFlight === true;
+    if (!this.idle && (inOrder || reads)) {
+      this.waitWith(order, entry, args);
+      return;
+    }
+    if (reads && !this.mayRead()) {
+      this.waitWith(barrier, entry, args);
+      return;
+    }
+    if (reads) this.passed = false;
+    entry.stats.calls++;
+    if (command.when === "at-once")
+      this.answer((reply) => this.server.run(this, entry, args, reply));
+    else {
+      const pending = this.server.run(this, entry, args, this.writer);
+      if (pending !== null) this.awaitPromise(pending);
+    }
+  }
+
+  private awaitPromise(pending: Promise<void>): void {
+    if (this.pausedBy === running) this.pausedBy = promised;
+    const done = () => {
+      this.readReady();
+      this.wake();
+    };
+    pending.then(done, done);
+  }
+
+  /** CLIENT REPLY SKIP: discards the reply of this command only. False: the command has to wait. */
+  private beginSkip(entry: TableEntry, args: Args): boolean {
+    if (!this.idle) {
+      this.waitWith(order, entry, args);
+      return false;
+    }
+    this.session.replies = "on";
+    this.skipping = true;
+    this.writer.muted = true;
+    return true;
+  }
+
+  private endSkip(): void {
+    if (!this.skipping) return;
+    if (this.pausedBy === running && !this.idle) this.pausedBy = order;
+    if (this.pausedBy !== running) return;
+    this.skipping = false;
+    this.mute(this.session.replies !== "on");
+    this.refresh();
+  }
+
+  private noteIfAnswered(): void {
+    if (this.order.submitted === this.order.completed) this.server.tracking.noteAnswered(this);
   }
 }

@@ -5,10 +5,11 @@
  */
 
 import type { UserDirectory } from "../../../state/acl/directory.ts";
+import { presentSlotError } from "../connection/slots.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type { Engine, LatencySink } from "../engine-api.ts";
+import type { ClientConnection } from "../context.ts";
+import type { Client, Engine, LatencySink } from "../engine-api.ts";
 import type { ClientTracking } from "../tracking.ts";
-import { holdClients } from "./hold-clients.ts";
 import { observeScripts } from "./pubsub.ts";
 
 interface EngineServer extends Omit<ConnectionServer, "engine">, LatencySink {
@@ -49,4 +50,25 @@ export function replaceEngine(server: EngineServer, engine: Engine): void {
   for (const name of passedOn) server.settings.set(name, server.settings.get(name) ?? "");
   // Some clients wait for the former engine.
   onReady?.();
+}
+
+/** Lets all clients wait while slots move. @returns the function that ends the wait, once. */
+function holdClients(server: EngineServer): () => void {
+  const release = server.pause.hold("all");
+  return () => {
+    release();
+    // Another node will tell of changes of the moved keys.
+    server.tracking.restart();
+    for (const client of server.clients.values())
+      if (client.blocked) redirectWaiting(server, client);
+  };
+}
+
+/** Ends a blocking command whose keys belong to another node now. */
+function redirectWaiting(server: ConnectionServer, client: ClientConnection): void {
+  const waiting = server.engine.blocked.commandOf(client as unknown as Client);
+  const entry = waiting === null ? undefined : server.entryOf.get(waiting.spec);
+  if (waiting === null || entry === undefined) return;
+  const error = presentSlotError(server, client, entry, waiting.args);
+  if (error !== null) client.unblock({ error });
 }

@@ -52,12 +52,18 @@ import { makeTable } from "./command-table.ts";
 import { observeEngine } from "./engine-change.ts";
 import { followLeadership, lacksReplicas } from "./leadership.ts";
 import { PubSubChannels } from "./pubsub.ts";
-import { maxClientsText, protectedText } from "./refusals.ts";
-import { resetStatistics } from "./reset-statistics.ts";
 import { applyUserChange } from "./user-changes.ts";
 
 /** Interval for the rates of INFO and the checks of all clients. */
 const sampleMs = 1000;
+
+/** Text of networking.c in Redis 7.0: without a password only local clients are accepted. */
+const protectedText =
+  "-DENIED Redis is running in protected mode because protected mode is enabled and no password " +
+  "is set for the default user. In this mode connections are only accepted from the loopback " +
+  "interface. If you want to connect from external computers, set a password, or turn protected " +
+  "mode off with CONFIG SET protected-mode no from the loopback interface.\r\n";
+const maxClientsText = "-ERR max number of clients reached\r\n";
 
 export class RedisServer implements ConnectionServer, LatencySink {
   engine: Engine;
@@ -213,7 +219,12 @@ export class RedisServer implements ConnectionServer, LatencySink {
 
   resetStats(): void {
     this.sampled.commands = this.sampled.inputBytes = this.sampled.outputBytes = 0;
-    resetStatistics(this);
+    this.engine.resetCounters();
+    this.errorCounts.clear();
+    for (const name of Object.keys(this.stats) as (keyof ServerStats)[]) this.stats[name] = 0;
+    this.latency.resetHistograms();
+    for (const { stats } of this.table.all)
+      stats.calls = stats.runs = stats.usec = stats.rejected = stats.failed = 0;
   }
 
   resumeAtTickEnd(connection: ParkedConnection): void {
