@@ -21,7 +21,6 @@ import { ClusterConnections } from "../servers/peers/cluster.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 import type { ServerOptions, TlsPaths } from "../servers/redis/config/options.ts";
 import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
-import { replaceEngine } from "../servers/redis/server/engine-change.ts";
 import { commands } from "../state/commands/table.ts";
 
 /** The PEM files of the client port. */
@@ -99,7 +98,6 @@ export async function listen(
     ...(settings.unixsocket === undefined ? {} : { unixSocket: settings.unixsocket }),
     ...tlsOptions(settings),
   });
-  node.onEngine = (engine) => replaceEngine(listening.redis, engine);
   if (cluster !== null) {
     cluster.serve(listening.redis);
     reportLeader(cluster.view, logger);

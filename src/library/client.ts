@@ -2,22 +2,19 @@
  * The client of an embedded node: runs the commands of the library, in the order of the calls.
  * @module
  */
-import { createHash } from "node:crypto";
 import type { Audit, AuditEvent } from "../audit/event.ts";
 import { parseError, StrongroomError } from "../base/errors.ts";
 import { Queue } from "../base/queue.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import type { Client } from "../replica/api/engine-api.ts";
 import { type Value as RawValue, ReplyError, ValueReply } from "../resp/values.ts";
-import { UserDirectory } from "../state/acl/directory.ts";
+import type { UserDirectory } from "../state/acl/directory.ts";
 import { refusalOf } from "../state/acl/refusal.ts";
 import { Args } from "../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../state/commands/command.ts";
 import { arityFits, arityText } from "../state/commands/errors.ts";
 import { commandNamed, withoutContainer } from "../state/commands/table.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
-
-const sha256 = (data: Uint8Array): Buffer => createHash("sha256").update(data).digest();
 
 /** Strings are sent as UTF-8, numbers in decimal, bytes unchanged. */
 export type Argument = string | number | bigint | Uint8Array;
@@ -90,8 +87,8 @@ export class LibraryClient implements Client {
     this.node = node;
     this.audit = audit;
     this.caller = caller;
-    this.users = new UserDirectory(node.engine.users, { sha256 });
-    node.engine.onReady = () => this.pump();
+    this.users = node.engine.users;
+    node.engine.attach({ ready: () => this.pump() });
   }
 
   async setUser(name: string, rules: readonly string[]): Promise<void> {

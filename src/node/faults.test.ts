@@ -336,9 +336,11 @@ test("faults: clients that wait for a busy node are notified when it halts", asy
   const node = await openTestNode(disk, { cacheBytes: 256 << 20, logFileBytes: 1 << 20 });
   const { engine } = node.node;
   let ready = false;
-  engine.onReady = () => {
-    ready = true;
-  };
+  engine.attach({
+    ready() {
+      ready = true;
+    },
+  });
   const value = "v".repeat(1_000_000);
   const sent = burst(
     node,

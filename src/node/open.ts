@@ -22,6 +22,7 @@ import { memoryBytes } from "../platform/process/memory.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { keyringGroup } from "../replica/api/data-directory.ts";
+import { Observers } from "../replica/api/observers.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
 import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
@@ -92,6 +93,7 @@ function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const { clock = systemClock, audit = noAudit } = deps;
   const alarmCounts = new AlarmCounts(audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
+  const observers = new Observers();
   return {
     options,
     startedMs: clock.monotonicMs(),
@@ -102,7 +104,8 @@ function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     primitives: deps.primitives ?? loadPrimitives(),
     settings: new NodeSettings(options, memoryBytes(disk)),
     scripts: openScripts(),
-    probe: new CommandProbe(),
+    observers,
+    probe: new CommandProbe(observers),
     alarm: alarmCounts.alarm,
     alarmCounts,
     audit,

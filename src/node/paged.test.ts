@@ -139,7 +139,7 @@ test("pages: a damaged page refuses a write to a key that has just been renamed"
 
 test("pages: compaction keeps an expired collection until its pages are deleted", async () => {
   const node = await openTestNode(new MemoryDisk());
-  node.node.engine.setActiveExpiry(false);
+  const resumeExpiry = node.node.engine.attach({ pausesExpiry: true });
   await fill(node);
   for (const key of ["h", "s", "l"]) await node.run("pexpire", key, "1");
   await node.node.engine.evictAll();
@@ -152,7 +152,7 @@ test("pages: compaction keeps an expired collection until its pages are deleted"
   // One key expires when a command replaces it, the others in the background.
   await node.run("set", "h", "v");
   await node.node.engine.evictAll();
-  node.node.engine.setActiveExpiry(true);
+  resumeExpiry();
   await until(() => databasesOf(node.node).directory.count(0) === 3);
   await reclaimAll(node.node);
   expect(countPages(node.node)).toMatchObject({ collections: 1, missing: 0, leaked: 0 });

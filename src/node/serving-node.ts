@@ -24,8 +24,6 @@ import { beginServing, completeLater } from "./reads-first.ts";
 export interface StrongroomNode {
   /** A node of a cluster replaces it when it takes the state of another node. */
   readonly engine: GroupEngine;
-  /** Called after each change of `engine`. */
-  onEngine: (engine: GroupEngine) => void;
   /** Null if the node has its own log. */
   readonly cluster: ClusterMembership | null;
   readonly keys: KeyOperations;
@@ -56,7 +54,6 @@ const retryMs = 1000;
 export class ServingNode implements StrongroomNode {
   engine!: GroupEngine;
   readonly keys: KeyOperations;
-  onEngine: (engine: GroupEngine) => void = () => {};
   readonly cluster: ClusterMembership | null;
   private readonly node: NodeContext;
   /** The group whose log holds the keyring. */
@@ -99,10 +96,11 @@ export class ServingNode implements StrongroomNode {
 
   /** Answers clients and operators from this group. */
   private use(group: Replica): void {
+    const former: GroupEngine | undefined = this.engine;
     this.replica = group;
     this.engine = group.engine;
     this.ownKeys = keyOperations(group);
-    this.onEngine(this.engine);
+    this.engine.serve(former);
   }
 
   private forwardedKeys({ opening: { view } }: ServingMember): KeyOperations {

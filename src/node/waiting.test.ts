@@ -37,9 +37,11 @@ test("waiting: writers wait for room, and resume as soon as a flush finishes", a
     await Promise.all(writes);
     if (engine.busy && !flushed) waited++;
     let answered = false;
-    engine.onReady = () => {
-      answered = true;
-    };
+    engine.attach({
+      ready() {
+        answered = true;
+      },
+    });
     await flush;
     slow = false;
     for (let turn = 0; turn < 3; turn++) await new Promise((done) => setImmediate(done));

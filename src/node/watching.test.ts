@@ -45,7 +45,7 @@ test("watch: a replay does not run a transaction that was refused", async () => 
   const clock = new HandClock();
   const node = await open(disk, clock);
   const { engine } = node.node;
-  engine.setActiveExpiry(false);
+  const resumeExpiry = engine.attach({ pausesExpiry: true });
   await node.run("set", "lock", "holder", "px", "1000");
   await node.node.checkpoint();
   clock.ms += 2000;
@@ -56,7 +56,7 @@ test("watch: a replay does not run a transaction that was refused", async () => 
   await node.node.checkpoint();
   await until(() => node.node.status().keys.find(({ id }) => id === 1)?.bytes === 0);
   const token = engine.watch(0, Buffer.from("lock"));
-  engine.setActiveExpiry(true);
+  resumeExpiry();
   await until(() => engine.counters().expiredKeys === 1);
   expect(await setIf(node, "lock", token)).toBe("*-1\r\n");
   const again = await open(disk.fork({ kind: "dropped" }), clock);
@@ -70,7 +70,7 @@ test.each(["set lock other px 50", "psetex lock 50 other", "copy model lock", "r
     const clock = new HandClock();
     const node = await open(new MemoryDisk(), clock);
     const { engine } = node.node;
-    engine.setActiveExpiry(false);
+    engine.attach({ pausesExpiry: true });
     await node.run("set", "model", "1", "px", "50");
     const token = engine.watch(0, Buffer.from("lock"));
     const [name = "", ...args] = command.split(" ");
@@ -84,7 +84,7 @@ test("watch: an absent key that was created, got an expiry and expired aborts EX
   const clock = new HandClock();
   const node = await open(new MemoryDisk(), clock);
   const { engine } = node.node;
-  engine.setActiveExpiry(false);
+  engine.attach({ pausesExpiry: true });
   const token = engine.watch(0, Buffer.from("lock"));
   await node.run("set", "lock", "1");
   await node.run("pexpire", "lock", "50");

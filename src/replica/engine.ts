@@ -4,9 +4,11 @@
  * because an entry that is already in the log must be applied.
  * @module
  */
+
 import type { Clock } from "../base/ports.ts";
 import { absentOrdinal, type Watch } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
+import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
 import type { Args } from "../state/commands/args.ts";
 import { type CommandContext, type CommandSpec, isWrite } from "../state/commands/command.ts";
 import { changesNothing } from "../state/commands/dispatch.ts";
@@ -24,6 +26,7 @@ import type {
   DatabaseInfo,
   Engine,
   EngineCounters,
+  EngineObserver,
   EngineSettings,
   QueuedCommand,
   SaveStatus,
@@ -31,6 +34,7 @@ import type {
   WatchToken,
 } from "./api/engine-api.ts";
 import { commandChangeFor } from "./api/memory-budget.ts";
+import type { Observers } from "./api/observers.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
 import { Histogram } from "./counters/histogram.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
@@ -84,6 +88,8 @@ interface EngineDeps extends AdmissionDeps {
   readonly valueBytesMax: number;
   readonly scripts: ScriptRuntime;
   readonly probe: CommandProbe;
+  readonly observers: Observers;
+  readonly primitives: Hasher;
   readonly status: () => NodeStatus;
   readonly shutdown: () => Promise<void>;
 }
@@ -91,8 +97,6 @@ interface EngineDeps extends AdmissionDeps {
 interface Token extends WatchToken, Watch {}
 
 export class GroupEngine implements Engine {
-  onReady: (() => void) | null = null;
-  holdClients: Engine["holdClients"] = () => () => {};
   checkpointing = false;
   /** Duration of one read in `sampleMask + 1`. */
   readonly reads = new Histogram();
@@ -100,7 +104,8 @@ export class GroupEngine implements Engine {
   readonly databaseCount: number;
   readonly settings: EngineSettings;
   readonly sharedSettings: Engine["sharedSettings"];
-  readonly users: Engine["users"];
+  /** Set by `serve`. */
+  users!: UserDirectory;
   readonly slots: GroupSlots;
   readonly probe: CommandProbe;
   readonly keyEvents: KeyEventQueue;
@@ -118,7 +123,7 @@ export class GroupEngine implements Engine {
   private readonly turnOver = (): void => {
     this.clockMs = 0;
   };
-  /** True if a connection waits for `onReady`. */
+  /** True if a connection waits for `ready`. */
   private awaited = false;
   /** Counts at the last CONFIG RESETSTAT. */
   private before = { hits: 0, misses: 0, expired: 0, limited: 0 };
@@ -128,11 +133,17 @@ export class GroupEngine implements Engine {
     this.updateLimit();
     this.settings = deps.settings;
     this.sharedSettings = new ReplicatedSettings(deps.machine.databases, deps.proposer);
-    this.users = new ReplicatedUsers(deps.machine.databases.users, deps.proposer);
-    this.slots = new GroupSlots(deps.machine.databases.slots, deps.proposer, deps.firstSlots);
+    this.slots = new GroupSlots(
+      deps.machine.databases.slots,
+      deps.proposer,
+      deps.firstSlots,
+      () => {
+        for (const observer of deps.observers.all) observer.slotsChanged?.();
+      },
+    );
     this.probe = deps.probe;
     this.blocked = new BlockedClients(deps.proposer);
-    this.keyEvents = new KeyEventQueue(deps.machine.databases);
+    this.keyEvents = new KeyEventQueue(deps.machine.databases, deps.observers);
     this.stopwatch = new CommandTimer(deps);
     const { databases, waiting } = deps.machine;
     this.databaseCount = databases.databaseCount;
@@ -144,6 +155,34 @@ export class GroupEngine implements Engine {
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
     this.loader = new WritePreloader(databases, this.contexts, proposer, waiting.queue, scripts);
     this.loader.rehearsal.changes.bytesMax = commandChangeFor(deps.valueBytesMax);
+  }
+
+  /**
+   * Begins to serve the front ends. Call it when the state of the store is restored.
+   * @param former - The engine that has served them until now.
+   */
+  serve(former: GroupEngine | undefined): void {
+    const { machine, proposer, observers, primitives } = this.deps;
+    const shared = new ReplicatedUsers(machine.databases.users, proposer);
+    this.users = former?.users ?? new UserDirectory(shared, primitives);
+    this.users.onChange = (name) => {
+      for (const observer of observers.all) observer.userChanged?.(name);
+    };
+    observers.onChange = () => this.keyEvents.select();
+    this.keyEvents.select();
+    if (former === undefined) return;
+    this.setAccessPolicy(former.deps.machine.databases.accesses.policy);
+    for (const observer of observers.all) observer.replaced?.(this);
+    this.users.use(shared);
+    for (const observer of observers.all) {
+      observer.keysChanged?.(null, null);
+      // Some clients wait for the former engine.
+      observer.ready?.();
+    }
+  }
+
+  attach(observer: EngineObserver): () => void {
+    return this.deps.observers.attach(observer);
   }
 
   write(
@@ -262,7 +301,7 @@ export class GroupEngine implements Engine {
     if (proposer.keepsPages && bytes <= residentMax * keptShare) return;
     const begin = probe.monitoring ? clock.monotonicMs() : 0;
     resident.evict(residentMax, ids);
-    if (begin !== 0) probe.sink?.event("eviction-cycle", clock.monotonicMs() - begin);
+    if (begin !== 0) probe.measured("eviction-cycle", clock.monotonicMs() - begin);
   }
 
   private updateLimit(): void {
@@ -278,7 +317,7 @@ export class GroupEngine implements Engine {
     this.trim();
     if (!this.awaited || this.overloaded()) return;
     this.awaited = false;
-    this.onReady?.();
+    for (const observer of this.deps.observers.all) observer.ready?.();
   }
 
   get busy(): boolean {
@@ -430,10 +469,6 @@ export class GroupEngine implements Engine {
 
   setAccessPolicy(policy: AccessPolicy): void {
     this.deps.machine.databases.accesses.policy = policy;
-  }
-
-  setActiveExpiry(on: boolean): void {
-    this.deps.expiry.enabled = on;
   }
 
   async evictAll(): Promise<void> {

@@ -16,6 +16,7 @@ import type { Keystore } from "../crypto/keystore.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { ScriptRuntime } from "../state/lua/runtime.ts";
 import type { NodeOptions } from "./api/api.ts";
+import type { Observers } from "./api/observers.ts";
 import type { ClusterParts } from "./api/peer-api.ts";
 import type { AlarmCounts } from "./counters/alarms.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
@@ -34,6 +35,8 @@ export interface NodeSystem {
   readonly settings: NodeSettings;
   /** The Lua interpreter. */
   readonly scripts: ScriptRuntime;
+  /** The front ends. */
+  readonly observers: Observers;
   /** Selects the commands that are timed. */
   readonly probe: CommandProbe;
   /** Reports a problem to the operator. The text contains no keys and no user data. */

@@ -206,7 +206,7 @@ export class Replica implements ApplyObserver {
   }
 
   private makeEngine(): GroupEngine {
-    const { settings, scripts, probe, shutdown } = this.node;
+    const { settings, scripts, probe, observers, primitives, shutdown } = this.node;
     return new GroupEngine({
       machine: this.machine,
       proposer: this.proposer,
@@ -225,6 +225,8 @@ export class Replica implements ApplyObserver {
       valueBytesMax: this.node.options.valueBytesMax,
       scripts,
       probe,
+      observers,
+      primitives,
       status: () => statusOf(this),
       shutdown,
     });
@@ -387,10 +389,11 @@ export class Replica implements ApplyObserver {
   private expire(nowMs: number): void {
     const { expiry, guard, node, proposer } = this;
     const begin = guard.monotonicMs();
+    if (node.observers.pauseExpiry) expiry.busy = false;
     // Keys that are already proposed would be found again.
-    if (proposer.expiring === 0) expiry.step(nowMs);
+    else if (proposer.expiring === 0) expiry.step(nowMs);
     const ms = guard.monotonicMs() - begin;
-    node.probe.sink?.event("expire-cycle", ms);
+    node.probe.measured("expire-cycle", ms);
     if (!expiry.busy) return;
     void node.scheduler.delay(Math.max(pauseMsMin, ms * pauseFactor)).then(() => {
       const stopped = this.phase !== "serving" || proposer.refusing !== null || !guard.sound;

@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import { submitOwn } from "../../replica/propose/own-write.ts";
+import { call, errorIn } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
@@ -98,12 +98,6 @@ export class OwnSide implements GroupSide {
   private async submit(args: Args): Promise<string | null> {
     const { engine } = this.replica;
     const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not answer");
-    try {
-      const spec = movedKeys as CommandSpec;
-      return await submitOwn((client) => engine.write(client, spec, 0, args), late);
-    } catch (error) {
-      if (error instanceof CommandError) return error.message;
-      throw error;
-    }
+    return errorIn(await call(engine, movedKeys as CommandSpec, 0, args, late));
   }
 }

@@ -48,12 +48,13 @@ class Group {
       isKnown: async () => {},
     });
     const member: Member = { ...opened, moves, held: false };
-    replica.engine.holdClients = () => {
+    const hold = () => {
       member.held = true;
       return () => {
         member.held = false;
       };
     };
+    replica.engine.attach({ hold });
     return member;
   }
 

@@ -61,7 +61,7 @@ export class SlotMoves {
         changeObservers.delete(copies);
         copies.values.end();
       },
-      hold: () => engine.holdClients(),
+      hold: () => node.observers.hold(),
       isKnown: (move) => groups.isKnown(move),
       scheduler,
       monotonicMs,

@@ -44,10 +44,11 @@ async function move(source: TestNode, target: TestNode, meanwhile: () => Promise
     const { replica } = node as unknown as { replica: Replica };
     return new SlotMoves(replica, { own, call, isKnown: async () => {} });
   }) as [SlotMoves, SlotMoves];
-  source.node.engine.holdClients = () => {
+  const hold = () => {
     held = true;
     return () => {};
   };
+  source.node.engine.attach({ hold });
   await from.begin(1, parseSlots(allSlots));
   await from.running;
   return { row: source.node.engine.slots.rows.get("out"), bytesMax };
@@ -141,7 +142,7 @@ test.for([
   [-60_000, /the clock of group 1 is \d+ ms behind/],
 ] as const)("expiry: a key never returns at a target that is off by %i ms", async ([ms, end]) => {
   const [source, target] = [await openNode(), await openNode(ms)];
-  source.node.engine.setActiveExpiry(false);
+  source.node.engine.attach({ pausesExpiry: true });
   await run(source, "set k v px 1000");
   const exists = async (node: TestNode) => (await run(node, "exists k")) === ":1\r\n";
   const { row } = await move(source, target, async () => {

@@ -158,7 +158,10 @@ test("snapshot: a running node that was left behind takes one without a restart"
   const heard: (boolean | undefined)[] = [];
   view?.onChange(() => heard.push(view.mayReadLocally));
   const engines: unknown[] = [];
-  behind.node.onEngine = (next) => engines.push(next);
+  const changes: unknown[] = [];
+  engine.attach({ replaced: (next) => engines.push(next) });
+  engine.attach({ keysChanged: (keys) => changes.push(keys && [...keys]) });
+  await leader.node.engine.users.set("ann", ["on"]);
   cluster.group.delivers = () => true;
   cluster.group.changed();
   await until(() => behind.node.status().state === "serving" && engines.length > 0);
@@ -172,6 +175,9 @@ test("snapshot: a running node that was left behind takes one without a restart"
   await leader.run("incr", "n");
   await inStep(nodes);
   expect(new Set(nodes.map(hashOf)).size).toBe(1);
+  // Front ends keep their observers and their users, and learn that all keys may have changed.
+  expect([changes[0], changes.at(-1)]).toEqual([null, ["n"]]);
+  expect(engine.users.get("ann")?.enabled).toBe(true);
   // The same process can lead later.
   cluster.group.mayLead = (id) => id === "c";
   cluster.depose();

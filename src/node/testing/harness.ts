@@ -2,15 +2,16 @@
  * A node on an in-memory disk, with one client that waits for its replies.
  * @module
  */
+
 import type { Clock } from "../../base/ports.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
+import { submit } from "../../replica/api/call.ts";
 import type { Client, QueuedCommand } from "../../replica/api/engine-api.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { isWrite } from "../../state/commands/command.ts";
 import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
-import { CommandError } from "../../state/keyspace/errors.ts";
 import { type NodeDeps, openNode, type StrongroomNode } from "../open.ts";
 
 const kek = "07".repeat(32);
@@ -63,43 +64,29 @@ export async function openTestNode(
       const named = commandNamed(name);
       if (named === undefined) throw new Error(`no command ${name}`);
       const { engine } = node;
-      const reply = new RespWriter();
       const args = Args.of(...values);
       const spec = withoutContainer(named, args);
-      return new Promise((resolve) => {
-        const settled = (): void => resolve(reply.take().toString("latin1"));
-        const client = testClient(reply, settled);
-        try {
-          if (isWrite(spec)) {
-            engine.write(client, spec, 0, args);
-            return;
-          }
-          engine.read(spec, 0, args, reply);
-        } catch (error) {
-          if (!(error instanceof CommandError)) throw error;
-          reply.error(error.message);
-        }
-        settled();
+      return respOf((client) => {
+        if (isWrite(spec)) return engine.write(client, spec, 0, args);
+        // Also on a follower, which `call` would refuse.
+        engine.read(spec, 0, args, client.reply);
+        client.completed(1);
       });
     },
     exec(...commands) {
       const { engine } = node;
-      const reply = new RespWriter();
       const queued = commands.map(([name = "", ...values]): QueuedCommand => {
         return { spec: commandNamed(name) ?? null, db: 0, args: Args.of(...values), local: null };
       });
-      return new Promise((resolve) => {
-        const settled = (): void => resolve(reply.take().toString("latin1"));
-        try {
-          engine.exec(testClient(reply, settled), queued, []);
-        } catch (error) {
-          if (!(error instanceof CommandError)) throw error;
-          reply.error(error.message);
-          settled();
-        }
-      });
+      return respOf((client) => engine.exec(client, queued, []));
     },
   };
+}
+
+async function respOf(send: (client: Client) => void): Promise<string> {
+  const reply = new RespWriter();
+  await submit(reply, send);
+  return reply.take().toString("latin1");
 }
 
 /** A client that is notified of each of its writes alone. The test may close it. */

@@ -1,5 +1,5 @@
 /**
- * The interface between client connections and the node. A connection parses commands, checks their
+ * The interface between a front end and a replica. A connection parses commands, checks their
  * names and arities, and keeps its replies in order. The engine appends writes to the log, applies
  * them, and runs reads. Hazard: a client would take replies in the wrong order for answers to other
  * requests.
@@ -12,7 +12,7 @@
  */
 import type { AuditEvent } from "../../audit/event.ts";
 import type { Reply } from "../../resp/reply.ts";
-import type { SharedUsers } from "../../state/acl/directory.ts";
+import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ScriptCounts } from "../../state/commands/scripting/stored-scripts.ts";
@@ -58,6 +58,12 @@ export interface Client {
   denied?(denial: ScriptDenial): void;
   /** Reports that the blocking command of this client waits. */
   parked?(): void;
+  /**
+   * Reports the duration of a write, or of a command of a transaction, that the probe selected.
+   * @param args - The arguments, valid during the call.
+   * @param calls - Number of calls for which the duration stands.
+   */
+  ran?(spec: CommandSpec, ms: number, args: () => Args, calls: number): void;
   /** Takes the audit record of a write that succeeded or failed, and adds the client's address. */
   audited?(record: AuditEvent): void;
 }
@@ -187,8 +193,6 @@ export interface SlotOwnership {
    * @throws CommandError if the node does not accept writes.
    */
   change(changes: readonly RowChange[]): Promise<boolean>;
-  /** Called after each change of `table` or of a row. It must not call the engine. */
-  onChange: () => void;
 }
 
 /** Causes of latency, by Redis's event names. */
@@ -200,19 +204,7 @@ export type LatencyEvent =
   /** Eviction from the cache. */
   | "eviction-cycle";
 
-/** Receives measured durations. */
-export interface LatencySink {
-  /**
-   * @param args - The arguments, valid during the call.
-   * @param calls - Number of calls for which the duration stands.
-   */
-  ran(client: Client, spec: CommandSpec, ms: number, args: () => Args, calls: number): void;
-  event(name: LatencyEvent, ms: number): void;
-}
-
 export interface LatencyProbe {
-  /** Set by the server. */
-  sink: LatencySink | null;
   /** Measure every command, not only those that may take long. */
   timesAll: boolean;
   /** Measure some calls of the commands that are normally fast. */
@@ -220,16 +212,6 @@ export interface LatencyProbe {
   /** Measure latency events. */
   monitoring: boolean;
 }
-
-/** Receives a keyspace event. `database` is the number of the database. */
-export type KeyEventSink = (database: number, event: string, key: Buffer) => void;
-
-/**
- * Receives the names of changed keys in any database, one character per byte. Null: any key may
- * have changed.
- * @param by - The client whose command changed them; null for the node itself.
- */
-export type KeyChangeSink = (keys: ReadonlySet<string> | null, by: Client | null) => void;
 
 /** A message that a script has published. */
 export interface ScriptMessage {
@@ -239,24 +221,36 @@ export interface ScriptMessage {
   readonly isShard: boolean;
 }
 
-/** Learns what the scripts of clients do. */
-export interface ScriptObserver {
-  /** A script has called a command. @param error - Its error reply, or null. */
-  called(spec: CommandSpec, error: string | null): void;
-  /** Called in order with keyspace events. */
-  published(message: ScriptMessage): void;
-}
-
-export interface KeyEvents {
-  /** Set by the server. */
-  scripts: ScriptObserver | null;
+/**
+ * The events that a front end wants. To change its wishes, a front end detaches the observer and
+ * attaches another one. Key events, changed keys and messages come after the reply of their
+ * command, and before the replies of later commands.
+ */
+export interface EngineObserver {
+  /** `busy` has become false. */
+  ready?(): void;
+  /** Slots are moving. The commands of all clients wait until the returned function is called. */
+  hold?(): () => void;
+  /** The node has taken the data of another node. Later commands go to this engine. */
+  replaced?(engine: Engine): void;
+  /** The rules of a user have changed, or the user was deleted. */
+  userChanged?(name: string): void;
+  /** The table or a row of `slots` has changed. */
+  slotsChanged?(): void;
+  measured?(event: LatencyEvent, ms: number): void;
+  /** The classes for `keyEvent`, such as "g$h". */
+  readonly keyEventClasses?: string;
+  keyEvent?(database: number, event: string, key: Buffer): void;
   /**
-   * Delivers the events of these classes, such as "g$h". Each event comes after the reply of its
-   * command and before the replies of later commands. No classes: none, at no cost.
+   * @param keys - Names in any database, one character per byte. Null: any key may have changed.
+   * @param by - The client whose command changed them; null for the node itself.
    */
-  select(classes: string, sink: KeyEventSink): void;
-  /** Delivers every change of a key in the same way. Null: none, at no cost. */
-  watchChanges(sink: KeyChangeSink | null): void;
+  keysChanged?(keys: ReadonlySet<string> | null, by: Client | null): void;
+  /** A script has called a command. @param error - Its error reply, or null. */
+  scriptCalled?(spec: CommandSpec, error: string | null): void;
+  scriptPublished?(message: ScriptMessage): void;
+  /** True: the node does not look for expired keys while the observer is attached. */
+  readonly pausesExpiry?: boolean;
 }
 
 export interface ScriptStats extends ScriptCounts {
@@ -264,7 +258,8 @@ export interface ScriptStats extends ScriptCounts {
   readonly memory: ScriptRuntime["memory"];
 }
 
-export interface Engine {
+/** Runs the commands of front ends. `call.ts` offers the same with promises. */
+export interface CommandEngine {
   /**
    * Submits a write; never blocks. `args` (without the name) is valid only during the call. The
    * connection has checked the arity. The engine writes exactly one reply and calls `completed()`
@@ -332,23 +327,23 @@ export interface Engine {
 
   readonly blocked: BlockedClientsApi;
 
-  /** Backpressure: connections stop reading until `onReady`. They check it after each write. */
+  /** Backpressure: clients submit no further writes until `ready`. Check it after each write. */
   readonly busy: boolean;
-  /** Set by the server. Called when `busy` becomes false. */
-  onReady: (() => void) | null;
-  /**
-   * Set by the server. Lets the commands of all clients wait until the returned function is called.
-   */
-  holdClients: () => () => void;
+  /** Reports events to the observer, also those of later engines. @returns the way to detach it. */
+  attach(observer: EngineObserver): () => void;
 
   readonly databaseCount: number;
+  /** All front ends and all engines of a node share this object. */
+  readonly users: UserDirectory;
+  readonly slots: SlotOwnership;
+}
+
+/** Status, settings and maintenance of a replica. */
+export interface EngineControl {
   readonly settings: EngineSettings;
   readonly sharedSettings: SharedSettings;
-  readonly users: SharedUsers;
-  readonly slots: SlotOwnership;
-  /** Here the server chooses what is measured, and receives the durations. */
+  /** Selects what is measured. */
   readonly probe: LatencyProbe;
-  readonly keyEvents: KeyEvents;
   status(): NodeStatus;
   counters(): EngineCounters;
   resetCounters(): void;
@@ -367,10 +362,10 @@ export interface Engine {
   /** What the node remembers about accesses to keys: `maxmemory-policy`, `lfu-*`. */
   setAccessPolicy(policy: AccessPolicy): void;
 
-  /** DEBUG SET-ACTIVE-EXPIRE, and CLIENT PAUSE. */
-  setActiveExpiry(on: boolean): void;
   /** DEBUG RELOAD and DROPCACHE: makes a checkpoint, then evicts all clean entries. */
   evictAll(): Promise<void>;
   /** SHUTDOWN: stops the process cleanly. Resolves or never returns. */
   shutdown(): Promise<void>;
 }
+
+export type Engine = CommandEngine & EngineControl;

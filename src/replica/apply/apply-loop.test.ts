@@ -89,7 +89,7 @@ function member(shared: SharedLog, isShared = false) {
   const defer = (run: () => void): void => void turns.push(run);
   const proposer = new Proposer({ log, sealer, applier, defer, ...rest });
   const timer = new CommandTimer({ probe, clock });
-  const events = { held: false, deliver: () => {}, publish: () => {}, scripts: null };
+  const events = { held: false, deliver: () => {}, publish: () => {}, scriptCalled: () => {} };
   const blocked = new BlockedClients(proposer);
   applier.attach(proposer, new BatchReplies({ read: () => {} }, timer, events, blocked));
   proposer.restart();

@@ -1,26 +1,31 @@
 // Goal: a command is timed while it is applied, and reported with its own arguments, in any batch.
 // The clock is not read if nobody listens or if the command is small and fast.
+
 import { expect, test } from "vitest";
 import { openTestNode, testClient } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
+import type { Client } from "../api/engine-api.ts";
 
 async function timedNode() {
   const test = await openTestNode(new MemoryDisk());
-  const { probe } = test.node.engine;
+  const { engine } = test.node;
+  const { probe } = engine;
   const ran: string[] = [];
   const events = new Set<string>();
-  probe.sink = {
-    ran: (_, spec, ms, args) => {
-      const copy = args();
-      const words = Array.from({ length: copy.count }, (_, i) => copy.text(i).slice(0, 8));
-      expect(ms).toBeGreaterThanOrEqual(0);
-      ran.push([spec.name, ...words].join(" "));
-    },
-    event: (name) => void events.add(name),
+  const timed: Client["ran"] = (spec, ms, args) => {
+    const copy = args();
+    const words = Array.from({ length: copy.count }, (_, i) => copy.text(i).slice(0, 8));
+    expect(ms).toBeGreaterThanOrEqual(0);
+    ran.push([spec.name, ...words].join(" "));
   };
+  // Every client of the test takes durations.
+  const [write, exec] = [engine.write.bind(engine), engine.exec.bind(engine)];
+  engine.write = (client, ...rest) => write({ ...client, ran: timed }, ...rest);
+  engine.exec = (client, ...rest) => exec({ ...client, ran: timed }, ...rest);
+  engine.attach({ measured: (name) => events.add(name) });
   return { ...test, probe, events, ran: () => ran.splice(0) };
 }
 

@@ -5,11 +5,13 @@
  * excludes waiting for the disk.
  * @module
  */
+
 import { callsPerSample } from "../../base/sampling.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { set } from "../../state/commands/strings/set.ts";
 import { commands } from "../../state/commands/table.ts";
-import type { LatencyProbe, LatencySink } from "../api/engine-api.ts";
+import type { LatencyEvent, LatencyProbe } from "../api/engine-api.ts";
+import { Observers } from "../api/observers.ts";
 
 /** Codes have a family in the high byte, so the low 12 bits tell them apart. */
 const codesMax = 0x1000;
@@ -26,7 +28,7 @@ const slowCodes = new Set(
 );
 
 export class CommandProbe implements LatencyProbe {
-  sink: LatencySink | null = null;
+  private readonly observers: Observers;
   timesAll = false;
   sampling = false;
   /** Number of calls of each quick command. */
@@ -34,6 +36,14 @@ export class CommandProbe implements LatencyProbe {
   /** The same for writes outside transactions, by the low bits of the code. */
   private readonly writes = new Uint32Array(codesMax);
   monitoring = false;
+
+  constructor(observers = new Observers()) {
+    this.observers = observers;
+  }
+
+  measured(event: LatencyEvent, ms: number): void {
+    for (const observer of this.observers.all) observer.measured?.(event, ms);
+  }
 
   /** Number of calls for which the duration of this write stands; 0: do not time it. */
   times(code: number, bytes: number): number {
@@ -44,7 +54,6 @@ export class CommandProbe implements LatencyProbe {
 
   /** The same for a command of a transaction. */
   timesSpec(spec: CommandSpec): number {
-    if (this.sink === null) return 0;
     if (this.timesAll || !quick.has(spec)) return 1;
     if (!this.sampling) return 0;
     const call = (this.calls.get(spec) ?? 0) + 1;

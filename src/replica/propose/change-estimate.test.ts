@@ -173,9 +173,9 @@ test("estimate: batches with SWAPDB or expired keys are counted until released",
 
 test("estimate: expired keys are proposed once, even if that waits long", async () => {
   const node = await openTestNode(new MemoryDisk());
-  node.node.engine.setActiveExpiry(false);
+  const resumeExpiry = node.node.engine.attach({ pausesExpiry: true });
   for (let n = 0; n < 100; n++) await node.run("set", `k${n}`, "v", "px", "100");
-  node.node.engine.setActiveExpiry(true);
+  resumeExpiry();
   const backpressure = vi.spyOn(Flusher.prototype, "backpressure", "get").mockReturnValue(true);
   const proposals = vi.spyOn(Proposer.prototype, "expire").mock.calls;
   await until(() => proposals.length > 0);

@@ -7,42 +7,16 @@ import type { CommandSpec } from "../../state/commands/command.ts";
 import { rowsChanged } from "../../state/commands/server/change-rows.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
-import { discardReply } from "../../state/machine/discard.ts";
-import type { Client } from "../api/engine-api.ts";
+import { errorIn, replyOf } from "../api/call.ts";
 import type { Proposer } from "./proposer.ts";
 
 /** Resolves when the write is durable and applied, with its error reply or null. */
-export function writeOwn(
+export async function writeOwn(
   proposer: Proposer,
   { code }: CommandSpec,
   args: Args,
 ): Promise<string | null> {
-  return submitOwn((client) => proposer.write(client, code, 0, args));
-}
-
-/**
- * The same for any way to submit a write.
- * @param late - Makes the error for a log that does not answer in time. The write may still be
- *   executed then. Default: the result waits until the outcome is certain.
- */
-export function submitOwn(
-  submit: (client: Client) => void,
-  late?: () => Error,
-): Promise<string | null> {
-  return new Promise((resolve, reject) => {
-    let refusal: string | null = null;
-    const error = (text: string): void => {
-      refusal = text;
-    };
-    submit({
-      reply: { ...discardReply, error },
-      closed: false,
-      hasDeferredReads: false,
-      completed: () => resolve(refusal),
-      readReady: () => {},
-      ...(late === undefined ? {} : { abandon: () => reject(late()) }),
-    });
-  });
+  return errorIn(await replyOf((client) => proposer.write(client, code, 0, args)));
 }
 
 /**

@@ -296,7 +296,7 @@ export class Proposer {
     if (error === null) {
       const { probe, clock } = this.deps;
       const [sentMs, count] = [batch.sentMs, batch.writer.count];
-      if (probe.monitoring) probe.sink?.event("aof-fsync-always", clock.monotonicMs() - sentMs);
+      if (probe.monitoring) probe.measured("aof-fsync-always", clock.monotonicMs() - sentMs);
       this.deps.applier.committed(batch, index);
       this.batches++;
       this.durations.add(clock.monotonicMs() - sentMs, count);

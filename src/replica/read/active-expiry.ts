@@ -31,7 +31,6 @@ export interface ExpiryProposer {
 }
 
 export class ExpiryCycle {
-  enabled = true;
   /** True if the last step found so many keys that the next one should follow soon. */
   busy = false;
   readonly lifetimes = new Lifetimes();
@@ -59,7 +58,6 @@ export class ExpiryCycle {
    */
   step(nowMs: number): number {
     this.busy = false;
-    if (!this.enabled) return 0;
     const found = new Map<number, Buffer[]>();
     let count = this.sweepResident(nowMs, found);
     // The store would mostly find the same keys, and has to read each record to get its name.

@@ -28,11 +28,10 @@ class Listener implements Client {
 
 function sinkFor(clients: readonly (Client | null)[], timed: readonly number[] = []): BatchReplies {
   const probe = new CommandProbe();
-  probe.sink = { event: () => {}, ran: () => {} };
   const sink = new BatchReplies(
     { read: () => {} },
     new CommandTimer({ probe, clock: { monotonicMs: () => 0 } }),
-    { held: false, publish: () => {}, scripts: null, deliver: () => {} },
+    { held: false, publish: () => {}, scriptCalled: () => {}, deliver: () => {} },
     new BlockedClients({ write: () => {} }),
   );
   const batch = new PendingBatch();

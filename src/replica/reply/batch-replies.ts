@@ -24,7 +24,7 @@ import type { KeyEventQueue } from "./key-events.ts";
 /** Runs the reads of a transaction in their place. */
 export type Reader = Pick<Engine, "read">;
 
-type Delivery = Pick<KeyEventQueue, "held" | "deliver" | "publish" | "scripts">;
+type Delivery = Pick<KeyEventQueue, "held" | "deliver" | "publish" | "scriptCalled">;
 
 export class BatchReplies implements BatchSink {
   /** The sink for batches of other nodes, which may serve blocked clients of this one. */
@@ -154,7 +154,7 @@ export class BatchReplies implements BatchSink {
   }
 
   ranInner(spec: CommandSpec, error: string | null): void {
-    this.events.scripts?.called(spec, error);
+    this.events.scriptCalled(spec, error);
   }
 
   denied(denial: ScriptDenial): void {

@@ -61,7 +61,7 @@ export class CommandTimer {
   begin(batch: PendingBatch): void {
     this.batch = batch;
     this.at = 0;
-    this.next = this.deps.probe.sink === null ? -1 : (batch.timed[0] ?? -1);
+    this.next = batch.timed[0] ?? -1;
     this.running = false;
   }
 
@@ -78,8 +78,9 @@ export class CommandTimer {
 
   /** Called when a command of a transaction starts. */
   startInner(client: Client | null, spec: CommandSpec | null, args: Args): void {
-    const calls = spec === null ? 0 : this.deps.probe.timesSpec(spec);
-    if (spec !== null && calls > 0) this.run(client, { spec, args, calls });
+    if (spec === null || client?.ran === undefined) return;
+    const calls = this.deps.probe.timesSpec(spec);
+    if (calls > 0) this.run(client, { spec, args, calls });
   }
 
   private run(client: Client | null, inner: InnerCommand | null): void {
@@ -93,13 +94,12 @@ export class CommandTimer {
   stop(): void {
     if (!this.running) return;
     this.running = false;
-    const { probe, clock } = this.deps;
-    const ms = clock.monotonicMs() - this.beganMs;
+    const ms = this.deps.clock.monotonicMs() - this.beganMs;
     const { client, inner, batch } = this;
     this.client = null;
     this.inner = null;
     if (inner !== null) {
-      if (client !== null) probe.sink?.ran(client, inner.spec, ms, () => inner.args, inner.calls);
+      client?.ran?.(inner.spec, ms, () => inner.args, inner.calls);
       return;
     }
     const { timed, timedCodes, timedNames, timedCalls } = batch as PendingBatch;
@@ -108,14 +108,8 @@ export class CommandTimer {
     const name = timedNames[this.at];
     const calls = timedCalls[this.at];
     this.next = timed[++this.at] ?? -1;
-    if (client !== null && spec !== undefined)
-      probe.sink?.ran(
-        client,
-        spec,
-        ms,
-        () => argumentsAt(batch as PendingBatch, ordinal, spec, name),
-        calls,
-      );
+    if (spec !== undefined)
+      client?.ran?.(spec, ms, () => argumentsAt(batch as PendingBatch, ordinal, spec, name), calls);
   }
 
   /** Called at the end of a batch, also after a failure. */

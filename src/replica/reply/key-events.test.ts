@@ -9,14 +9,17 @@ import { pause, until } from "../../platform/testing/wait.ts";
 
 function observe({ node }: TestNode, classes: string): string[] {
   const events: string[] = [];
-  node.engine.keyEvents.select(classes, (db, event, key) => events.push(`${db} ${event} ${key}`));
+  node.engine.attach({
+    keyEventClasses: classes,
+    keyEvent: (db, event, key) => events.push(`${db} ${event} ${key}`),
+  });
   return events;
 }
 
 test("key events: a write reports an expired key, and its deletion does not", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);
-  node.node.engine.setActiveExpiry(false);
+  const resumeExpiry = node.node.engine.attach({ pausesExpiry: true });
   const events = observe(node, "$gxn");
   for (const key of ["a", "b", "c"]) await node.run("set", key, "v", "px", "1");
   await pause(10);
@@ -25,7 +28,7 @@ test("key events: a write reports an expired key, and its deletion does not", as
   expect(await node.run("setnx", "b", "w")).toBe(":1\r\n");
   expect(await node.run("get", "c")).toBe("$-1\r\n");
   expect(events.splice(0)).toEqual(["0 expired a", "0 expired b", "0 new b", "0 set b"]);
-  node.node.engine.setActiveExpiry(true);
+  resumeExpiry();
   await until(() => events.length > 0);
   await until(() => node.node.engine.counters().expiredKeys === 2);
   expect(events).toEqual(["0 expired c"]);
@@ -51,11 +54,12 @@ test("key events: every change of a key is delivered after its command", async (
   const { engine } = node.node;
   const fields = Array.from({ length: 2000 }, (_, n) => [`f${n}`, "v".repeat(20)]).flat();
   await node.run("hset", "large", ...fields);
-  engine.keyEvents.watchChanges((keys, by) =>
-    changes.push(
-      `${keys === null ? "all" : [...keys].join(" ")}${by === null ? " by the node" : ""}`,
-    ),
-  );
+  const detach = engine.attach({
+    keysChanged: (keys, by) =>
+      changes.push(
+        `${keys === null ? "all" : [...keys].join(" ")}${by === null ? " by the node" : ""}`,
+      ),
+  });
   const lines = `set a 1;append a 2;hset large f7 w;hdel large f8;hincrby large n 1;rename a b
 copy b c;expire b 100;persist b;lpush l x y;lmove l m left left;del c none;xadd s 1-1 f v;pfadd h x
 get b;setrange b 0 x;set b x px 1`;
@@ -71,7 +75,7 @@ get b;setrange b 0 x;set b x px 1`;
   await node.run("swapdb", "0", "1");
   await node.run("flushdb");
   expect(changes).toEqual(["all", "all"]);
-  engine.keyEvents.watchChanges(null);
+  detach();
   await node.run("set", "a", "1");
   expect(changes).toHaveLength(2);
   await node.node.close();

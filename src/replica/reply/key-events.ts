@@ -4,54 +4,53 @@
  * gets each one before the replies of later commands.
  * @module
  */
+import type { CommandSpec } from "../../state/commands/command.ts";
 import type { EventClass } from "../../state/keyspace/collections.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import type { KeyEventListener } from "../../state/keyspace/implied-events.ts";
 import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
-import type {
-  Client,
-  KeyChangeSink,
-  KeyEventSink,
-  KeyEvents,
-  ScriptMessage,
-  ScriptObserver,
-} from "../api/engine-api.ts";
+import type { Client, ScriptMessage } from "../api/engine-api.ts";
+import type { Observers } from "../api/observers.ts";
 
 interface KeyEvent {
+  readonly type: EventClass;
   readonly database: number;
   readonly event: string;
   readonly key: Buffer;
 }
 
-export class KeyEventQueue implements KeyEventListener, KeyEvents, ChangeObserver {
+export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   private readonly databases: Databases;
+  private readonly observers: Observers;
+  /** The classes that any observer wants. */
   private classes = "";
-  private sink: KeyEventSink | null = null;
-  private changeSink: KeyChangeSink | null = null;
+  private wantsMessages = false;
   private waiting: (KeyEvent | ScriptMessage)[] = [];
   /** Names of the changed keys, one character per byte. */
   private changedKeys = new Set<string>();
   private isAllChanged = false;
-  scripts: ScriptObserver | null = null;
   /** True while a transaction runs, whose replies are one reply. */
   held = false;
 
-  constructor(databases: Databases) {
+  constructor(databases: Databases, observers: Observers) {
     this.databases = databases;
+    this.observers = observers;
   }
 
-  select(classes: string, sink: KeyEventSink): void {
-    this.classes = classes;
-    this.sink = sink;
-    this.databases.listener = classes === "" ? null : this;
-  }
-
-  watchChanges(sink: KeyChangeSink | null): void {
-    this.changeSink = sink;
+  /** Collects what the observers want from now on. Everything else costs nothing. */
+  select(): void {
+    const { all } = this.observers;
+    this.classes = all.map((observer) => observer.keyEventClasses ?? "").join("");
+    this.wantsMessages = all.some((observer) => observer.scriptPublished !== undefined);
+    this.databases.listener = this.classes === "" ? null : this;
     const { changeObservers } = this.databases.resident;
-    if (sink === null) changeObservers.delete(this);
-    else changeObservers.add(this);
+    if (all.some((observer) => observer.keysChanged !== undefined)) changeObservers.add(this);
+    else changeObservers.delete(this);
+  }
+
+  scriptCalled(spec: CommandSpec, error: string | null): void {
+    for (const observer of this.observers.all) observer.scriptCalled?.(spec, error);
   }
 
   wants(type: EventClass): boolean {
@@ -59,11 +58,11 @@ export class KeyEventQueue implements KeyEventListener, KeyEvents, ChangeObserve
   }
 
   keyEvent(type: EventClass, event: string, database: number, key: Uint8Array): void {
-    if (this.wants(type)) this.waiting.push({ database, event, key: Buffer.from(key) });
+    if (this.wants(type)) this.waiting.push({ type, database, event, key: Buffer.from(key) });
   }
 
   publish(message: ScriptMessage): void {
-    if (this.scripts !== null) this.waiting.push(message);
+    if (this.wantsMessages) this.waiting.push(message);
   }
 
   /** Pages and the internal database have greater keyspace ids than databases. */
@@ -83,14 +82,16 @@ export class KeyEventQueue implements KeyEventListener, KeyEvents, ChangeObserve
     const events = this.waiting;
     this.waiting = [];
     for (const each of events)
-      if ("message" in each) this.scripts?.published(each);
-      else this.sink?.(each.database, each.event, each.key);
+      for (const observer of this.observers.all)
+        if ("message" in each) observer.scriptPublished?.(each);
+        else if (observer.keyEventClasses?.includes(each.type))
+          observer.keyEvent?.(each.database, each.event, each.key);
   }
 
   private deliverChanges(by: Client | null): void {
     const keys = this.isAllChanged ? null : this.changedKeys;
     this.changedKeys = new Set();
     this.isAllChanged = false;
-    this.changeSink?.(keys, by);
+    for (const observer of this.observers.all) observer.keysChanged?.(keys, by);
   }
 }

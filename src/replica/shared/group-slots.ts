@@ -13,7 +13,7 @@ import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 
 export class GroupSlots implements SlotOwnership {
-  onChange: () => void = () => {};
+  private readonly onChange: () => void;
   private readonly stored: StoredRows;
   private readonly proposer: Proposer;
   private readonly first: string | null;
@@ -23,7 +23,8 @@ export class GroupSlots implements SlotOwnership {
   private isRead = false;
 
   /** @param first - The slots before the first change; null: all, and clients need not know. */
-  constructor(stored: StoredRows, proposer: Proposer, first: string | null) {
+  constructor(stored: StoredRows, proposer: Proposer, first: string | null, onChange: () => void) {
+    this.onChange = onChange;
     this.stored = stored;
     this.proposer = proposer;
     this.first = first;

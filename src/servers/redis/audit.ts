@@ -16,7 +16,7 @@ function sourceOf(client: ClientConnection, user: User | null = userOf(client)) 
   return {
     who: `client ${client.id}`,
     ...(user === null ? {} : { user: user.name }),
-    ...(client.unix ? { from: "unix" } : placeOf(client.address)),
+    ...(client.transport.unix ? { from: "unix" } : placeOf(client.address)),
   };
 }
 

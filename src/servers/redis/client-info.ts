@@ -22,7 +22,7 @@ function flagsOf(server: ServerContext, client: ClientConnection): string {
   if (session.tracking !== null) flags += "t";
   if (session.tracking?.isBroken) flags += "R";
   if (session.tracking?.mode === "broadcast") flags += "B";
-  if (client.unix) flags += "U";
+  if (client.transport.unix) flags += "U";
   if (session.noEvict) flags += "e";
   if (session.noTouch) flags += "T";
   return flags === "" ? "N" : flags;
@@ -59,8 +59,8 @@ export function describe(call: Omit<Call, "reply">, client: ClientConnection): s
   const fields: [string, string | number][] = [
     ["id", client.id],
     ["addr", client.address],
-    ["laddr", client.localAddress],
-    ["fd", client.fd],
+    ["laddr", client.transport.localAddress],
+    ["fd", client.transport.fd],
     ["name", session.name],
     ["age", seconds(client.sinceMs)],
     ["idle", seconds(client.activeMs)],

@@ -107,6 +107,14 @@ export interface ConnectionServer extends ServerContext {
   countError(entry: TableEntry | null, text: string): void;
   /** The rows of the data commands. */
   readonly entryOf: ReadonlyMap<CommandSpec, TableEntry>;
+  /** Adds a duration to the statistics and, if it is long, to the slow log. */
+  recordDuration(
+    client: ClientConnection,
+    entry: TableEntry,
+    ms: number,
+    args: () => Args,
+    calls: number,
+  ): void;
   /** @param calls - The result of `callsToTime`, which is not 0. */
   timed(
     client: ClientConnection,

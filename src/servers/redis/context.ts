@@ -86,9 +86,11 @@ export interface ClientConnection {
   readonly session: Session;
   /** "127.0.0.1:1234", or the path of the Unix socket followed by ":0". */
   readonly address: string;
-  readonly localAddress: string;
-  readonly unix: boolean;
-  readonly fd: number;
+  readonly transport: {
+    readonly localAddress: string;
+    readonly unix: boolean;
+    readonly fd: number;
+  };
   /** The client is connected to another node, which sends its commands here. */
   readonly relayed: boolean;
   readonly sinceMs: number;
@@ -103,8 +105,8 @@ export interface ClientConnection {
   /** See `Engine.blocked`. */
   unblock(end: WaitEnd, done?: (ended: boolean) => void): boolean;
   /** For pub/sub messages and MONITOR lines. */
-  readonly out: Reply;
-  /** Call this after writing to `out` outside a command of this connection. */
+  readonly reply: Reply;
+  /** Call this after writing to `reply` outside a command of this connection. */
   wake(): void;
   /** For a relayed client: tells its node which keys have changed; null: all keys. */
   changed(keys: readonly string[] | null): void;
@@ -351,6 +353,8 @@ export interface ServerContext {
   readonly aclFile: AclFile | null;
   /** CONFIG RESETSTAT. */
   resetStats(): void;
+  /** Publishes the keyspace events that a value of `notify-keyspace-events` selects. */
+  publishKeyEvents(value: string): void;
   /** DEBUG SET-ACTIVE-EXPIRE. Keys do not expire during CLIENT PAUSE either. */
   setActiveExpiry(on: boolean): void;
   /** Changes of `stats` in the last second. */

@@ -1,6 +1,6 @@
 /**
- * The interface between connections and the node. It is defined in `node`, which implements it and
- * must not import this folder.
+ * The interface between connections and the node. It is defined in `replica`, which implements it
+ * and must not import this folder.
  * @module
  */
 export type * from "../../replica/api/engine-api.ts";

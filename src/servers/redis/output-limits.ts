@@ -8,6 +8,9 @@
 import type { Clock } from "../../base/ports.ts";
 import { parseMemory } from "./memory-size.ts";
 
+/** Unread output in bytes at which the connection stops serving commands until the client reads. */
+export const outputBytesHigh = 1024 * 1024;
+
 export interface OutputLimit {
   /** 0: no limit. */
   readonly hardBytes: number;

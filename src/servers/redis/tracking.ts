@@ -65,6 +65,7 @@ export class ClientTracking implements TrackingTable {
   /** Submitted commands that read keys, such as PFCOUNT. A client has at most one. */
   private readonly submitted = new Map<ClientConnection, [CommandAccess, Args]>();
   private isScheduled = false;
+  private detach = (): void => {};
 
   constructor(server: Pick<ServerContext, "clients" | "host" | "engine" | "relays">) {
     this.server = server;
@@ -89,14 +90,12 @@ export class ClientTracking implements TrackingTable {
   }
 
   private watch(): void {
-    this.server.engine.keyEvents.watchChanges((keys, by) => this.changed(keys, by));
+    this.detach = this.server.engine.attach({ keysChanged: (keys, by) => this.changed(keys, by) });
   }
 
-  /** Call it when another engine has taken over: changes may have been missed. */
+  /** Reports that all keys may have changed. */
   restart(): void {
-    if (this.clients.size === 0) return;
-    this.watch();
-    this.changed(null, null);
+    if (this.clients.size > 0) this.changed(null, null);
   }
 
   disable(client: ClientConnection): void {
@@ -113,7 +112,7 @@ export class ClientTracking implements TrackingTable {
     client.refresh();
     if (this.clients.size > 0) return;
     this.clearReaders();
-    this.server.engine.keyEvents.watchChanges(null);
+    this.detach();
   }
 
   /** Notes the keys of a command that runs now. */
@@ -225,7 +224,7 @@ export class ClientTracking implements TrackingTable {
       return;
     }
     if (target.protocol === 2 && !(isRedirected && typeOf(target) === "pubsub")) return;
-    target.out.unmuted((out) => {
+    target.reply.unmuted((out) => {
       out.push(target.protocol === 3 ? 2 : 3);
       out.bulkText(target.protocol === 3 ? "invalidate" : "message");
       if (target.protocol === 2) out.bulkText(channel);
@@ -237,7 +236,7 @@ export class ClientTracking implements TrackingTable {
 
   private reportBrokenRedirect(client: ClientConnection, redirect: number): void {
     if (client.protocol === 2) return;
-    client.out.unmuted((out) => {
+    client.reply.unmuted((out) => {
       out.push(2);
       out.bulkText("tracking-redir-broken");
       out.integer(redirect);

@@ -28,7 +28,7 @@ export interface SharedUsers {
   onChange: (name: string) => void;
 }
 
-interface Hasher {
+export interface Hasher {
   readonly sha256: (data: Uint8Array) => Buffer;
 }
 
@@ -46,7 +46,7 @@ export class UserDirectory {
   private readonly users = new Map<string, User>();
   /** Digest of `requirepass` ("": no password); null if the stored passwords count. */
   private required: string | null = null;
-  /** Called with the name of a user whose rules have changed, or who was deleted. */
+  /** Belongs to the engine. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
 
   constructor(shared: SharedUsers, host: Hasher) {

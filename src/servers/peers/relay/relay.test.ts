@@ -5,7 +5,6 @@ import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";
 import { pause } from "../../../platform/testing/wait.ts";
-import type { KeyChangeSink } from "../../redis/engine-api.ts";
 import { FakeServer } from "../../redis/testing/fake.ts";
 import { RelayPair } from "../testing/relay-pair.ts";
 
@@ -113,13 +112,9 @@ test("relay: the leader runs the reads of READONLY clients if their node cannot"
 /** Clients of both nodes, and a function that reports changes of keys at the leader. */
 function cachingPair() {
   const pair = new RelayPair();
-  let change: KeyChangeSink = () => {};
-  pair.leader.engine.keyEvents.watchChanges = (sink) => {
-    change = sink ?? (() => {});
-  };
   const client = pair.follower.connect();
   const changed = async (...keys: string[]): Promise<string> => {
-    change(new Set(keys), null);
+    pair.leader.engine.report((observer) => observer.keysChanged?.(new Set(keys), null));
     await pair.settle();
     return client.transport.sent();
   };

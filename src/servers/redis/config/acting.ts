@@ -6,7 +6,6 @@ import type { ServerContext } from "../context.ts";
 import {
   anything,
   choice,
-  classesIn,
   count,
   events,
   int32Max,
@@ -125,7 +124,7 @@ function ofData(server: ServerContext): Acting[] {
   const factor = counting((text) => ({ logFactor: Number(text) }));
   const decay = counting((text) => ({ decayMinutes: Number(text) }));
   const notify: Act = (_text, given) => {
-    publishKeyEvents(server, given);
+    server.publishKeyEvents(given);
     return null;
   };
   return [
@@ -137,16 +136,6 @@ function ofData(server: ServerContext): Acting[] {
     ["min-replicas-to-write", "0", smallCount, replicas("countMin")],
     ["min-replicas-max-lag", "10", smallCount, replicas("lagMax")],
   ];
-}
-
-/** Publishes the keyspace events of a `notify-keyspace-events` value. */
-function publishKeyEvents({ engine, pubsub }: ServerContext, value: string): void {
-  const [byKey, byEvent] = [value.includes("K"), value.includes("E")];
-  engine.keyEvents.select(classesIn(value), (database, event, key) => {
-    const name = key.toString("latin1");
-    if (byKey) pubsub.publish(`__keyspace@${database}__:${name}`, Buffer.from(event));
-    if (byEvent) pubsub.publish(`__keyevent@${database}__:${event}`, key);
-  });
 }
 
 export function acting(server: ServerContext, options: ServerOptions): Acting[] {

@@ -129,7 +129,8 @@ export class ClientRelay implements RelayEvents {
   }
 
   private get present(): RelayedSession {
-    const { protocol, address, localAddress, session } = this.client;
+    const { protocol, address, session } = this.client;
+    const { localAddress } = this.client.transport;
     const { db, name, user, tracking } = session;
     const tracked = tracking && {
       mode: tracking.mode,

@@ -185,7 +185,7 @@ export function isHeldAsWrite(session: Session, entry: TableEntry): boolean {
 function debugAllowed(server: ServerContext, client: ClientConnection): boolean {
   const setting = server.settings.get("enable-debug-command");
   if (setting === "yes") return true;
-  return setting === "local" && (client.unix || isLoopbackEndpoint(client.address));
+  return setting === "local" && (client.transport.unix || isLoopbackEndpoint(client.address));
 }
 
 const notQueued = new Set(["exec", "discard", "multi", "watch", "quit", "reset"]);

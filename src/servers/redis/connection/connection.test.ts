@@ -6,8 +6,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
+import { outputBytesHigh } from "../output-limits.ts";
 import { FakeServer } from "../testing/fake.ts";
-import { outputBytesHigh } from "./connection.ts";
 
 test("connection: reads wait for earlier writes and see the state right after them", () => {
   const client = new FakeServer().connect();
@@ -80,7 +80,7 @@ test("connection: a busy engine delays transactions like other writes", () => {
   expect(client.transport.reading).toBe(false);
   expect(client.server.engine.pending.length).toBe(1);
   client.server.engine.busy = false;
-  client.server.engine.onReady?.();
+  client.server.engine.report((observer) => observer.ready?.());
   client.settle();
   expect(client.transport.sent()).toBe("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n+OK\r\n");
 });
@@ -270,7 +270,7 @@ test("connection: nothing is parsed while the node is busy", () => {
   expect(engine.pending).toHaveLength(1);
   expect(client.transport.reading).toBe(false);
   engine.busy = false;
-  engine.onReady?.();
+  engine.report((observer) => observer.ready?.());
   host.settle();
   expect(engine.pending).toHaveLength(2);
   expect(client.transport.reading).toBe(true);

@@ -26,7 +26,7 @@ import {
 } from "../connection-api.ts";
 import type { ClientMemory, Session, TableEntry, Transaction } from "../context.ts";
 import type { Client, QueuedCommand, WaitEnd, WatchToken } from "../engine-api.ts";
-import { UnreadOutput } from "../output-limits.ts";
+import { outputBytesHigh, UnreadOutput } from "../output-limits.ts";
 import { endCaching, notes } from "../tracking.ts";
 import { ClientRelay, type RelayedConnection } from "./client-relay.ts";
 import {
@@ -45,25 +45,18 @@ import {
 import { copyArgs } from "./copy-args.ts";
 import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
 import { RecordedReply } from "./recorded-reply.ts";
-import type { WaitingCommand } from "./reply-queue.ts";
-import { ReplyQueue } from "./reply-queue.ts";
-import { needsPassword, newSession, subscriptions } from "./session.ts";
-import { WaitingInput } from "./waiting-input.ts";
+import { deferredMax, ReplyQueue, type WaitingCommand, waitingCommand } from "./reply-queue.ts";
+import {
+  dropTransaction,
+  needsChecks,
+  needsPassword,
+  newSession,
+  subscriptions,
+} from "./session.ts";
+import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
 
 const { running, order, output, promised, barrier, ended, blocked } = pauseReasons;
 const { engineBusy, paused, leader } = pauseReasons;
-
-/** Maximum number of reads and replies that wait for pending writes. */
-const deferredMax = 1024;
-
-/** Unread output in bytes at which the connection stops serving commands until the client reads. */
-export const outputBytesHigh = 1024 * 1024;
-
-/**
- * Received bytes that a blocked connection keeps. Below this limit its socket continues to read,
- * because a socket that does not read cannot see that the client is gone.
- */
-const blockedBytesMax = 64 * 1024;
 
 /** Two pipelined GETs take at least 40 bytes. */
 const aheadBytesMin = 40;
@@ -97,7 +90,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** The connection to the leader, once this node had to use it. */
   private relay: ClientRelay | null = null;
   readonly relayed: boolean;
-  private readonly transport: Transport;
+  readonly transport: Transport;
   private parsing = false;
   private readingPaused = false;
   /** In the server's list of connections to flush at the end of the tick. */
@@ -132,9 +125,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   get reply(): Reply {
     return this.writer;
   }
-  get out(): Reply {
-    return this.writer;
-  }
   get protocol(): 2 | 3 {
     return this.writer.resp3 ? 3 : 2;
   }
@@ -156,16 +146,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const isUnknown = needsPassword(server.users, session);
     this.parser.authenticated = !isUnknown;
     this.restricted = !session.user.unrestricted;
-    const { tracking } = session;
-    this.tracked = tracking !== null && tracking.mode !== "broadcast";
-    this.guarded =
-      isUnknown ||
-      // CLIENT CACHING is valid for one command.
-      (this.tracked && tracking?.mode !== "all") ||
-      session.transaction !== null ||
-      session.replies !== "on" ||
-      subscriptions(session) > 0;
+    this.tracked = session.tracking !== null && session.tracking.mode !== "broadcast";
+    this.guarded = isUnknown || needsChecks(session);
   }
+
   private get idle(): boolean {
     return this.order.idle;
   }
@@ -181,15 +165,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   get address(): string {
     return this.transport.address;
-  }
-  get localAddress(): string {
-    return this.transport.localAddress;
-  }
-  get unix(): boolean {
-    return this.transport.unix;
-  }
-  get fd(): number {
-    return this.transport.fd;
   }
   get stats(): ClientMemory {
     const { parser, writer, order, waiting } = this;
@@ -297,9 +272,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.writer.close();
     this.order.clear();
     if (this.waiting !== null) detachBuffer(this.waiting.args.buffer);
-    for (const { args } of this.session.transaction?.commands ?? []) detachBuffer(args.buffer);
-    this.waiting = this.session.transaction = null;
-    this.session.watches = [];
+    this.waiting = null;
+    dropTransaction(this.session);
     this.input.clear();
     if (!this.parsing) this.parser.close();
     this.server.forget(this);
@@ -335,6 +309,11 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.order.waiting > 0;
   }
 
+  ran(spec: CommandSpec, ms: number, args: () => Args, calls: number): void {
+    const entry = this.server.entryOf.get(spec);
+    if (entry !== undefined) this.server.recordDuration(this, entry, ms, args, calls);
+  }
+
   failed(spec: CommandSpec | null, text: string): void {
     const { entryOf, table } = this.server;
     const entry = spec === null ? table.byName("exec") : entryOf.get(spec);
@@ -361,8 +340,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   wake(): void {
-    if (this.closed) return;
-    if (this.enforceOutputLimit()) return;
+    if (this.closed || this.enforceOutputLimit()) return;
     const unread = this.writer.pending + this.transport.unsentBytes;
     this.unread.level = unread;
     if (this.listed || (unread === 0 && this.pausedBy !== ended)) return;
@@ -565,15 +543,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     args.count = parser.argc - 1;
     const entry = server.table.find(parser.buffer, parser.starts[0], parser.ends[0]);
     if (this.relay?.continues(entry, args) === true) return;
-    if (entry === null) {
-      this.unknown();
-      return;
-    }
-    if (!arityFits(entry.arity, parser.argc - 1)) {
-      this.refuse(entry, arityText(entry.name));
-      return;
-    }
-    if (this.guarded || server.guardsAll || !isPlainData(entry)) this.guard(entry, args);
+    if (entry === null) this.unknown();
+    else if (!arityFits(entry.arity, args.count)) this.refuse(entry, arityText(entry.name));
+    else if (this.guarded || server.guardsAll || !isPlainData(entry)) this.guard(entry, args);
     else {
       const isChecked = this.restricted || server.isDivided;
       const text = isChecked ? plainRefusal(server, this, entry, args) : null;
@@ -583,13 +555,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private unknown(): void {
-    const { parser, session } = this;
-    if (isHttp(parser.buffer, parser.starts[0], parser.ends[0])) {
-      this.kill();
-      return;
-    }
-    if (session.transaction !== null) session.transaction.aborted = true;
-    this.refuse(null, unknownCommand(parser.buffer, parser.starts, parser.ends, parser.argc));
+    const { buffer, starts, ends, argc } = this.parser;
+    if (isHttp(buffer, starts[0], ends[0])) this.kill();
+    else this.refuse(null, unknownCommand(buffer, starts, ends, argc));
   }
 
   /** Runs a command with all checks. `args` begin after its name. */
@@ -653,12 +621,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private waitWith(pausedBy: PauseReason, entry: TableEntry, args: Args): void {
-    // `resume` looks the subcommand up again, starting from its container.
-    const whole = copyArgs(args);
-    whole.count += whole.first - 1;
-    whole.first = 1;
-    const found = this.server.table.byName(entry.name.split("|")[0]) ?? entry;
-    this.waiting = { entry: found, args: whole, shown: pausedBy !== paused };
+    this.waiting = waitingCommand(this.server.table, entry, args, pausedBy !== paused);
     this.pausedBy = pausedBy;
   }
 
@@ -698,7 +661,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.server.engine.write(this, spec, db, args, this.scriptUser);
     } catch (error) {
       this.order.submitted--;
-      this.fail(entry, this.server.errorText(error));
+      this.fail(entry, error);
     }
     if (this.tracked && notes(this.session, entry)) {
       this.server.tracking.noteLater(this, entry.access, copyArgs(args));
@@ -752,7 +715,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     else this.answer((reply) => reply.error(text));
   }
 
-  private fail(entry: TableEntry, text: string): void {
+  private fail(entry: TableEntry, error: unknown): void {
+    const text = this.server.errorText(error);
     this.server.countError(entry, text);
     this.answer((reply) => reply.error(text));
   }

@@ -3,9 +3,14 @@
  * every reply that must follow a pending write.
  * @module
  */
+
 import type { Args } from "../../../state/commands/args.ts";
-import type { TableEntry } from "../context.ts";
+import type { CommandTable, TableEntry } from "../context.ts";
+import { copyArgs } from "./copy-args.ts";
 import type { RecordedReply } from "./recorded-reply.ts";
+
+/** Maximum number of reads and replies that wait for pending writes. */
+export const deferredMax = 1024;
 
 /** A command that waits until its connection may run it. */
 export interface WaitingCommand {
@@ -13,6 +18,19 @@ export interface WaitingCommand {
   readonly args: Args;
   /** MONITOR clients have seen the command. */
   readonly shown: boolean;
+}
+
+/** Copies a command. A subcommand is kept as its container, because it is looked up again. */
+export function waitingCommand(
+  table: CommandTable,
+  entry: TableEntry,
+  args: Args,
+  shown: boolean,
+): WaitingCommand {
+  const whole = copyArgs(args);
+  whole.count += whole.first - 1;
+  whole.first = 1;
+  return { entry: table.byName(entry.name.split("|")[0]) ?? entry, args: whole, shown };
 }
 
 /** A recorded reply, or a read that runs when its turn comes. */

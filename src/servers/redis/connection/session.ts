@@ -3,6 +3,7 @@
  * @module
  */
 
+import { detachBuffer } from "../../../base/bytes.ts";
 import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Session, Transaction } from "../context.ts";
 
@@ -31,6 +32,25 @@ export function newSession(users: UserDirectory): Session {
 /** True until AUTH, if the default user needs a password. */
 export function needsPassword(users: UserDirectory, session: Session): boolean {
   return !session.authenticated && !users.isOpen;
+}
+
+/** True if the state of the session affects how its next command runs. */
+export function needsChecks(session: Session): boolean {
+  const mode = session.tracking?.mode ?? "all";
+  return (
+    // CLIENT CACHING is valid for one command.
+    (mode !== "all" && mode !== "broadcast") ||
+    session.transaction !== null ||
+    session.replies !== "on" ||
+    subscriptions(session) > 0
+  );
+}
+
+/** Frees the queued commands and the watches of a closed connection. */
+export function dropTransaction(session: Session): void {
+  for (const { args } of session.transaction?.commands ?? []) detachBuffer(args.buffer);
+  session.transaction = null;
+  session.watches = [];
 }
 
 export function newTransaction(db: number): Transaction {

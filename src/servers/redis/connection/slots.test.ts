@@ -48,7 +48,7 @@ function serverWith({ leads = true, slots = "0-9999", hasLeader = true }) {
   const server = new FakeServer({}, access as ClusterAccess);
   const own = (text: string): void => {
     server.engine.slots.table = parseSlots(text);
-    server.engine.slots.onChange();
+    server.engine.report((observer) => observer.slotsChanged?.());
   };
   own(slots);
   return { client: server.connect(), own, server };
@@ -100,7 +100,7 @@ test("slots: EXEC fails if a watched key has moved to another group", () => {
 
 test("slots: all clients wait during a handover, and then go to the new owner", () => {
   const { client, own, server } = serverWith({ slots: "0-13000" });
-  const release = server.redis.engine.holdClients();
+  const release = server.engine.observers.hold();
   expect(client.call("get bar")).toBe("");
   const other = server.connect();
   expect(other.call("set foo 1")).toBe("");

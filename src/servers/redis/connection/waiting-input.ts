@@ -5,6 +5,12 @@
  */
 import { detachBuffer } from "../../../base/bytes.ts";
 
+/**
+ * Received bytes that a blocked connection keeps. Below this limit its socket continues to read,
+ * because a socket that does not read cannot see that the client is gone.
+ */
+export const blockedBytesMax = 64 * 1024;
+
 /** Blocks avoid one buffer for each small piece. */
 const blockBytes = 64 * 1024;
 

@@ -46,7 +46,7 @@ function monitorLine(
   const words = nameWords(entry.name, args).map(quote);
   for (let i = 0; i < args.count; i++)
     words.push(isSecret(entry.name, args, i) ? quote(redacted) : shown(args, i));
-  const from = client.unix ? `unix:${client.localAddress}` : client.address;
+  const from = client.transport.unix ? `unix:${client.transport.localAddress}` : client.address;
   const time = `${seconds}.${micros.toString().padStart(6, "0")}`;
   return `${time} [${client.session.db} ${from}] ${words.join(" ")}`;
 }
@@ -62,7 +62,7 @@ export function showToMonitors(
   for (const monitor of server.monitors) {
     // In Redis a client no longer counts as a monitor when its own RESET is shown.
     if (monitor === client && entry.name === "reset") continue;
-    monitor.out.simple(line);
+    monitor.reply.simple(line);
     monitor.wake();
   }
 }

@@ -27,7 +27,7 @@ test("pause: a second pause can only be longer and hold more than the first", ()
 test("pause: keys do not expire during a pause, whatever DEBUG says", () => {
   const server = new FakeServer();
   const client = server.connect();
-  const expires = () => server.engine.expiry.at(-1);
+  const expires = () => !server.engine.observers.pauseExpiry;
   client.call("client pause 100 write");
   expect(expires()).toBe(false);
   client.call("debug set-active-expire 1");

@@ -5,7 +5,6 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import { globMatches } from "../../../state/commands/glob.ts";
-import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, PubSub, SubscriptionKind } from "../context.ts";
 
 type Listeners = Map<string, Set<ClientConnection>>;
@@ -18,7 +17,7 @@ function latin1(text: string): Buffer {
 function sendTo(clients: ReadonlySet<ClientConnection>, write: (out: Reply) => void): number {
   const all = [...clients];
   for (const client of all) {
-    client.out.unmuted(write);
+    client.reply.unmuted(write);
     client.wake();
   }
   return all.length;
@@ -92,27 +91,4 @@ export class PubSubChannels implements PubSub {
   get patternCount(): number {
     return this.listeners.patterns.size;
   }
-}
-
-/**
- * Counts the commands that scripts call, and delivers the messages that they publish. Each node of
- * the group runs every script, so it serves its own subscribers. The leader tells other groups.
- */
-export function observeScripts(server: ConnectionServer): void {
-  const { engine, pubsub, entryOf } = server;
-  engine.keyEvents.scripts = {
-    called(spec, error) {
-      const entry = entryOf.get(spec) ?? null;
-      if (entry !== null) entry.stats.calls++;
-      if (error !== null) server.countError(entry, error);
-    },
-    published({ channel, message, isShard }) {
-      const name = channel.toString("latin1");
-      if (isShard) pubsub.publishShard(name, message);
-      else {
-        pubsub.publish(name, message);
-        if (!server.relays) server.cluster?.publishBeyond(name, message);
-      }
-    },
-  };
 }

@@ -9,7 +9,7 @@ import { callsPerSample } from "../../../base/sampling.ts";
 import { defaultRespLimits } from "../../../resp/limits.ts";
 import { BufferPool } from "../../../resp/pool.ts";
 import type { Reply } from "../../../resp/reply.ts";
-import { UserDirectory } from "../../../state/acl/directory.ts";
+import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
@@ -39,7 +39,7 @@ import type {
   TableEntry,
   Transaction,
 } from "../context.ts";
-import type { Client, Engine, LatencyEvent, LatencySink } from "../engine-api.ts";
+import type { Engine, EngineObserver } from "../engine-api.ts";
 import type { Host } from "../host.ts";
 import { Latency } from "../latency.ts";
 import { showToMonitors } from "../monitor/monitor.ts";
@@ -49,10 +49,9 @@ import { PipelinePrefetch } from "../pipeline-prefetch.ts";
 import { ClientTracking } from "../tracking.ts";
 import { ClientPause } from "./client-pause.ts";
 import { makeTable } from "./command-table.ts";
-import { observeEngine } from "./engine-change.ts";
 import { followLeadership, lacksReplicas } from "./leadership.ts";
+import { keyEventObserver, serverObserver } from "./observers.ts";
 import { PubSubChannels } from "./pubsub.ts";
-import { applyUserChange } from "./user-changes.ts";
 
 /** Interval for the rates of INFO and the checks of all clients. */
 const sampleMs = 1000;
@@ -65,7 +64,7 @@ const protectedText =
   "mode off with CONFIG SET protected-mode no from the loopback interface.\r\n";
 const maxClientsText = "-ERR max number of clients reached\r\n";
 
-export class RedisServer implements ConnectionServer, LatencySink {
+export class RedisServer implements ConnectionServer {
   engine: Engine;
   readonly cluster: ClusterAccess | null;
   relays = false;
@@ -117,7 +116,9 @@ export class RedisServer implements ConnectionServer, LatencySink {
   private touched = false;
   private readonly busyClients = new Set<ParkedConnection>();
   /** DEBUG SET-ACTIVE-EXPIRE. */
-  expires = true;
+  private expires = true;
+  /** The functions that detach the observers, by purpose. */
+  private readonly observers = new Map<string, () => void>();
   private lastId = 0;
   private slowId = 0;
   /** Values of `stats` at the last sample. */
@@ -142,13 +143,13 @@ export class RedisServer implements ConnectionServer, LatencySink {
     this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
     this.table = makeTable(options.commands, serverCommands);
     this.tracking = new ClientTracking(this);
-    this.users = new UserDirectory(options.engine.users, options.host);
-    this.users.onChange = (name) => applyUserChange(this, name);
+    this.users = options.engine.users;
     this.runId = options.host.random.bytes(20).toString("hex");
     this.startMs = this.nowMs = options.host.clock.nowMs();
     this.settings = makeSettings(this, options.settings);
-    this.engine.onReady = () => this.engineReady();
-    observeEngine(this);
+    this.isDivided = this.engine.slots.table !== null;
+    this.engine.probe.sampling = true;
+    this.observe("server", serverObserver(this));
     for (const entry of this.table.all)
       for (const spec of [entry.spec, entry.spec?.blocking?.spec])
         if (spec) this.entryOf.set(spec, entry);
@@ -195,10 +196,19 @@ export class RedisServer implements ConnectionServer, LatencySink {
   /** Closes all connections and timers. */
   close(): void {
     this.stopTimer();
-    this.engine.onReady = null;
-    this.engine.probe.sink = null;
     for (const client of [...this.clients.values()]) client.kill();
     this.pause.end();
+    for (const detach of this.observers.values()) detach();
+  }
+
+  /** Replaces the observer that this server has attached for one purpose. */
+  private observe(purpose: string, observer: EngineObserver): void {
+    this.observers.get(purpose)?.();
+    this.observers.set(purpose, this.engine.attach(observer));
+  }
+
+  publishKeyEvents(value: string): void {
+    this.observe("key events", keyEventObserver(this, value));
   }
 
   get lacksReplicas(): boolean {
@@ -260,7 +270,7 @@ export class RedisServer implements ConnectionServer, LatencySink {
     this.busyClients.add(connection);
   }
 
-  private engineReady(): void {
+  engineReady(): void {
     this.host.tick(() => {
       const waiting = [...this.busyClients];
       this.busyClients.clear();
@@ -270,7 +280,7 @@ export class RedisServer implements ConnectionServer, LatencySink {
 
   setActiveExpiry(on: boolean): void {
     this.expires = on;
-    this.engine.setActiveExpiry(on && !this.pause.active);
+    this.observe("expiry", { pausesExpiry: !on || this.pause.active });
   }
 
   forget(connection: Connection): void {
@@ -355,20 +365,7 @@ export class RedisServer implements ConnectionServer, LatencySink {
     this.recordDuration(client, entry, this.host.clock.monotonicMs() - beginMs, () => args, calls);
   }
 
-  /** Records the duration of a write or a command of a transaction, measured by the engine. */
-  ran(client: Client, spec: CommandSpec, ms: number, args: () => Args, calls: number): void {
-    const entry = this.entryOf.get(spec);
-    // A write of the node itself, such as that of CONFIG SET, belongs to no connection.
-    if (entry === undefined) return;
-    this.recordDuration(client as unknown as ClientConnection, entry, ms, args, calls);
-  }
-
-  event(name: LatencyEvent, ms: number): void {
-    if (name === "expire-cycle") this.stats.expiryMs += ms;
-    this.latency.note(name, ms, this.host.clock.nowMs());
-  }
-
-  private recordDuration(
+  recordDuration(
     client: ClientConnection,
     entry: TableEntry,
     ms: number,

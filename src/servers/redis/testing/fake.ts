@@ -3,8 +3,11 @@
  * test calls `apply`, which simulates a slow log.
  * @module
  */
+
 import { createHash } from "node:crypto";
+import { Observers } from "../../../replica/api/observers.ts";
 import type { Reply } from "../../../resp/reply.ts";
+import { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
 import { changesNothing } from "../../../state/commands/dispatch.ts";
@@ -17,7 +20,7 @@ import type { ServerOptions } from "../config/options.ts";
 import type { Connection } from "../connection/connection.ts";
 import { copyArgs } from "../connection/copy-args.ts";
 import type { Transport } from "../connection-api.ts";
-import type { Client, Engine, QueuedCommand, WatchToken } from "../engine-api.ts";
+import type { Client, Engine, EngineObserver, QueuedCommand, WatchToken } from "../engine-api.ts";
 import type { Host } from "../host.ts";
 import { RedisServer } from "../server/server.ts";
 import { FakeSlots } from "./slots.ts";
@@ -30,13 +33,12 @@ interface Pending {
 
 export class FakeEngine implements Engine {
   busy = false;
-  onReady: (() => void) | null = null;
+  readonly observers = new Observers();
   readonly databaseCount = 16;
   readonly settings = { names: [], get: () => null, set: () => null };
   readonly blocked = { count: 0, has: () => false, commandOf: () => null, end: () => false };
-  readonly users = new FakeUsers();
+  readonly users = new UserDirectory(new FakeUsers(), new FakeHost());
   readonly slots = new FakeSlots();
-  holdClients = () => () => {};
   readonly sharedSettings: Engine["sharedSettings"] = {
     names: limitNames,
     get: (name) => String(this.keyspace.limits.values[name as LimitName]),
@@ -45,13 +47,7 @@ export class FakeEngine implements Engine {
         this.keyspace.limits.set(name as LimitName, BigInt(value));
     },
   };
-  readonly keyEvents: Engine["keyEvents"] = {
-    scripts: null,
-    select: () => {},
-    watchChanges: () => {},
-  };
   readonly probe: Engine["probe"] = {
-    sink: null,
     timesAll: false,
     sampling: false,
     monitoring: false,
@@ -67,6 +63,18 @@ export class FakeEngine implements Engine {
   readonly barred: Client[] = [];
   /** Keys that were announced to the engine, grouped by call. */
   readonly prefetched: string[][] = [];
+
+  constructor() {
+    this.users.onChange = (name) => this.report((observer) => observer.userChanged?.(name));
+  }
+
+  attach(observer: EngineObserver): () => void {
+    return this.observers.attach(observer);
+  }
+
+  report(to: (observer: EngineObserver) => void): void {
+    this.observers.all.forEach(to);
+  }
 
   private perform(spec: CommandSpec, db: number, args: Args, reply: Reply): void {
     const context = { keyspace: this.keyspace, db: this.keyspace.database(db) };
@@ -177,11 +185,6 @@ export class FakeEngine implements Engine {
     return { flushes: 0, lastTookMs: -1, storeFails: false, logFails: false };
   }
   setAccessPolicy(): void {}
-  /** The last calls of `setActiveExpiry`. */
-  readonly expiry: boolean[] = [];
-  setActiveExpiry(on: boolean): void {
-    this.expiry.push(on);
-  }
   evictAll(): Promise<void> {
     return Promise.resolve();
   }

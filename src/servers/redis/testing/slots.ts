@@ -8,7 +8,6 @@ import type { SlotOwnership } from "../engine-api.ts";
 export class FakeSlots implements SlotOwnership {
   table: Uint8Array | null = null;
   readonly rows = new Map<string, string>();
-  onChange: () => void = () => {};
 
   get text(): string {
     return this.table === null ? allSlots : formatSlots(this.table);

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { callTransaction } from "../../../../../replica/api/call.ts";
 import type { Word } from "../../../../../resp/requests.ts";
 import { ReplyError, type Value, ValueReply } from "../../../../../resp/values.ts";
 import { Args } from "../../../../../state/commands/args.ts";
@@ -15,7 +16,7 @@ import { dump } from "../../../../../state/commands/keys/dump.ts";
 import { pexpiretime } from "../../../../../state/commands/keys/pexpiretime.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { ServerContext } from "../../../context.ts";
-import type { Client, WatchToken } from "../../../engine-api.ts";
+import type { WatchToken } from "../../../engine-api.ts";
 import type { MigrateRequest } from "./arguments.ts";
 import type { MigrateTarget } from "./target.ts";
 
@@ -112,23 +113,11 @@ export class KeyMover {
   }
 
   /** @returns false if the key has changed. It was not deleted then. */
-  private delete({ key, token }: Sent): Promise<boolean> {
-    return new Promise((resolve, reject) => {
-      const reply = new ValueReply(false);
-      const client: Client = {
-        reply,
-        closed: false,
-        hasDeferredReads: false,
-        completed: () => {
-          const result = reply.take();
-          const error = Array.isArray(result) ? result[0] : result;
-          if (error instanceof ReplyError) reject(new CommandError(error.message));
-          else resolve(result !== null);
-        },
-        readReady: () => {},
-      };
-      const command = { spec: del as CommandSpec, db: this.db, args: Args.of(key), local: null };
-      this.server.engine.exec(client, [command], [token]);
-    });
+  private async delete({ key, token }: Sent): Promise<boolean> {
+    const command = { spec: del as CommandSpec, db: this.db, args: Args.of(key), local: null };
+    const result = await callTransaction(this.server.engine, [command], [token]);
+    const error = Array.isArray(result) ? result[0] : result;
+    if (error instanceof ReplyError) throw new CommandError(error.message);
+    return result !== null;
   }
 }

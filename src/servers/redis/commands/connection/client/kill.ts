@@ -25,7 +25,7 @@ function filterOf({ args, client, server }: Call, i: number): Filter {
     return (other) => typeOf(other) === type;
   }
   if (args.is(i, "addr")) return (other) => other.address === value;
-  if (args.is(i, "laddr")) return (other) => other.localAddress === value;
+  if (args.is(i, "laddr")) return (other) => other.transport.localAddress === value;
   if (args.is(i, "user")) {
     if (server.users.get(value) === undefined)
       throw new CommandError(`ERR No such user '${value}'`);

@@ -1,0 +1,90 @@
+/**
+ * The reactions of the server to the events of the replica. A node of a cluster replaces its engine
+ * when it has taken the data of another node. The clients stay connected.
+ * @module
+ */
+import { classesIn } from "../config/kinds.ts";
+import { presentSlotError } from "../connection/slots.ts";
+import type { ConnectionServer } from "../connection-api.ts";
+import type { ClientConnection } from "../context.ts";
+import type { Client, Engine, EngineObserver, ScriptMessage } from "../engine-api.ts";
+import type { ClientTracking } from "../tracking.ts";
+import { applyUserChange } from "./user-changes.ts";
+
+interface ObservingServer extends Omit<ConnectionServer, "engine"> {
+  engine: Engine;
+  isDivided: boolean;
+  readonly tracking: ClientTracking;
+  engineReady(): void;
+}
+
+/** The observer that stays attached while the server runs. */
+export function serverObserver(server: ObservingServer): EngineObserver {
+  const slotsChanged = (): void => {
+    server.isDivided = server.engine.slots.table !== null;
+  };
+  return {
+    ready: () => server.engineReady(),
+    hold: () => holdClients(server),
+    replaced(engine) {
+      server.engine = engine;
+      slotsChanged();
+    },
+    userChanged: (name) => applyUserChange(server, name),
+    slotsChanged,
+    measured(event, ms) {
+      if (event === "expire-cycle") server.stats.expiryMs += ms;
+      server.latency.note(event, ms, server.host.clock.nowMs());
+    },
+    scriptCalled(spec, error) {
+      const entry = server.entryOf.get(spec) ?? null;
+      if (entry !== null) entry.stats.calls++;
+      if (error !== null) server.countError(entry, error);
+    },
+    scriptPublished: (message) => publish(server, message),
+  };
+}
+
+/** Publishes the keyspace events of a `notify-keyspace-events` value. */
+export function keyEventObserver({ pubsub }: ConnectionServer, value: string): EngineObserver {
+  const [byKey, byEvent] = [value.includes("K"), value.includes("E")];
+  return {
+    keyEventClasses: classesIn(value),
+    keyEvent(database, event, key) {
+      const name = key.toString("latin1");
+      if (byKey) pubsub.publish(`__keyspace@${database}__:${name}`, Buffer.from(event));
+      if (byEvent) pubsub.publish(`__keyevent@${database}__:${event}`, key);
+    },
+  };
+}
+
+/** Each node runs every script, so it serves its own subscribers. The leader tells other groups. */
+function publish(server: ConnectionServer, { channel, message, isShard }: ScriptMessage): void {
+  const name = channel.toString("latin1");
+  if (isShard) server.pubsub.publishShard(name, message);
+  else {
+    server.pubsub.publish(name, message);
+    if (!server.relays) server.cluster?.publishBeyond(name, message);
+  }
+}
+
+/** Lets all clients wait while slots move. @returns the function that ends the wait, once. */
+function holdClients(server: ObservingServer): () => void {
+  const release = server.pause.hold("all");
+  return () => {
+    release();
+    // Another node will tell of changes of the moved keys.
+    server.tracking.restart();
+    for (const client of server.clients.values())
+      if (client.blocked) redirectWaiting(server, client);
+  };
+}
+
+/** Ends a blocking command whose keys belong to another node now. */
+function redirectWaiting(server: ConnectionServer, client: ClientConnection): void {
+  const waiting = server.engine.blocked.commandOf(client as unknown as Client);
+  const entry = waiting === null ? undefined : server.entryOf.get(waiting.spec);
+  if (waiting === null || entry === undefined) return;
+  const error = presentSlotError(server, client, entry, waiting.args);
+  if (error !== null) client.unblock({ error });
+}
