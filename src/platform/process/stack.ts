@@ -24,6 +24,19 @@ export function framesOf(error: Error): string[] {
     .map((line) => line.replace(/(file:\S+\.js):(\d+):(\d+)/, inSource));
 }
 
+/**
+ * The kind of an error and its first place outside Node, for example `RangeError at append.ts:41`.
+ */
+export function placeOf(error: unknown): string {
+  if (!(error instanceof Error)) return "unknown error";
+  const ours = /^at (?!.*node:).*?([\w.-]+\.[cm]?[jt]s:\d+):\d+\)?$/;
+  for (const line of framesOf(error)) {
+    const place = ours.exec(line)?.[1];
+    if (place !== undefined) return `${error.name} at ${place}`;
+  }
+  return error.name;
+}
+
 function inSource(place: string, url: string, line: string, column: string): string {
   const map = url.startsWith(folder) ? mapOf(url) : undefined;
   const origin: Partial<SourceOrigin> = map?.findOrigin(+line, +column) ?? {};

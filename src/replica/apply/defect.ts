@@ -6,7 +6,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
-import { framesOf } from "../../platform/process/stack.ts";
+import { placeOf } from "../../platform/process/stack.ts";
 
 /** True unless the cause can lie outside the program. */
 export function isDefect(error: unknown): boolean {
@@ -22,15 +22,4 @@ export function haltOf(cause: unknown, atEntry: boolean): StrongroomError {
   if (isSystemError(cause)) return new StrongroomError("NODE_HALTED", cause.code, { cause });
   const code = atEntry ? "NODE_APPLY_DEFECT" : "NODE_HALTED";
   return new StrongroomError(code, `a bug: ${placeOf(cause)}`, { cause });
-}
-
-/** For example `RangeError at append.ts:41`. */
-function placeOf(error: unknown): string {
-  if (!(error instanceof Error)) return "unknown error";
-  const ours = /^at (?!.*node:).*?([\w.-]+\.[cm]?[jt]s:\d+):\d+\)?$/;
-  for (const line of framesOf(error)) {
-    const place = ours.exec(line)?.[1];
-    if (place !== undefined) return `${error.name} at ${place}`;
-  }
-  return error.name;
 }

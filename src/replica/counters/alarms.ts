@@ -6,6 +6,9 @@
 import { type Audit, type AuditEvent, codeOf } from "../../audit/event.ts";
 import type { Alarm, AlarmListener } from "../../base/alarm.ts";
 import { errorTable, isStrongroomError } from "../../base/errors.ts";
+import { isSystemError } from "../../platform/disk/path-errors.ts";
+import { GrpcError } from "../../platform/net/grpc.ts";
+import { placeOf } from "../../platform/process/stack.ts";
 
 /** All events. A test compares them with the calls in the source code. */
 export const alarmEvents = [
@@ -49,6 +52,12 @@ const audited: Readonly<Record<string, Pick<AuditEvent, "event" | "what">>> = {
   "sidecar-rebuilt": { event: "keys", what: "rebuild-sidecar" },
 };
 
+/** The message of a bug may quote user data. Those of the system and of etcd do not. */
+function textOf(error: Error): string {
+  const isExpected = isStrongroomError(error) || isSystemError(error) || error instanceof GrpcError;
+  return isExpected ? error.message : `a bug: ${placeOf(error)}`;
+}
+
 function bump(counts: Map<string, number>, name: string): void {
   counts.set(name, (counts.get(name) ?? 0) + 1);
 }
@@ -62,7 +71,7 @@ export class AlarmCounts {
 
   constructor(audit: Audit, listener?: AlarmListener) {
     this.alarm = (event, cause, detail) => {
-      const [error, text] = typeof cause === "string" ? [null, cause] : [cause, cause.message];
+      const [error, text] = typeof cause === "string" ? [null, cause] : [cause, textOf(cause)];
       const known = audited[event];
       if (known !== undefined)
         audit.note(error === null ? known : { ...known, code: codeOf(error) });
