@@ -135,12 +135,12 @@ async function measureLoads(cluster: Cluster, rounds: number): Promise<string[]>
     await fill(await leaderOf(cluster), keys);
     await sleep(flushMs);
     for (let round = 0; round < rounds; round++) {
-      gets.push(await benchmark(await leaderOf(cluster), get, keys));
-      alone.push(await benchmark(single.port, get, keys));
+      gets.push((await benchmark(await leaderOf(cluster), get, keys)).rate);
+      alone.push((await benchmark(single.port, get, keys)).rate);
     }
     for (let round = 0; round < rounds; round++) {
       puts.push(await putRate(cluster));
-      sets.push((await benchmark(await leaderOf(cluster), set, keys)) * valueBytes);
+      sets.push((await benchmark(await leaderOf(cluster), set, keys)).rate * valueBytes);
     }
   } finally {
     await close();

@@ -69,8 +69,14 @@ export function benchmarkArgs(port: number, load: Load, keys: number, requests: 
   return ["-h", "127.0.0.1", "-p", String(port), ...shape.map(String), ...load.command];
 }
 
-/** Runs redis-benchmark once. @returns Requests per second. */
-export function benchmark(port: number, load: Load, keys: number): Promise<number> {
+export interface Measured {
+  /** Requests per second. */
+  readonly rate: number;
+  readonly p99Ms: number;
+}
+
+/** Runs redis-benchmark once. */
+export function benchmark(port: number, load: Load, keys: number): Promise<Measured> {
   const args = ["--csv", ...benchmarkArgs(port, load, keys, load.requests)];
   return new Promise((resolve, reject) => {
     const child = spawn("redis-benchmark", args, { stdio: ["ignore", "pipe", "inherit"] });
@@ -80,9 +86,10 @@ export function benchmark(port: number, load: Load, keys: number): Promise<numbe
     });
     child.on("error", reject);
     child.on("close", () => {
-      const found = /^"[^"]*","([0-9.]+)"/m.exec(output);
+      // The columns: name, rate, then the latencies mean, least, p50, p95, p99 and greatest.
+      const found = /^"[^"]*","([0-9.]+)"(?:,"[^"]*"){4},"([0-9.]+)"/m.exec(output);
       if (found === null) reject(new Error(`redis-benchmark said: ${output.slice(-300)}`));
-      else resolve(Number(found[1]));
+      else resolve({ rate: Number(found[1]), p99Ms: Number(found[2]) });
     });
   });
 }

@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: compares Strongroom with `redis-server --appendonly yes --appendfsync always` on
- * this machine. Prints the ratio of the medians of alternating rounds, because absolute numbers
- * depend on the machine. Background work of one server (a rewrite of the append-only file, a
+ * this machine, and with `everysec`. Prints the medians of alternating rounds. Only their ratios
+ * carry over to other machines. Background work of one server (a rewrite of the append-only file, a
  * compaction) must not slow the other one down, so the benchmark waits until it is finished.
  *
  * Options:
@@ -18,7 +18,7 @@
  */
 import { parseArgs } from "node:util";
 import { collectionLoads, prepare } from "./collections.ts";
-import { benchmark, fill, type Load, loads } from "./load.ts";
+import { benchmark, fill, type Load, loads, type Measured } from "./load.ts";
 import { makeServers, type Server } from "./servers.ts";
 import { standing, takeTurns } from "./turns.ts";
 
@@ -37,38 +37,41 @@ const rate = (n: number): string => `${Math.round(n).toLocaleString("en")}/s`;
 const size = (bytes: number): string => `${Math.round(bytes / mib)} MiB`;
 
 /**
- * Fills both servers, then alternates between them. Finally kills Strongroom and measures its
+ * Fills the servers, then alternates between them. Finally kills Strongroom and measures its
  * restart.
  */
 async function compare(keys: number, rounds: number): Promise<void> {
-  const pair = await makeServers();
+  const servers = await makeServers();
   try {
-    const both: Server[] = [pair.ours, pair.redis];
+    const all: Server[] = [servers.ours, servers.redis, servers.everysec];
     print(`\n${keys.toLocaleString("en")} keys of 1 KiB, 50 clients, ${rounds} rounds`);
-    for (const server of both) {
+    for (const server of all) {
       await server.start();
       const seconds = await fill(server.port, keys);
       print(`  ${server.name}: filled at ${rate(keys / seconds)}, ${size(server.rssBytes())}`);
     }
-    const rates = new Map(loads.map(({ name }) => [name, { strongroom: [], redis: [] } as Rates]));
+    const results = loads.map(() => new Map(all.map((server) => [server, [] as Measured[]])));
     for (let round = 0; round < rounds; round++)
-      for (const load of loads)
-        for (const server of round % 2 === 0 ? both : both.toReversed()) {
-          for (const other of both) if (other !== server) await other.quiet();
-          rates
-            .get(load.name)
-            ?.[server.name as keyof Rates].push(await benchmark(server.port, load, keys));
+      for (const [n, load] of loads.entries())
+        for (const server of round % 2 === 0 ? all : all.toReversed()) {
+          await Promise.all(all.filter((other) => other !== server).map((each) => each.quiet()));
+          results[n].get(server)?.push(await benchmark(server.port, load, keys));
         }
-    for (const [name, { strongroom, redis }] of rates) {
-      const [ours, theirs] = [median(strongroom), median(redis)];
-      const ratio = (ours / theirs).toFixed(2);
-      print(`  ${name.padEnd(10)} ${ratio}   (${rate(ours)} to ${rate(theirs)})`);
+    for (const [n, load] of loads.entries()) {
+      const ours = median((results[n].get(servers.ours) ?? []).map((each) => each.rate));
+      print(`  ${load.name}`);
+      for (const [{ name }, runs] of results[n]) {
+        const theirs = median(runs.map((each) => each.rate));
+        const p99 = median(runs.map((each) => each.p99Ms)).toFixed(1);
+        const ratio = (ours / theirs).toFixed(2);
+        print(`    ${ratio} of ${name.padEnd(10)} ${rate(theirs)}, p99 ${p99} ms`);
+      }
     }
-    for (const server of both) print(`  ${server.name}: ${size(server.rssBytes())} at the end`);
-    await pair.ours.kill();
-    print(`  start after a kill: ${Math.round(await pair.ours.start())} ms`);
+    for (const server of all) print(`  ${server.name}: ${size(server.rssBytes())} at the end`);
+    await servers.ours.kill();
+    print(`  start after a kill: ${Math.round(await servers.ours.start())} ms`);
   } finally {
-    await pair.close();
+    await servers.close();
   }
 }
 
@@ -122,11 +125,6 @@ function printTurns(load: Load, turns: ReadonlyMap<string, readonly number[]>): 
     if (name === "strongroom") print(`  ${load.name.padEnd(10)} ${rate(each)}`);
     else print(`    ${ratio.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)}) of ${name}`);
   }
-}
-
-interface Rates {
-  readonly strongroom: number[];
-  readonly redis: number[];
 }
 
 const { values } = parseArgs({

@@ -149,28 +149,35 @@ async function makeOurs(name: string, folder: string, checkout: string): Promise
   ]);
 }
 
+async function makeRedis(name: string, folder: string, fsync: string): Promise<ChildServer> {
+  mkdirSync(join(folder, name));
+  const port = await freePort();
+  return new ChildServer(name, port, [
+    "redis-server",
+    ...["--port", String(port), "--bind", "127.0.0.1", "--dir", join(folder, name)],
+    ...["--appendonly", "yes", "--appendfsync", fsync, "--save", ""],
+  ]);
+}
+
 export interface Servers {
   readonly ours: Server;
   readonly redis: Server;
+  /** Redis with `appendfsync everysec`, which can lose acknowledged writes. */
+  readonly everysec: Server;
   /** Nodes of other checkouts. */
   readonly others: readonly Server[];
   close(): Promise<void>;
 }
 
 /**
- * Creates both servers with new folders, and nodes of other checkouts, which must be built already.
+ * Creates the servers with new folders, and nodes of other checkouts, which must be built already.
  * Does not start them.
  */
 export async function makeServers(checkouts: readonly string[] = []): Promise<Servers> {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  mkdirSync(join(folder, "redis"));
   const ours = await makeOurs("strongroom", folder, root);
-  const port = await freePort();
-  const redis = new ChildServer("redis", port, [
-    "redis-server",
-    ...["--port", String(port), "--bind", "127.0.0.1", "--dir", join(folder, "redis")],
-    ...["--appendonly", "yes", "--appendfsync", "always", "--save", ""],
-  ]);
+  const redis = await makeRedis("redis", folder, "always");
+  const everysec = await makeRedis("everysec", folder, "everysec");
   const others: ChildServer[] = [];
   for (const [n, checkout] of checkouts.entries()) {
     const own = join(folder, String(n));
@@ -178,8 +185,8 @@ export async function makeServers(checkouts: readonly string[] = []): Promise<Se
     others.push(await makeOurs(checkout, own, checkout));
   }
   const close = async (): Promise<void> => {
-    for (const server of [ours, redis, ...others]) await server.kill();
+    for (const server of [ours, redis, everysec, ...others]) await server.kill();
     rmSync(folder, { recursive: true, force: true });
   };
-  return { ours, redis, others, close };
+  return { ours, redis, everysec, others, close };
 }
