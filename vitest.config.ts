@@ -18,12 +18,23 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
+/**
+ * A node allocates about 25 MiB of buffers when it opens. With V8's defaults, the garbage
+ * collections that follow take half the time of the tests that open many nodes.
+ */
+const fewerCollections = [
+  "--external-memory-accounted-in-global-limit",
+  "--initial-old-space-size=512",
+];
+
 const timeoutMs = sized(300_000, 3_600_000);
 const shared = {
   tags,
   pool: "forks",
   // More workers than two cores, because many tests wait for timers or for other processes.
   maxWorkers: 4,
+  // Other versions of V8 may refuse the flags.
+  execArgv: process.version.startsWith("v24.") ? fewerCollections : [],
   setupFiles: ["test/support/setup.ts"],
   testTimeout: timeoutMs,
   hookTimeout: timeoutMs,

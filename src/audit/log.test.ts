@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { pause } from "../platform/testing/wait.ts";
+import { until } from "../platform/testing/wait.ts";
 import { type AuditEvent, codeIn, placeOf } from "./event.ts";
 import { AuditFile, fileBytesMax, oldFilesMax } from "./file.ts";
 import { AuditLog } from "./log.ts";
@@ -46,7 +46,6 @@ class World {
   }
 }
 
-const settled = () => pause(20);
 const stop: AuditEvent = { event: "node", what: "stop" };
 
 test("audit log: a line has event, source and result; repeats are written at close", async () => {
@@ -74,7 +73,7 @@ test("audit log: counted events are written after their minute", async () => {
   for (let n = 0; n <= singleMax; n++) log.note(stop);
   world.ms += windowMs;
   world.delays.shift()?.();
-  await settled();
+  await until(() => log.measures.written > singleMax);
   expect(world.lines().at(-1)).toMatchObject({ what: "stop", count: 1 });
   expect(world.delays).toEqual([]);
 });
@@ -86,7 +85,7 @@ test("audit log: files are rotated by size, and a bounded number is kept", async
   const perFile = Math.floor(fileBytesMax / line.length);
   for (let n = 0; n < perFile * (oldFilesMax + 2); n++) {
     file.add(line);
-    await settled();
+    await until(() => file.written > n);
   }
   const names = world.disk.list("/state");
   expect(names).toEqual([
@@ -102,10 +101,10 @@ test("audit log: a renamed or deleted file is created again", async () => {
   const world = new World();
   const log = new AuditLog(world.options);
   log.note(stop);
-  await settled();
+  await until(() => log.measures.written === 1);
   world.disk.rename(path, "/state/old");
   log.note({ ...stop, what: "start" });
-  await settled();
+  await until(() => log.measures.written === 2);
   expect([world.lines("/state/old").length, world.lines().length]).toEqual([1, 1]);
   world.disk.unlink(path);
   log.note({ ...stop, what: "halt" });
@@ -119,13 +118,13 @@ test("audit log: with a full disk, events wait and one message is logged", async
   await log.open();
   world.disk.fail("write", "ENOSPC", 2);
   for (const what of ["a", "b", "c"]) log.note({ event: "admin", what });
-  await settled();
+  await until(() => log.measures.failing);
   expect(log.measures).toMatchObject({ written: 0, lost: 0, failing: true });
   world.delays.shift()?.();
-  await settled();
+  await until(() => world.delays.length > 0);
   expect(world.failures).toEqual(["ENOSPC"]);
   world.delays.shift()?.();
-  await settled();
+  await until(() => !log.measures.failing);
   expect(world.lines().map(({ what }) => what)).toEqual(["a", "b", "c"]);
   expect(log.measures).toMatchObject({ written: 3, lost: 0, failing: false });
 });
@@ -136,7 +135,7 @@ test("audit log: events that do not fit into memory are counted as lost", async 
   world.disk.fail("write", "EIO", 100);
   const line = JSON.stringify("x".repeat(100_000));
   for (let n = 0; n < 20; n++) file.add(line);
-  await settled();
+  await until(() => file.failing);
   expect(file.lost).toBe(10);
   await file.close();
   expect(file).toMatchObject({ lost: 20, written: 0 });

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import type { FullNodeId } from "../base/brand.ts";
 import { controlOpcodes } from "../formats/codec/control.ts";
 import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
+import { sized } from "../platform/testing/sized.ts";
 import { newestKek } from "./events.ts";
 import { detailMax, detailText, eventsMax, History } from "./history.ts";
 import { takeChangedRecords, toRecords } from "./records.ts";
@@ -101,6 +102,7 @@ test("history: a detail is bounded and is read back unchanged", () => {
       expect(Buffer.from(detail, "utf8").toString("utf8")).toBe(detail);
       expect(detailText(detail)).toBe(detail);
     }),
+    { numRuns: sized(25, 100) },
   );
 });
 

@@ -5,6 +5,7 @@ import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../formats/codec/log-entry.ts";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
+import { throwBug } from "../platform/testing/bug.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { append } from "../state/commands/strings/append.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
@@ -142,10 +143,7 @@ test.each(Object.entries(unreadable))(
 );
 
 const secret = "a value of a client";
-const breakAppend = () =>
-  vi.spyOn(append, "run").mockImplementation(() => {
-    throw new RangeError(secret);
-  });
+const breakAppend = () => vi.spyOn(append, "run").mockImplementation(() => throwBug(secret));
 
 /** A node, its disk, and the index of its next entry. */
 async function defective(): Promise<{ disk: MemoryDisk; index: number; live: TestNode }> {
@@ -157,7 +155,7 @@ async function defective(): Promise<{ disk: MemoryDisk; index: number; live: Tes
 }
 
 const haltPattern = (index: number): RegExp =>
-  new RegExp(`^entry ${index}: \\[NODE_APPLY_DEFECT\\] .*: RangeError at [\\w.]+:\\d+$`);
+  new RegExp(`^entry ${index}: \\[NODE_APPLY_DEFECT\\] .*: RangeError at bug.ts:\\d+$`);
 
 test("skip: a bug in the program halts the node; the report omits the error's text", async () => {
   const { index, live } = await defective();

@@ -59,12 +59,11 @@ test("verification: it keeps its speed limit, and ends when the caller stops rea
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);
   await fill(node, 200);
-  const begun = performance.now();
-  for await (const progress of node.node.verify(100_000)) {
-    expect(progress.bytes).toBeLessThan(2 ** 20);
-    if (performance.now() - begun > 600) break;
-  }
-  expect(performance.now() - begun).toBeLessThan(3000);
+  // Without the limit, the only report would be the last one.
+  const phases: string[] = [];
+  for await (const { phase } of node.node.verify(1000)) if (phases.push(phase) === 2) break;
+  expect(phases).toHaveLength(2);
+  expect(phases).not.toContain("done");
   await node.node.close();
 });
 

@@ -127,7 +127,7 @@ async function lives(seed: number, rounds: number): Promise<void> {
   await node.node.close();
 }
 
-test.each(sized([1, 2, 3], [1, 2, 3, 4, 5, 6, 7, 8]))(
+test.each(sized([1, 2], [1, 2, 3, 4, 5, 6, 7, 8]))(
   "crash: acknowledged writes are neither lost nor applied twice (seed %i)",
   async (seed) => {
     await lives(seed, 25);

@@ -3,7 +3,7 @@
 
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { pause } from "../platform/testing/wait.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { openTestNode, type TestNode } from "./testing/harness.ts";
 
 const flushBytes = 64 << 10;
@@ -32,7 +32,7 @@ test("flushing: starts at its limit when every change is to another key", async 
   const { node, flushed } = await open();
   for (let n = 0; n < 100; n++) await node.run("set", `k${n}`, value);
   await settle(node);
-  expect(flushed()).toBe(true);
+  await until(flushed);
   await node.node.close();
 });
 
@@ -46,7 +46,7 @@ test("flushing: starts earlier once the cache is made smaller", async () => {
   expect(flushed()).toBe(false);
   expect(node.node.engine.settings.set("cache-bytes", String(4 << 20))).toBe(null);
   await settle(node);
-  expect(flushed()).toBe(true);
+  await until(flushed);
   await node.node.close();
 });
 
@@ -61,7 +61,7 @@ test("flushing: waits while keys are overwritten, up to a limit of the log", asy
   expect(bytes).toBeGreaterThan(4 * flushBytes);
   for (let n = 0; n < 150; n++) await write(n % 75);
   await settle(node);
-  expect(flushed()).toBe(true);
+  await until(flushed);
   expect(await node.run("get", "k74")).toContain(value);
   await node.node.close();
 });
@@ -82,7 +82,7 @@ test("flushing: in a full cache it waits only while the cache has room for its r
   expect(flushed()).toBe(false);
   for (let n = 400; n < 800; n++) await write(n);
   await settle(node);
-  expect(flushed()).toBe(true);
+  await until(flushed);
   await node.node.close();
 });
 

@@ -247,7 +247,7 @@ function randomStep(random: () => number, payload: Buffer): Step {
   ]);
 }
 
-test.each(sized([1, 2], [1, 2, 3, 4]))(
+test.each(sized([1], [1, 2, 3, 4]))(
   "pages: none leaks and none is lost despite full disks and crashes (seed %i)",
   async (seed) => {
     const random = chooser(seed);

@@ -1,6 +1,7 @@
 // Goal: every reply has the same bytes as in Redis 7.0, wherever a buffer ends.
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { sized } from "../platform/testing/sized.ts";
 import { formatDouble } from "./numbers.ts";
 import { BufferPool } from "./pool.ts";
 import type { Reply } from "./reply.ts";
@@ -70,7 +71,7 @@ test("writer: replies are correct wherever a buffer ends", () => {
       expect(found === expected).toBe(true);
       expect(writer.pending).toBe(0);
     }),
-    { numRuns: 200 },
+    { numRuns: sized(80, 200) },
   );
 });
 

@@ -2,10 +2,10 @@
 // them, and what they allow. Refused commands have the same errors.
 // Method: documented examples, and random rules and commands, on both servers.
 // @module-tag redis
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
-import { listedCommands } from "../../src/state/acl/catalog.ts";
+import { idsIn, listedCommands } from "../../src/state/acl/catalog.ts";
 import { categories } from "../../src/state/commands/command.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
@@ -54,11 +54,11 @@ class Pair {
 }
 
 // ACL LIST chooses categories by their sizes, so only the commands of Redis 7.0 may count.
-vi.mock("../../src/state/acl/catalog.ts", async (original) => {
-  const real = await original<typeof import("../../src/state/acl/catalog.ts")>();
-  const isKnown = (id: number): boolean => !later.includes(real.listedCommands[id].name);
-  return { ...real, idsIn: (category: string) => real.idsIn(category)?.filter(isKnown) };
-});
+// The change stays in this file, because each process test has modules of its own.
+for (const category of categories) {
+  const ids = idsIn(category) as number[];
+  ids.splice(0, ids.length, ...ids.filter((id) => !later.includes(listedCommands[id].name)));
+}
 
 /** Redis lists the rules of single commands in an order that changes with each start. */
 function sorted(reply: Buffer | undefined): string {

@@ -64,6 +64,16 @@ export async function sendToRedis(client: RawClient, args: readonly Buffer[]): P
   return reply;
 }
 
+/**
+ * Resolves when Redis has run the short commands that were sent before, and this process has read
+ * the replies. Redis serves all connections in turns of one thread.
+ */
+export async function caughtUp(port: number): Promise<void> {
+  const client = await RawClient.open(port);
+  for (let turn = 0; turn < 3; turn++) await client.call("PING");
+  client.close();
+}
+
 interface ServerOfTests {
   readonly client: RawClient;
   readonly port: number;

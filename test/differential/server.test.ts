@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
 import { commands } from "../../src/state/commands/table.ts";
-import { type Running, startRedis } from "./redis.ts";
+import { caughtUp, type Running, startRedis } from "./redis.ts";
 
 const quietMs = 250;
 let redis: Running;
@@ -38,16 +38,20 @@ function exchange(port: number, bytes: Buffer, expected?: string): Promise<strin
       socket.destroy();
       resolve(`${received}${how}`);
     };
-    const wait = (ms: number) => {
+    const wait = () => {
       const isLate = expected !== undefined && mask(`${received}<open>`) !== mask(expected);
-      // Data that has arrived while this process did not run is read before setImmediate.
-      return setTimeout(() => setImmediate(() => end("<open>")), isLate ? 20_000 : ms);
+      return setTimeout(endIfQuiet, isLate ? 20_000 : quietMs);
     };
-    let timer = wait(quietMs * 4);
+    const endIfQuiet = async (): Promise<void> => {
+      const before = received;
+      await caughtUp(port).catch(() => {});
+      if (received === before) end("<open>");
+    };
+    let timer = wait();
     socket.on("data", (data) => {
       received += data.toString("latin1");
       clearTimeout(timer);
-      timer = wait(quietMs);
+      timer = wait();
     });
     socket.on("error", () => end("<closed>"));
     socket.on("end", () => end("<closed>"));

@@ -7,7 +7,7 @@ import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { Server } from "../support/server.ts";
-import { redisOfTests } from "./redis.ts";
+import { caughtUp, redisOfTests } from "./redis.ts";
 
 const redis = redisOfTests();
 const server = new Server();
@@ -51,7 +51,7 @@ class Talk {
 
   async open(): Promise<void> {
     for (const name of ["a", "b", "c"]) {
-      const socket = connect(this.port, "127.0.0.1");
+      const socket = connect(this.port, "127.0.0.1").setNoDelay();
       this.sockets.set(name, socket);
       socket.on("data", (data) => {
         this.received[name] += data.toString("latin1");
@@ -68,16 +68,13 @@ class Talk {
     this.sockets.get(name)?.write(`${text}\r\n`);
     const shown = (): string =>
       JSON.stringify(this.received).replace(/(id|redirect|-broken)\\r\\n:[1-9]\d*/g, "$1 ID");
-    if (expected !== undefined) await until(() => shown().length >= expected.length, shown);
-    if (line === "client id") await until(() => this.received[name] !== "");
-    // Nothing arrives after some commands. Messages to others follow the reply at once.
-    for (
-      let waited = 0;
-      this.received[name] === "" && waited < (expected === undefined ? 500 : 0);
-      waited += 10
-    )
+    if (line === "client id") await until(() => this.received[name].endsWith("\n"));
+    else if (expected === undefined) await caughtUp(this.port);
+    else {
+      await until(() => shown().length >= expected.length, shown);
+      // Data that Redis does not send appears now, or in the next step.
       await pause(10);
-    for (let last = ""; last !== shown(); await pause(25)) last = shown();
+    }
     return shown();
   }
 

@@ -23,8 +23,9 @@ clusterSuite("etcd", {
     return one.log;
   },
   kill: async (log) => (log as EtcdLog).abandon(),
-  isolate: (log) => isolate((opened.find((one) => one.log === log) as TestLog).network),
+  isolate: (log) => isolate(opened.find((one) => one.log === log) as TestLog, opened),
   reset: async () => {
     root = newRoot();
+    opened.length = 0;
   },
 });

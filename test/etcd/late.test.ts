@@ -73,7 +73,7 @@ test("late copies: no transaction has an effect when it arrives again", async ()
   const b = (await open("B")).followAlways();
   while (b.entries.length < 20) await a.append(Buffer.alloc(10, 2));
   const deposed = a.log.deposed();
-  const isolated = isolate(logs[0].network);
+  const isolated = isolate(logs[0], logs);
   // The next leader finds an entry behind a gap, and deletes it.
   const stray = new GroupKeys(root).entry(a.entries.length + 2);
   await transact({ success: [{ kind: "put", key: stray, value: Buffer.from([0, 1]) }] });

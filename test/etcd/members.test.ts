@@ -29,7 +29,7 @@ test("members: appends continue while each etcd member is killed once", async ()
   for (const n of [0, 1, 2]) {
     await etcd.kill(n);
     const before = number;
-    while (number < before + 20) await pause(5);
+    await until(() => number >= before + 20);
     etcd.startMember(n);
     await etcd.ready();
   }

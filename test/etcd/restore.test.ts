@@ -7,9 +7,10 @@ import { expect, test } from "vitest";
 import type { LogIndex } from "../../src/base/brand.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
+import { etcdLogDefaults } from "../../src/storage/log/etcd/format/limits.ts";
 import { numbered } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
-import { newRoot, openTestLog, testLimits } from "../support/etcd-log.ts";
+import { newRoot, openTestLog } from "../support/etcd-log.ts";
 
 test("etcd restored: no node leads before one continues the log with its state", async () => {
   const etcd = await EtcdCluster.start();
@@ -39,7 +40,7 @@ test("etcd restored: no node leads before one continues the log with its state",
   const following = b.follow();
   const same = await open("D", a.entries);
   await expect(same.follow()).rejects.toMatchObject({ code: "LOG_LOST" });
-  await pause((testLimits.validMs as number) * 2);
+  await pause(etcdLogDefaults.validMs * 1.5);
   expect([b.log.leads, acknowledged]).toEqual([false, 0]);
 
   expect(await a.log.adopt(51 as LogIndex, numbered(51))).toBe(true);

@@ -6,9 +6,8 @@
 import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
-import { pause } from "../../src/platform/testing/wait.ts";
+import { until } from "../../src/platform/testing/wait.ts";
 import type { EtcdServers } from "../../src/storage/log/etcd/client/channel.ts";
-import type { EtcdLogLimits } from "../../src/storage/log/etcd/format/limits.ts";
 import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
 import {
   type EtcdRoot,
@@ -17,9 +16,6 @@ import {
 } from "../../src/storage/log/etcd/open.ts";
 import { Network } from "./cuttable.ts";
 import type { EtcdCluster } from "./etcd.ts";
-
-/** Tests wait less with a short period. A busy machine needs it not to be shorter. */
-export const testLimits: Partial<EtcdLogLimits> = { validMs: 1200, keptMs: 0 };
 
 let roots = 0;
 
@@ -43,7 +39,7 @@ export function openTestRoot(
 ): { root: EtcdRoot; network: Network } {
   const network = new Network();
   const servers = { connect: network.connect, endpoints: etcd.endpoints, ...options.servers };
-  const limits = { ...testLimits, ...options.limits };
+  const limits = { keptMs: 0, ...options.limits };
   const all = { root: newRoot(), clock, random, scheduler, ...options, servers, limits };
   return { root: openEtcdRoot(all), network };
 }
@@ -60,9 +56,9 @@ export async function openTestLog(
   return { log, network };
 }
 
-/** Cuts the connections until another node can have taken over. */
-export async function isolate(network: Network): Promise<void> {
-  network.cut = true;
-  await pause((testLimits.validMs as number) * 2.5);
-  network.cut = false;
+/** Cuts the connections of `one` until another one of `all` has taken over. */
+export async function isolate(one: TestLog, all: readonly TestLog[]): Promise<void> {
+  one.network.cut = true;
+  await until(() => all.some((other) => other !== one && other.log.leads));
+  one.network.cut = false;
 }

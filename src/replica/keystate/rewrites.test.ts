@@ -21,9 +21,9 @@ function under(disk: MemoryDisk, keyId: number): number {
   return bytes;
 }
 
-/** Waits for the background deletion of files that left the manifest. */
-function removals(): Promise<void> {
-  return pause(50);
+/** Waits for the deletion of files that left the manifest. A flush takes more turns than that. */
+function removals(node: TestNode): Promise<void> {
+  return fill(node, 1);
 }
 
 test("rewrite: moves all data to the new key and reports progress", async () => {
@@ -56,7 +56,7 @@ test("rewrite: a paused one does nothing; a running one is throttled", async () 
   await node.node.keys.rotate(request(1), "storage", 0);
   await node.node.keys.startRewrite(fresh(), 1, 20_000);
   await node.node.keys.pauseRewrite(fresh(), 1);
-  await removals();
+  await removals(node);
   for (let round = 0; round < 3; round++) {
     const before = under(disk, 1);
     expect(before).toBeGreaterThan(100_000);
@@ -87,7 +87,7 @@ test("rewrite: a cancelled one changes nothing until it is started again", async
   await keys.rotate(request(1), "storage", 0);
   await keys.startRewrite(fresh(), 1, 1000);
   expect(await keys.cancelRewrite(fresh(), 1)).toMatchObject({ state: "cancelled" });
-  await removals();
+  await removals(node);
   const before = under(disk, 1);
   await fill(node, 5);
   await pause(50);

@@ -1,6 +1,6 @@
 // Goal: active expiry keeps up with the keys that expire, and measures their lifetimes.
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { openTestNode, testClient } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
@@ -8,6 +8,7 @@ import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
+import { Replica } from "../replica.ts";
 import { Lifetimes } from "./active-expiry.ts";
 
 /** As in production, because the harness flushes after every few commands. */
@@ -19,7 +20,7 @@ const usual = {
   logFileBytes: 64 << 20,
 };
 
-test("expiry: 100,000 keys that expire at once are deleted within seconds", async () => {
+test("expiry: 100,000 keys that expire at once are deleted without waiting for ticks", async () => {
   let aheadMs = 0;
   const clock = { ...systemClock, nowMs: () => Date.now() + aheadMs };
   const { node } = await openTestNode(new MemoryDisk(), usual, clock);
@@ -32,10 +33,13 @@ test("expiry: 100,000 keys that expire at once are deleted within seconds", asyn
     engine.write(client, set, 0, Args.of(`k${n}`, "v", "EX", "1000"));
   await until(() => left === 0);
   aheadMs = 1_100_000;
-  const begin = performance.now();
+  await until(() => engine.counters().expiredKeys > 0);
+  const tick = vi.spyOn(Replica.prototype, "tick").mockImplementation(() => {});
+  onTestFinished(() => tick.mockRestore());
+  const goal = Math.min(100_000, engine.counters().expiredKeys + 40_000);
+  await until(() => engine.counters().expiredKeys >= goal);
+  tick.mockRestore();
   await until(() => engine.counters().expiredKeys === 100_000);
-  // A fixed number of keys per tick would take 10 seconds.
-  expect(performance.now() - begin).toBeLessThan(8000);
   expect(engine.databases()).toEqual([]);
   await node.close();
 });

@@ -12,7 +12,9 @@ import { connectAdmin } from "./client.ts";
 import { doorLimits } from "./http-server.ts";
 import { openTestPort, type TestPort } from "./testing/port.ts";
 
-const limits = { ...doorLimits, requestMsMax: 400, connectionsMax: 8, idleMsMax: 1000 };
+/** No time limit ends a connection during a test, so the server has another reason if it does. */
+const limits = { ...doorLimits, requestMsMax: 3_600_000, idleMsMax: 3_600_000, connectionsMax: 8 };
+const shortMs = 1000;
 const path = "/strongroom.admin.v1.AdminService/";
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const settingsFrame = "\0\0\0\x04\0\0\0\0\0";
@@ -29,6 +31,14 @@ afterEach(async () => {
   sockets = [];
   await port.close();
 });
+
+/** Replaces the server with one whose time limits are short. */
+async function shortenLimits(): Promise<void> {
+  await port.close();
+  port = await openTestPort({
+    doorLimits: { ...limits, requestMsMax: shortMs, idleMsMax: shortMs },
+  });
+}
 
 function open(): Socket {
   const { hostname, port: number } = new URL(port.url);
@@ -53,6 +63,7 @@ const post = (method: string, headers: string) =>
   `POST ${path}${method} HTTP/1.1\r\n${json}${headers}\r\n`;
 
 test("hostile: idle and very slow connections are closed", async () => {
+  await shortenLimits();
   const silent = open();
   const half = open();
   half.write(preface.slice(0, 10));
@@ -61,22 +72,19 @@ test("hostile: idle and very slow connections are closed", async () => {
   const dripping = setInterval(() => headers.write("x-a: b\r\n"), 50);
   const bare = open();
   bare.write(preface + settingsFrame);
-  const begun = performance.now();
   await Promise.all([silent, half, headers, bare].map(ending));
   clearInterval(dripping);
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 25);
   await answers();
 });
 
 test("hostile: pings do not keep a connection without credentials open", async () => {
+  await shortenLimits();
   const socket = open();
   socket.write(preface + settingsFrame);
   const ping = `\0\0\x08\x06\0\0\0\0\0${"p".repeat(8)}`;
   const pinging = setInterval(() => socket.write(Buffer.from(ping, "latin1")), 50);
-  const begun = performance.now();
   await ending(socket);
   clearInterval(pinging);
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 25);
 });
 
 test("hostile: the body of a request without credentials is not read", async () => {
@@ -106,7 +114,7 @@ test("hostile: a client without credentials gets no 100 Continue", async () => {
   const heard = ending(friend);
   const bearer = `authorization: Bearer ${port.token}\r\nconnection: close\r\n`;
   friend.write(post("GetCapability", `${bearer}content-length: 2\r\nexpect: 100-continue\r\n`));
-  setTimeout(() => friend.write("{}"), 100);
+  friend.once("data", () => friend.write("{}"));
   expect(await heard).toMatch(/^HTTP\/1.1 100 [\s\S]*HTTP\/1.1 200 /);
 });
 
@@ -120,12 +128,11 @@ test("hostile: bodies that are too large or too late are refused for all clients
   });
   expect(large.status).toBe(429);
   expect(await large.text()).toContain("resource_exhausted");
+  await shortenLimits();
   const late = open();
-  const begun = performance.now();
   const ended = ending(late);
   late.write(post("GetProof", `authorization: Bearer ${port.token}\r\ncontent-length: 20\r\n`));
   await ended;
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax * 25);
 });
 
 test("hostile: endless headers are refused", async () => {
@@ -150,7 +157,8 @@ test("hostile: invalid requests never crash the server", async () => {
     const socket = open();
     const ended = ending(socket);
     socket.write(Buffer.from(text, "latin1"));
-    setTimeout(() => socket.end(), 200);
+    await Promise.race([ended, pause(200)]);
+    socket.end();
     await ended;
   }
   await answers();
@@ -175,6 +183,7 @@ test("hostile: an HTTP/2 connection is closed after a wrong token", async () => 
 });
 
 test("hostile: floods of resets, settings and headers are cut off", async () => {
+  await shortenLimits();
   const reset = connectHttp2(port.url);
   reset.on("error", () => {});
   const closed = new Promise<void>((resolve) => reset.on("close", () => resolve()));
@@ -205,9 +214,7 @@ test("hostile: connections that only read health are closed", async () => {
   );
   stream.resume();
   expect(await status).toBe(200);
-  const begun = performance.now();
   await ended;
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax);
   const plain = open();
   const answer = ending(plain);
   plain.write("GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n");
@@ -215,6 +222,7 @@ test("hostile: connections that only read health are closed", async () => {
 });
 
 test("hostile: limits for other clients do not end an authenticated stream", async () => {
+  await shortenLimits();
   const show: Interceptor = (next) => (request) => {
     request.header.set("authorization", `Bearer ${port.token}`);
     return next(request);
@@ -226,10 +234,13 @@ test("hostile: limits for other clients do not end an authenticated stream", asy
   ];
   for (const transport of transports) {
     await port.node.startRewrite("r", 1, 0);
-    setTimeout(() => void port.node.cancelRewrite("r", 1), limits.requestMsMax * 4);
     const states: (string | undefined)[] = [];
     const client = createClient(AdminService, transport);
-    for await (const { rewrite } of client.watchRewrite({ keyId: 1 })) states.push(rewrite?.state);
+    for await (const { rewrite } of client.watchRewrite({ keyId: 1 })) {
+      if (states.push(rewrite?.state) > 1) continue;
+      await pause(shortMs * 1.5);
+      await port.node.cancelRewrite("r", 1);
+    }
     expect(states).toEqual(["running", "cancelled"]);
   }
 });
@@ -239,9 +250,7 @@ test("hostile: idle connections do not block health checks or authenticated clie
   await Promise.all(
     held.map((socket) => new Promise<void>((resolve) => socket.once("connect", resolve))),
   );
-  const begun = performance.now();
   expect((await fetch(`${port.url}/healthz`)).status).toBe(200);
   await answers();
-  expect(performance.now() - begun).toBeLessThan(limits.requestMsMax);
   await expect.poll(() => held.filter(({ destroyed }) => !destroyed).length).toBeLessThan(8);
 });

@@ -137,7 +137,9 @@ test("tls: health of a node on another address needs the token or a certificate"
 });
 
 test("tls: connections without a handshake or a request do not block others", async () => {
-  port = await openTestPort({ tls, doorLimits: { ...doorLimits, connectionsMax: 8 } });
+  // The time limit cannot make room during the test.
+  const limits = { ...doorLimits, connectionsMax: 8, requestMsMax: 3_600_000 };
+  port = await openTestPort({ tls, doorLimits: limits });
   const { hostname: host, port: number } = new URL(port.url);
   const at = { host, port: Number(number) };
   const held = [
@@ -148,9 +150,7 @@ test("tls: connections without a handshake or a request do not block others", as
   await Promise.all(
     held.map((socket) => new Promise((resolve) => socket.once("connect", resolve))),
   );
-  const begun = performance.now();
   expect(await codeOf({ url: port.url, ca, token: port.token })).toBe("answered");
-  expect(performance.now() - begun).toBeLessThan(doorLimits.requestMsMax / 2);
   await expect.poll(() => held.filter(({ destroyed }) => !destroyed).length).toBeLessThan(8);
   for (const socket of held) socket.destroy();
 });

@@ -8,7 +8,7 @@
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import type { Socket } from "node:net";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { encode, exchange, type Options, Rig, read } from "./testing/rig.ts";
 
@@ -29,12 +29,14 @@ function numbers(seed: number): (below: number) => number {
 
 /** @param way - Options that select the implementation. */
 export function suite(name: string, way: Options): void {
-  const rig = new Rig(way);
-  beforeEach(() => rig.serve());
-  afterEach(() => rig.end());
-  order(name, rig);
-  bounds(name, rig);
-  ends(name, rig);
+  describe("transport", () => {
+    const rig = new Rig(way);
+    beforeEach(() => rig.serve());
+    afterEach(() => rig.end());
+    order(name, rig);
+    bounds(name, rig);
+    ends(name, rig);
+  });
 }
 
 function order(name: string, rig: Rig): void {

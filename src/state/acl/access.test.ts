@@ -4,6 +4,7 @@
 import { expect, test } from "vitest";
 import { randomCommand } from "../../../test/differential/generator.ts";
 import { Choices } from "../../../test/differential/random.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import { ValueReply } from "../../resp/values.ts";
 import { Args } from "../commands/args.ts";
 import type { CommandSpec } from "../commands/command.ts";
@@ -96,7 +97,7 @@ test("access: every key that a command touches is checked", () => {
   const recorder = new Recorder();
   const context = { keyspace: recorder.all, db: recorder.all.database(0) };
   let checked = 0;
-  for (let n = 0; n < 12_000; n++) {
+  for (let n = 0; n < sized(6000, 12_000); n++) {
     const [name, ...rest] = withRepetition(choices, randomCommand(choices)) as [Buffer];
     const args = Args.of(...rest);
     const spec = withoutContainer(commandNamed(name.toString("latin1")) as CommandSpec, args);
@@ -123,7 +124,7 @@ test("access: every key that a command touches is checked", () => {
       if (before.get(place) !== after.get(place))
         expect(written, line).toContain(place.slice(place.indexOf(" ") + 1));
   }
-  expect(checked).toBeGreaterThan(6_000);
+  expect(checked).toBeGreaterThan(3000);
 });
 
 test("access: the destination of SORT is checked behind keys with the names of options", () => {

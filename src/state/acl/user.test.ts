@@ -1,6 +1,7 @@
 // Goal: a stored user means the same after a restart, and rules allow exactly what they say.
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { sized } from "../../platform/testing/sized.ts";
 import { Args } from "../commands/args.ts";
 import type { CommandSpec } from "../commands/command.ts";
 import { categories } from "../commands/command.ts";
@@ -46,7 +47,7 @@ test("user: the text of the rules creates the same user", () => {
       expect(again?.toString()).toBe(user.toString());
       expect(again?.unrestricted).toBe(user.unrestricted);
     }),
-    { numRuns: 1000 },
+    { numRuns: sized(200, 1000) },
   );
 });
 

@@ -89,7 +89,7 @@ test.each(["hash", "set", "list", "zset"])("collections: a %s equals its model",
     const subjects = [new ResidentSubject(), new ResidentSubject()];
     const databases = subjects.map(({ keyspace }) => keyspace.database(0));
     const model = oracle.database(0);
-    for (let n = 0; n < 8000; n++) {
+    for (let n = 0; n < sized(4001, 8000); n++) {
       const step = stepOf(type, choices, n % 4000 < 2500);
       const expected = step(model);
       for (const [which, subject] of subjects.entries()) {

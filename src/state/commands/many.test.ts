@@ -10,8 +10,17 @@ import { runCommand } from "./dispatch.ts";
 import { commands } from "./table.ts";
 import { ResidentSubject } from "./testing/resident.ts";
 
-/** More than JavaScript can pass to a function. A request may have three times as many. */
-const most = sized(140_000, 300_000);
+/** More than JavaScript can pass to a function below `withLessStack`. */
+const most = sized(35_000, 300_000);
+const filler = Array(95_000).fill(0);
+
+/** Fills most of the stack with arguments, so that a shorter request overflows it. */
+const withLessStack = (work: () => unknown): void => void Reflect.apply(work, null, filler);
+
+test("many arguments: the requests are too long for a call of a function", () => {
+  expect(() => withLessStack(() => 0)).not.toThrow();
+  expect(() => withLessStack(() => Math.max(...Array(most - 10).fill(0)))).toThrow(RangeError);
+});
 
 /** Initial arguments of commands whose first arguments are not keys, and the repeated ones. */
 const beginnings: Record<string, { first: string[]; repeated: string[] }> = {
@@ -76,7 +85,8 @@ test.each(open.map((spec) => [spec.name, spec] as const))("many arguments: %s", 
   const { keyspace } = new ResidentSubject();
   keyspace.database(0).setString(Buffer.from("k"), Buffer.from("12"));
   const reply = new RespWriter();
-  runCommand(spec as CommandSpec, { keyspace, db: keyspace.database(0) }, Args.from(words), reply);
+  const context = { keyspace, db: keyspace.database(0) };
+  withLessStack(() => runCommand(spec as CommandSpec, context, Args.from(words), reply));
   expect(reply.take().length).toBeGreaterThan(0);
 });
 

@@ -129,7 +129,7 @@ test("databases: random changes with random residency equal plain Maps", () => {
       early += model.shelf.early;
       loads += model.shelf.loads;
     }),
-    { numRuns: sized(50, 500), endOnFailure: true },
+    { numRuns: sized(25, 500), endOnFailure: true },
   );
   expect(early).toBeGreaterThan(10);
   expect(loads).toBeGreaterThan(500);

@@ -8,6 +8,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { expireCode } from "../../formats/codec/batch.ts";
 import type { BatchItem, Command, Transaction } from "../../formats/codec/testing/batches.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import { Restless, type Storage, storageSteps } from "./testing/restless.ts";
 import { command, Rig } from "./testing/rig.ts";
 import { keyState } from "./testing/state-hash.ts";
@@ -232,7 +233,7 @@ test("determinism: eviction, reload, flush, reads and replay do not change the s
       loads += restless.rig.shelf.loads;
       expect(steady.shelf.records.size).toBe(0);
     }),
-    { numRuns: 80, endOnFailure: true },
+    { numRuns: sized(30, 80), endOnFailure: true },
   );
   expect(loads).toBeGreaterThan(500);
   expect(replayed).toBeGreaterThan(200);

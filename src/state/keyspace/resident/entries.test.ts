@@ -5,6 +5,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { AssertionError } from "../../../base/assert.ts";
+import { sized } from "../../../platform/testing/sized.ts";
 import { EntryTable, flag, physicalBytes } from "./entries.ts";
 
 interface Known {
@@ -105,7 +106,7 @@ test.each<[string, HashOf]>([
       });
       model.check(keys, [1, 2]);
     }),
-    { numRuns: 60 },
+    { numRuns: sized(20, 60) },
   );
 });
 

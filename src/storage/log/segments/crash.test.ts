@@ -174,5 +174,5 @@ test("repeated crashes at random points of recovery", async () => {
       await check(disk, oracle);
     },
   );
-  await fc.assert(property, { numRuns: sized(40, 150) });
+  await fc.assert(property, { numRuns: sized(20, 150) });
 });

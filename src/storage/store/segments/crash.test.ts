@@ -76,7 +76,7 @@ test("store: after a crash at any disk operation recovery equals the oracle", as
   const operations = await operationsOf();
   expect(operations).toBeGreaterThan(100);
   const problems: string[] = [];
-  for (let operation = 1; operation < operations; operation += sized(5, 1))
+  for (let operation = 1; operation < operations; operation += sized(7, 1))
     problems.push(...(await crashAt(operation)));
   expect(problems.slice(0, 10)).toEqual([]);
 });

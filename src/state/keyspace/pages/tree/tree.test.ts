@@ -4,6 +4,7 @@
 // that leave the memory in between. Small pages give trees of many levels.
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { sized } from "../../../../platform/testing/sized.ts";
 import { pageLimits } from "../collection.ts";
 import { hashSecret } from "../hash.ts";
 import { treeKind } from "../kinds.ts";
@@ -26,7 +27,7 @@ function withSeeds(run: (random: (below: number) => number, limits: typeof pageL
     const seeds = fc.noShrink(fc.nat());
     fc.assert(
       fc.property(seeds, (seed) => run(randomNumbers(seed), limits)),
-      { numRuns: 3 },
+      { numRuns: sized(1, 3) },
     );
   }
 }
