@@ -2,10 +2,22 @@
  * Runs before each test file.
  * @module
  */
-import { afterEach, expect } from "vitest";
+import { afterAll, afterEach, expect } from "vitest";
 
 // Synchronous tests would keep the worker from answering vitest, which then ends the run.
 afterEach(() => new Promise<void>((resolve) => setImmediate(resolve)));
+
+// Nobody closes a node after a simulated crash. Its timer would keep it in memory and at work
+// while the worker runs later files.
+const { setInterval: repeat } = globalThis;
+const timers: NodeJS.Timeout[] = [];
+globalThis.setInterval = new Proxy(repeat, {
+  apply: (target, self, args) => timers[timers.push(Reflect.apply(target, self, args)) - 1],
+});
+afterAll(() => {
+  globalThis.setInterval = repeat;
+  for (const timer of timers.splice(0)) clearInterval(timer);
+});
 
 // Vitest compares buffers byte by byte in JavaScript, which takes most of the time of some tests.
 expect.addEqualityTesters([

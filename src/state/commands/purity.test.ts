@@ -4,6 +4,7 @@
 import { expect, test } from "vitest";
 import { randomCommand } from "../../../test/differential/generator.ts";
 import { Choices } from "../../../test/differential/random.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import { ValueReply } from "../../resp/values.ts";
 import { Args } from "./args.ts";
 import type { CommandSpec } from "./command.ts";
@@ -46,13 +47,15 @@ function stateOf(keyspace: OracleKeyspace): string {
 test("commands: errors and reads change nothing, and each command replies once", () => {
   const keyspace = new OracleKeyspace();
   const context = { keyspace, db: keyspace.database(0) };
-  for (const { spec, args, line } of steps(5, 6000)) {
-    const before = stateOf(keyspace);
+  let state = stateOf(keyspace);
+  for (const { spec, args, line } of steps(5, sized(3000, 6000))) {
+    const before = state;
     const reply = new ValueReply();
     runCommand(spec, context, args, reply);
     expect(reply.complete, line).toBe(1);
     const failed = reply.take() instanceof Error;
-    if (failed || spec.code === 0) expect(stateOf(keyspace), line).toBe(before);
+    state = stateOf(keyspace);
+    if (failed || spec.code === 0) expect(state, line).toBe(before);
   }
 });
 

@@ -5,6 +5,7 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
+import { sized } from "../../platform/testing/sized.ts";
 import type { ReplicatedLog } from "./log.ts";
 
 export interface LogHarness {
@@ -282,7 +283,7 @@ export function logSuite(name: string, harness: LogHarness, has: LogCapabilities
           }
           await log.close();
         }),
-        { numRuns: 25 },
+        { numRuns: sized(10, 25) },
       );
     });
   });

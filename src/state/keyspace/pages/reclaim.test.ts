@@ -3,6 +3,7 @@
 // Method: drop collections with long elements, evict pages, and start again after random steps.
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { sized } from "../../../platform/testing/sized.ts";
 import { treeKind } from "./kinds.ts";
 import { DroppedPages } from "./reclaim.ts";
 import { limitsOf, randomNumbers, StoredCollection } from "./testing/fixture.ts";
@@ -37,6 +38,6 @@ test("reclaim: all pages of a dropped collection are deleted, in spite of interr
       expect(deleted).toBeGreaterThan(100);
       expect(shelf.pageCount).toBe(1);
     }),
-    { numRuns: 10 },
+    { numRuns: sized(4, 10) },
   );
 });
