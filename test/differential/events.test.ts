@@ -16,7 +16,7 @@ import { Choices } from "./random.ts";
 import { type Running, sendToRedis, startRedis } from "./redis.ts";
 import { readTree } from "./wire.ts";
 
-const commandCount = sized(1500, 4000);
+const commandCount = sized(800, 4000);
 const pattern = "__keyevent@*__:*";
 const end = "__keyevent@0__:end";
 

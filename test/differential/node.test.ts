@@ -3,6 +3,7 @@
 // connections.
 // @module-tag redis
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { Server } from "../support/server.ts";
 import { RawClient } from "./client.ts";
 import { Choices, seeds } from "./random.ts";
@@ -41,7 +42,7 @@ for (const seed of seeds(11, 12))
 
     test(`node: transactions end as those of Redis, ${protocol}`, () =>
       withClients(async (redis, clients) => {
-        await judgeTransactions(redis, clients, { seed, resp3, commands: 4_000 });
+        await judgeTransactions(redis, clients, { seed, resp3, commands: sized(1500, 4000) });
       }));
   }
 

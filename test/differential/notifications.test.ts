@@ -4,6 +4,7 @@
 // @module-tag redis
 
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { Server } from "../support/server.ts";
 import { RawClient } from "./client.ts";
@@ -12,7 +13,7 @@ import { Choices, seeds } from "./random.ts";
 import { type Running, sendToRedis, startRedis } from "./redis.ts";
 import { readTree } from "./wire.ts";
 
-const batches = 400;
+const batches = sized(200, 400);
 const end = "end of the batch";
 
 let server: Running;

@@ -4,6 +4,7 @@
 // returns its reply, or first converts it with cjson.
 // @module-tag redis
 import { expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { RawClient } from "./client.ts";
 import { describeDifference, sameReply } from "./compare.ts";
 import { randomCommand } from "./generator.ts";
@@ -29,7 +30,7 @@ test.each(seeds(1, 2))("scripts: random commands in scripts, seed %i", async (se
   await Promise.all([redis.client.call("FLUSHALL"), node.client.call("FLUSHALL")]);
   const choices = new Choices(seed);
   const history: Buffer[][] = [];
-  while (history.length < 3000) {
+  while (history.length < sized(1200, 3000)) {
     const command = randomCommand(choices);
     const name = command[0].toString("latin1");
     if (local.test(name) || command.some((part) => /block/i.test(part.toString("latin1"))))

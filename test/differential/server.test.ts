@@ -177,8 +177,11 @@ const sessions = [
 ];
 
 test("server: scripts with all connection and server commands", async () => {
-  const lines = sessions.map((session) => `${session.split("|").join("\r\n")}\r\n`);
-  await compare(lines);
+  // The scripts run at the same time, so each subscriber gets channels of its own.
+  const separate = sessions.map((session, n) =>
+    session.includes("subscribe a") ? session.replace(/\b[ab]\b/g, `$&${n}`) : session,
+  );
+  await compare(separate.map((session) => `${session.split("|").join("\r\n")}\r\n`));
 });
 
 /** Each script starts with an empty database. */

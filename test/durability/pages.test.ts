@@ -8,6 +8,7 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { pause } from "../../src/platform/testing/wait.ts";
+import { python } from "../support/python.ts";
 import { root, Server } from "../support/server.ts";
 
 const perCommand = 2000;
@@ -19,7 +20,7 @@ const fields = 60_000;
 function pagesOf(server: Server): number {
   const reader = join(root, "test/security/decrypt.py");
   const args = [reader, server.kek, server.dataDir, "--quiet"];
-  const { stderr } = spawnSync("python3", args, { encoding: "utf8" });
+  const { stderr } = spawnSync(python, args, { encoding: "utf8" });
   expect(stderr).toContain('"problems": 0');
   return Number(/"pages": (\d+)/.exec(stderr)?.[1]);
 }

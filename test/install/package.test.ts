@@ -72,7 +72,7 @@ test("package: contains only product files, and leaves the clone unchanged", () 
   ];
   expect(list.filter((name) => !product.some((kind) => kind.test(name)))).toEqual([]);
   expect(list.filter((name) => /(?<!self)test|suite|vectors/.test(name))).toEqual([]);
-  expect(list).toContain("package/dist/node/flush/store-worker.js");
+  expect(list).toContain("package/dist/replica/flush/store-worker.js");
   expect(existsSync(join(tree, "dist"))).toBe(false);
   expect(existsSync(join(tree, "package.source.json"))).toBe(false);
   expect(manifest(tree)).toBe(manifest(root));

@@ -60,6 +60,7 @@ class Lives {
   private readonly ledger: Ledger = new Map();
   private over = false;
   private load: Promise<unknown> = Promise.resolve();
+  private lastMs = usualMs;
 
   constructor(flags: readonly string[], tallies: Map<string, Tally>, number = 0) {
     this.tallies = tallies;
@@ -115,14 +116,15 @@ class Lives {
     return known;
   }
 
-  /** A random moment in the n-th part of the change's usual duration. */
+  /** A random moment in the n-th part of the change's usual duration, or else the last change's. */
   moment(name: string, nth: number): number {
-    const usual = Math.max(usualMsMin, this.tally(name).ms || usualMs) * beyond;
+    const usual = Math.max(usualMsMin, this.tally(name).ms || this.lastMs) * beyond;
     return (usual * (nth + this.dice.below(1000) / 1000)) / moments;
   }
 
   measured(name: string, ms: number): void {
     const tally = this.tally(name);
+    this.lastMs = ms;
     tally.ms = tally.ms === 0 ? ms : tally.ms * 0.7 + ms * 0.3;
   }
 

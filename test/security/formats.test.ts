@@ -8,6 +8,7 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { inClear } from "../support/in-clear.ts";
+import { python } from "../support/python.ts";
 import type { Client } from "../support/resp.ts";
 import { root, runProgram, Server } from "../support/server.ts";
 
@@ -69,7 +70,7 @@ function readFromOutside(server: Server): {
   readonly live: Live[];
 } {
   const reader = join(root, "test/security/decrypt.py");
-  const { status, stdout, stderr } = spawnSync("python3", [reader, server.kek, server.dataDir], {
+  const { status, stdout, stderr } = spawnSync(python, [reader, server.kek, server.dataDir], {
     encoding: "utf8",
     maxBuffer: 1 << 28,
   });

@@ -59,6 +59,6 @@ export async function openTestLog(
 /** Cuts the connections of `one` until another one of `all` has taken over. */
 export async function isolate(one: TestLog, all: readonly TestLog[]): Promise<void> {
   one.network.cut = true;
-  await until(() => all.some((other) => other !== one && other.log.leads));
+  await until(() => all.some((other) => other !== one && other.log.mayRead));
   one.network.cut = false;
 }

@@ -14,7 +14,7 @@ import { lockedPackages } from "./tree.ts";
 /** Creates the archive of an installed package, as `npm pack` would. */
 function tarball(folder: string): Buffer {
   const flags = ["--exclude=./node_modules", "--transform=s,^\\.,package,"];
-  const tar = spawnSync("tar", ["-czf", "-", ...flags, "."], {
+  const tar = spawnSync("tar", ["-cf", "-", "--use-compress-program=gzip -1", ...flags, "."], {
     cwd: join(root, folder),
     maxBuffer: 2 ** 28,
   });

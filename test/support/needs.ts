@@ -5,6 +5,7 @@
  */
 import { execSync } from "node:child_process";
 import { join } from "node:path";
+import { python } from "./python.ts";
 
 declare module "vitest" {
   interface TaskMeta {
@@ -36,7 +37,7 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
   promtool: ["promtool (scripts/promtool.sh)", "test -x .promtool/promtool || command -v promtool"],
   python: [
     "python3 with cryptography and zstandard",
-    "python3 -c 'import cryptography, zstandard'",
+    `${python} -c 'import cryptography, zstandard'`,
   ],
   redis: ["redis-server and redis-cli", "command -v redis-server && command -v redis-cli"],
   root: ["the user root", 'test "$(id -u)" = 0'],

@@ -211,7 +211,7 @@ export function clusterSuite(name: string, harness: ClusterHarness): void {
         most = Math.max(most, nodes.filter(({ log }) => log.mayRead).length);
       }, 1);
       for (let round = 0; round < 4; round++) {
-        const leader = nodes.find(({ log }) => log.leads) as ListNode;
+        const leader = nodes.find(({ log }) => log.mayRead) as ListNode;
         await (round % 2 === 0 ? leader.log.resign() : harness.isolate(leader.log));
         await until(() => nodes.some((node) => node !== leader && node.log.mayRead));
       }
