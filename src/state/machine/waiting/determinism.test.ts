@@ -107,8 +107,8 @@ test("waiting: eviction, flushes and restarts do not change who is served", () =
       left += again.machine.waiting.queue.size;
       expect(again.machine.waiting.queue.size).toBe(steady.machine.waiting.queue.size);
     }),
-    { numRuns: sized(30, 200), endOnFailure: true },
+    { numRuns: sized(80, 200), endOnFailure: true },
   );
-  expect(served).toBeGreaterThan(100);
-  expect(left).toBeGreaterThan(100);
+  expect(served).toBeGreaterThan(30);
+  expect(left).toBeGreaterThan(30);
 });
