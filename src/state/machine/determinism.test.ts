@@ -236,7 +236,7 @@ test("determinism: eviction, reload, flush, reads and replay do not change the s
     { numRuns: sized(30, 80), endOnFailure: true },
   );
   expect(loads).toBeGreaterThan(500);
-  expect(replayed).toBeGreaterThan(200);
+  expect(replayed).toBeGreaterThan(sized(75, 200));
   expect(violated).toBeGreaterThan(10);
 });
 
