@@ -1,6 +1,7 @@
 #!/bin/sh
 # Prints the path of the program: the bundle of today's sources, or else the sources themselves,
-# which start more slowly. With --build, it first builds the bundle if that is missing.
+# which start more slowly. With --build, it first builds the bundle if that is missing or
+# damaged.
 #
 # The folder of a bundle is named after the checksum of its sources. So an outdated bundle never
 # starts, and a build never changes the files of a running node.
@@ -11,6 +12,11 @@ cd "$root"
 checksum() {
   find src package.json package-lock.json tsconfig.json scripts/bundle.ts -type f \
     ! -name '*.test.ts' -exec cksum {} + | LC_ALL=C sort | cksum | tr ' ' -
+}
+
+# A power loss soon after a build can leave empty files, and an empty program ends without an error.
+intact() {
+  (cd ".bundle/$sum" && cksum ./*.js | cmp -s - checksums) 2>/dev/null
 }
 
 # Removes the bundles that are older than an hour, unless a process runs them.
@@ -25,18 +31,20 @@ build() {
   partial=.bundle/partial-$$
   mkdir -p "$partial" || return 1
   [ ! -d /proc/self ] || prune
+  [ ! -d ".bundle/$sum" ] || intact || rm -rf ".bundle/$sum"
   if sh scripts/run.sh scripts/bundle.ts "$partial" && [ "$(checksum)" = "$sum" ]; then
-    [ -f "$program" ] || mv "$partial" ".bundle/$sum"
+    (cd "$partial" && cksum ./*.js >checksums)
+    [ -d ".bundle/$sum" ] || mv "$partial" ".bundle/$sum"
   fi
   rm -rf "$partial" ".bundle/$sum/partial-$$"
-  [ -f "$program" ]
+  intact
 }
 
 sum=$(checksum)
 program=.bundle/$sum/strongroom.js
-if [ ! -f "$program" ] && [ "${1:-}" = --build ] && ! build >&2; then
+if [ "${1:-}" = --build ] && ! intact && ! build >&2; then
   echo "strongroom: the program was not bundled. It runs from its sources, and starts more" \
     "slowly. Check the error above, and that $root/.bundle is writable" >&2
 fi
-[ -f "$program" ] || program=src/bin/strongroom.ts
+intact || program=src/bin/strongroom.ts
 echo "$root/$program"

@@ -26,6 +26,11 @@ test("bundle: follows the sources, spares a running node, and names source lines
   const first = await programPath("--build");
   expect(first).toMatch(/\.bundle\/.*\/strongroom\.js$/);
   expect(await programPath()).toBe(first);
+
+  // A damaged bundle does not run, and the next build replaces it.
+  writeFileSync(join(dirname(first), "store-worker.js"), "");
+  expect(await programPath()).toBe(main);
+  expect(await programPath("--build")).toBe(first);
   const server = await new Server({ program: first }).start();
 
   const lines = readFileSync(main, "utf8").split("\n");
