@@ -7,9 +7,11 @@ import { nativeEntries } from "../../../platform/native/entries.ts";
 import { BulkEntries, cachePrefetchKeysMax } from "./bulk-entries.ts";
 import { EntryTable } from "./entries.ts";
 
-for (const native of [null, nativeEntries]) {
-  const way = native === null ? "one by one" : "many at once";
-  test(`many: a cache prefetch ${way} changes no entry and returns the hashes`, () => {
+for (const { way, native, tags } of [
+  { way: "one by one", native: null, tags: [] },
+  { way: "many at once", native: nativeEntries, tags: ["addon"] },
+]) {
+  test(`many: a cache prefetch ${way} changes no entry and returns the hashes`, { tags }, () => {
     const entries = new EntryTable(3);
     const many = new BulkEntries(entries, native);
     const other = new BulkEntries(new EntryTable(4), native);
@@ -57,7 +59,7 @@ for (const native of [null, nativeEntries]) {
   });
 }
 
-test("many: the addon and JavaScript compute equal hashes for every key length", () => {
+test("many: the addon and JavaScript hash keys of every length alike", { tags: "addon" }, () => {
   const bytes = Buffer.from(Array.from({ length: 64 }, (_, n) => 255 - n));
   for (const native of [null, nativeEntries]) {
     const entries = new EntryTable(-77);
