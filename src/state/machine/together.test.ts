@@ -119,7 +119,7 @@ test("bulk: batches applied in bulk leave the same tables as single commands", {
   expect(grouped).toBeGreaterThan(all / 4);
 });
 
-test("bulk: a truncated batch is refused, in bulk or not", () => {
+test("bulk: a truncated batch is refused, in bulk or not", { tags: "addon" }, () => {
   for (const native of [null, nativeEntries]) {
     const whole = Array.from({ length: 20 }, (_, n) => command(0, "set", `k${n}`, "value"));
     const rig = new Rig(1, native);
