@@ -234,7 +234,10 @@ function sameTree(
     if (words.startsWith("command getkeys") && isRefused && hasLooseNumber(args)) return true;
     // In Strongroom's scripts, every NaN has the same sign.
     if (one === "$nan" && other === "$-nan") return true;
-    if (described.test(words) || isPartial(command, args)) return kindOf(one) === kindOf(other);
+    // Without names, COMMAND INFO lists all commands in no fixed order.
+    const isWholeTable = words === "command info" && args.length === 2;
+    if (described.test(words) || isWholeTable || isPartial(command, args))
+      return kindOf(one) === kindOf(other);
     if (listed.test(words)) return leaves(one).sort().join() === leaves(other).sort().join();
   }
   if (command === "exec" && typeof one !== "string" && typeof other !== "string")

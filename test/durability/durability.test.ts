@@ -5,13 +5,13 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { sized } from "../../src/platform/testing/sized.ts";
+import { runSeed, sized } from "../../src/platform/testing/sized.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { Server } from "../support/server.ts";
 import { checkUnits, Dice, Writer } from "../support/writers.ts";
 
 const rounds = sized(4, 40);
-const seed = Number(process.env.STRONGROOM_SEED ?? Date.now() % 1_000_000);
+const seed = runSeed();
 
 /**
  * Small files and low thresholds, so that flushes, compactions and truncations happen within a

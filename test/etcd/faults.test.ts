@@ -1,12 +1,11 @@
 // Goal: kills, pauses, lost disks, handovers, a lost quorum and late requests never lose, repeat or
 // move an acknowledged write, and nobody reads old data.
 // Method: three nodes and three etcd members as processes, and clients that write and read.
-// STRONGROOM_FAULT_SECONDS sets the duration, STRONGROOM_FAULT_SEED the order of the faults.
+// STRONGROOM_FAULT_SECONDS sets the duration, STRONGROOM_SEED the order of the faults.
 // @module-tag etcd
 
-import { randomInt } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { sized } from "../../src/platform/testing/sized.ts";
+import { runSeed, sized } from "../../src/platform/testing/sized.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { History } from "./faults/history.ts";
@@ -14,7 +13,7 @@ import { NodeSet } from "./faults/nodes.ts";
 import type { Row } from "./faults/state.ts";
 
 const seconds = Number(process.env.STRONGROOM_FAULT_SECONDS ?? sized(5, 120));
-let seed = Number(process.env.STRONGROOM_FAULT_SEED ?? randomInt(1_000_000));
+let seed = runSeed();
 
 /** A random integer below `count`, from the seed. */
 function draw(count: number): number {

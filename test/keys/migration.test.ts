@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { patternsOf, scanDirectory } from "../../src/cli/scan.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
-import { sized } from "../../src/platform/testing/sized.ts";
+import { runSeed, sized } from "../../src/platform/testing/sized.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
 import { inClear, restart } from "../support/in-clear.ts";
 import { type Client, ConnectionLost } from "../support/resp.ts";
@@ -18,7 +18,7 @@ import { runProgram, Server } from "../support/server.ts";
 import { checkUnits, Dice, Writer } from "../support/writers.ts";
 
 const keys = sized(5000, 200_000);
-const seed = Number(process.env.STRONGROOM_SEED ?? Date.now() % 1_000_000);
+const seed = runSeed();
 const limit = 400_000 + keys;
 const disk = new NodeDisk();
 

@@ -8,7 +8,7 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, expect, test } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
-import { sized } from "../../src/platform/testing/sized.ts";
+import { runSeed, sized } from "../../src/platform/testing/sized.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
 import {
   type AdminClient,
@@ -24,7 +24,7 @@ import { Server, stateDir } from "../support/server.ts";
 import { checkUnits, Dice, Writer } from "../support/writers.ts";
 
 const moments = sized(1, 8);
-const seed = Number(process.env.STRONGROOM_SEED ?? Date.now() % 1_000_000);
+const seed = runSeed();
 const only = process.env.STRONGROOM_MUTATOR ?? "";
 const limit = 120_000 + moments * 240_000;
 const disk = new NodeDisk();

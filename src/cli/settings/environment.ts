@@ -16,7 +16,7 @@ const prefix = "STRONGROOM_";
 /** Variables that are not settings, and those of this repository's tests and benchmarks. */
 const others = ["CONFIG", "NATIVE", "PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"];
 const ofTests = [
-  ...["BENCH_DIR", "FAULT_SECONDS", "FAULT_SEED", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
+  ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
   ...["TEST_DIR", "TEST_KEK", "TEST_KEK_2", "TEST_LONG", "TEST_MINUTES"],
 ];
 

@@ -7,3 +7,11 @@
 export function sized<T>(short: T, long: T): T {
   return process.env.STRONGROOM_TEST_LONG === "1" ? long : short;
 }
+
+/**
+ * The seed of a random test: STRONGROOM_SEED if it is set. Otherwise `npm test` always has the same
+ * one, so that its result depends only on the commit, and each long run has a new one.
+ */
+export function runSeed(): number {
+  return Number(process.env.STRONGROOM_SEED ?? sized(1, Date.now() % 1_000_000));
+}

@@ -15,7 +15,7 @@ const lines = (text: string): string[][] => text.split(/[|\n]/).map((line) => li
 const calls = lines(`ping|ping x|echo x|echo|time|lastsave|role|wait 0 0|wait x 0|wait 0 -1|command
 command count|command help|command list|command list filterby pattern x*|command foo
 command list filterby aclcat geo|command list filterby module x|command list filterby x y
-command info get|command info foo xadd|command docs get|command docs foo|command getkeys
+command info get|command info foo hset|command docs get|command docs foo|command getkeys
 acl whoami|acl cat|acl cat geo|acl cat foo|acl users|acl list|acl getuser ann|acl getuser nobody
 acl help|acl genpass|acl genpass 5|acl genpass -1|acl log|acl log reset|acl log x|acl deluser none
 acl setuser ann foo|acl foo|auth x|auth ann|auth ann wrong x|auth default x

@@ -3,12 +3,12 @@
 // Method: send random batches of commands and transactions to both and compare all replies. If one
 // differs, print the shortest script that shows it, for src/state/commands/testdata, or for
 // `scripts.txt` here if it needs a restart, an eviction or a transaction. STRONGROOM_TEST_MINUTES
-// sets the time.
+// sets the time; `npm test` runs a fixed number of rounds.
 // @module-tag redis
 
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { sized } from "../../../src/platform/testing/sized.ts";
+import { runSeed, sized } from "../../../src/platform/testing/sized.ts";
 import { readScripts } from "../../../src/state/commands/testing/script.ts";
 import { Choices, seeds } from "../random.ts";
 import { type Running, startRedis } from "../redis.ts";
@@ -18,8 +18,10 @@ import { NodeSubject } from "./node.ts";
 import { Pair } from "./pair.ts";
 import { randomSteps } from "./steps.ts";
 
-const minutes = Number(process.env.STRONGROOM_TEST_MINUTES ?? sized(0.05, 5));
+const minutes = Number(process.env.STRONGROOM_TEST_MINUTES ?? sized(0, 5));
 const stepsOfRound = 5000;
+/** One round for each protocol. */
+const roundsMin = 2;
 
 let redis: Running;
 let pair: Pair;
@@ -50,9 +52,9 @@ test("restarts: the replies to random commands are those of Redis", {
   timeout: timeMsMax + shrinkMsMax + 60_000,
 }, async () => {
   const end = performance.now() + timeMsMax;
-  const [first = 0] = seeds(Date.now() % 1_000_000);
+  const [first = 0] = seeds(runSeed());
   const differences: string[] = [];
-  for (let seed = first; seed === first || performance.now() < end; seed++) {
+  for (let seed = first; seed < first + roundsMin || performance.now() < end; seed++) {
     const steps = randomSteps(new Choices(seed), stepsOfRound);
     const difference = await differenceIn(pair, steps, { seed, resp3: seed % 2 === 1 });
     if (difference === null) continue;
