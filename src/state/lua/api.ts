@@ -33,6 +33,7 @@ export interface LuaApi {
   readonly memory: WasmMemory;
   readonly fuel: WasmGlobal;
   readonly depth: WasmGlobal;
+  readonly stackLow: WasmGlobal;
   readonly __indirect_function_table: WasmTable;
   __wasm_call_ctors(): void;
   emscripten_stack_init(): void;
@@ -65,6 +66,7 @@ export interface LuaApi {
   lua_tonumber: Call;
   lua_touserdata: Call;
   lua_tocfunction: Call;
+  lua_topointer: Call;
   /** Converts a number in the stack to a string. */
   lua_tolstring(L: number, index: number, length: number): number;
 
@@ -77,6 +79,7 @@ export interface LuaApi {
   lua_newuserdata: Call;
 
   lua_createtable(L: number, items: number, fields: number): void;
+  lua_getmetatable: Call;
   lua_setmetatable: Call;
   lua_getfield(L: number, index: number, name: number): void;
   lua_setfield(L: number, index: number, name: number): void;

@@ -140,3 +140,54 @@ test("attack: a script cannot change what later scripts see", () => {
     "*4\r\n$1\r\nx\r\n$1\r\n3\r\n$1\r\nk\r\n$1\r\na\r\n",
   );
 });
+
+const hook = "setmetatable({}, {__index = function() redis.call('ping') return 'txt' end})";
+
+test.each([
+  [`return {{1, 2, {verbatim_string = ${hook}}}}`, "*1\r\n*3\r\n:1\r\n:2\r\n*0\r\n"],
+  [`return {${hook}, {map = ${hook}}, {set = ${hook}}}`, "*3\r\n*0\r\n*0\r\n*0\r\n"],
+  [`error(${hook})`, "-ERR unknown error script: "],
+  ["error(setmetatable({}, {__index = error, __newindex = type}))", "-ERR unknown error\r\n"],
+])("attack: no code of a script runs after its end: %s", (source, reply) => {
+  const own = new Runner();
+  own.run("return {{ok = 'of another user'}, {ok = 'of another user'}}");
+  own.call = () => expect.unreachable();
+  expect(own.run(source).slice(0, reply.length)).toBe(reply);
+});
+
+test("attack: no code of a library runs after its error", () => {
+  const source = "error(setmetatable({}, {__index = function() while true do end end}))";
+  expect(() => runner.engine.loadLibrary(Buffer.from(source))).toThrow("Error registering");
+});
+
+test("attack: the size of the heap is known after a script has used up its fuel", () => {
+  expect(runner.run("while true do end")).toContain("SCRIPT_TOO_LONG");
+  expect(runner.engine.heapBytes).toBeGreaterThan(0);
+});
+
+test("attack: compiled code is refused as a script and as a library (CVE-2015-4335)", () => {
+  const reply = runner.run("return string.dump(function() return 1 end)");
+  const compiled = reply.slice(reply.indexOf("\x1bLua"), -2);
+  expect(runner.run(compiled)).toContain("unexpected symbol near 'char(27)'");
+  expect(() => runner.engine.loadLibrary(Buffer.from(compiled, "latin1"))).toThrow("char(27)");
+});
+
+test("attack: no byte of the memory depends on earlier scripts", () => {
+  /** Everything below this address is static data, the C stack and the start of the heap. */
+  const usedBytes = 16 << 20;
+  const memoryAfter = (earlier: readonly string[]): Buffer => {
+    const own = new Runner();
+    for (const source of earlier) own.run(source, ["secret".repeat(1000)]);
+    own.run("return 1");
+    return Reflect.get(own.engine, "lua").bytes.subarray(0, usedBytes);
+  };
+  const memory = memoryAfter([
+    "local t = {} for n = 1, 300 do t[n] = ARGV[1] .. n end",
+    "local function f(n) return n == 0 or ('secret'):gsub('.+', f(n - 1) and '%0') end f(50)",
+    "local function f(s) return (s:gsub('t', function() return f(s) end)) end f('secret')",
+    "return string.format('%s %99.99f', ARGV[1], 1e300), tonumber('1e300'), math.sin(1e300)",
+    "while true do local s = ARGV[1]:upper() end",
+  ]);
+  expect(memory.includes("secret")).toBe(false);
+  expect(memory.equals(memoryAfter([]))).toBe(true);
+});

@@ -1,6 +1,6 @@
 /**
  * Global functions that differ from those of Lua 5.1: `pcall` returns the text of an error reply
- * instead of its table, `load` and `loadstring` refuse compiled code, and `tonumber` reads 64-bit
+ * instead of its table, `load` reads all pieces before it parses them, and `tonumber` reads 64-bit
  * integers in other bases.
  * @module
  */
@@ -8,8 +8,6 @@ import { luaType, multipleResults } from "./api.ts";
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 
-/** First byte of compiled code, which could break out of Lua's rules. */
-const compiledMark = 27;
 const decimal = 10;
 
 /** The functions of the C library that these call. */
@@ -74,27 +72,10 @@ function refuse(lua: LuaInstance, L: number, text: string): number {
   return 2;
 }
 
-/** @param original - Takes the text, and the name of the chunk. */
-function loadText(lua: LuaInstance, original: HostFunction): HostFunction {
-  return (L) => {
-    const at = lua.checkString(L, 1);
-    if (lua.length === 0 || lua.bytes[at] !== compiledMark) return original(L);
-    // A text with the same first byte gives the same error.
-    lua.api.lua_settop(L, 2);
-    if (lua.isType(L, 2, "nil")) lua.api.lua_pushvalue(L, 1);
-    else lua.api.lua_pushvalue(L, 2);
-    lua.pushText(L, "\x01");
-    lua.api.lua_replace(L, 1);
-    lua.api.lua_replace(L, 2);
-    const results = original(L);
-    const text = (lua.text(L, -1) ?? "").replace("char(1)", `char(${compiledMark})`);
-    lua.pop(L);
-    lua.pushText(L, text);
-    return results;
-  };
-}
-
-/** `load` gets the text in pieces from a function. */
+/**
+ * `load` gets the text in pieces from a function. That function must not run inside the parser,
+ * because a garbage collection could free the name of the chunk there (CVE-2025-49844).
+ */
 function loadPieces(lua: LuaInstance, load: HostFunction): HostFunction {
   const { api } = lua;
   return (L) => {
@@ -121,11 +102,9 @@ function loadPieces(lua: LuaInstance, load: HostFunction): HostFunction {
 }
 
 export function baseFunctions(lua: LuaInstance, from: Originals): Record<string, HostFunction> {
-  const load = loadText(lua, from.loadstring);
   return {
     tonumber: toNumber(lua, from.tonumber),
     pcall: protectedCall(lua),
-    loadstring: load,
-    load: loadPieces(lua, load),
+    load: loadPieces(lua, from.loadstring),
   };
 }

@@ -8,11 +8,13 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Reply } from "../../resp/reply.ts";
 import { globalsIndex, registryIndex } from "./api.ts";
 import { JsonOptions } from "./cjson/options.ts";
+import { addFunctions } from "./host-functions.ts";
 import { heapEnd, imageBytes, type MemoryImage, restoreImage, takeImage } from "./image.ts";
 import { ScriptStopped, type StopReason } from "./imports.ts";
 import { LuaInstance } from "./instance.ts";
-import { addFunctions, type LibraryState, openLibraries } from "./libraries.ts";
+import { type LibraryState, openLibraries } from "./libraries.ts";
 import { ScriptRandom } from "./random.ts";
+import { setProtected } from "./read-only.ts";
 import type { ScriptHost } from "./redis-api.ts";
 import {
   type LibraryFunction,
@@ -113,6 +115,8 @@ export class LuaEngine {
   /** The memory before any script was loaded. */
   private base!: MemoryImage;
   private isRunning = false;
+  /** The interpreter may have changed any byte of its memory, so the instance is replaced. */
+  private hasCrashed = false;
 
   /** @param sha1 - Returns the digest in hexadecimal. */
   constructor(module: WasmModule, sha1: (data: Uint8Array) => string) {
@@ -131,6 +135,7 @@ export class LuaEngine {
   /** Creates an instance. Each one has the same memory. */
   private begin(): void {
     this.lua = new LuaInstance(this.module);
+    this.hasCrashed = false;
     openLibraries(this.lua, this.state);
     const { lua } = this;
     for (const name of fieldNames) lua.name(name);
@@ -140,15 +145,15 @@ export class LuaEngine {
     this.base = takeImage(this.lua);
   }
 
-  /** Size of the heap that scripts have used. */
+  /** Size of the heap that scripts have used. It runs no code of Lua, which would need fuel. */
   get heapBytes(): number {
-    return heapEnd(this.lua) - this.lua.api.emscripten_stack_get_base();
+    return heapEnd(this.lua) - this.lua.stackBase;
   }
 
   private restore(image: MemoryImage, fuel: number): void {
     // The functions of the module need fuel, too.
     this.lua.fuel = fuelMax;
-    if (this.heapBytes > heapKeptBytesMax) this.begin();
+    if (this.hasCrashed || this.heapBytes > heapKeptBytesMax) this.begin();
     restoreImage(this.lua, image);
     this.lua.fuel = Math.min(fuel, fuelMax);
     this.state.json = new JsonOptions();
@@ -193,7 +198,7 @@ export class LuaEngine {
       const compiling = this.usedOf(compileFuel);
       lua.fuel = libraryFuel;
       if (api.lua_pcall(L, 0, 0, 1) !== 0) {
-        if (lua.isType(L, -1, "table")) api.lua_getfield(L, -1, lua.name("err"));
+        if (lua.isType(L, -1, "table")) lua.pushRaw(L, -1, "err");
         throw new ScriptError(`Error registering functions: ${lua.text(L, -1)}`);
       }
       if (registered.size === 0) throw new ScriptError("No functions registered");
@@ -215,7 +220,7 @@ export class LuaEngine {
     lua.pushText(L, name);
     if (code === 0) api.lua_pushnil(L);
     else api.lua_pushcclosure(L, code, 0);
-    api.lua_rawset(L, -3);
+    setProtected(lua, -3);
     lua.pop(L);
   }
 
@@ -226,6 +231,7 @@ export class LuaEngine {
       return load();
     } catch (error) {
       const reason = stopReason(error, null);
+      this.hasCrashed = reason === "crash";
       throw reason === null ? error : new ScriptError(stopText(reason));
     } finally {
       this.registered = null;
@@ -256,8 +262,10 @@ export class LuaEngine {
     try {
       this.execute(script, call);
     } catch (error) {
-      const reason = stopReason(error, state.thrown);
+      // Without a host the script has ended, and a failure can only change its reply.
+      const reason = stopReason(error, state.thrown) ?? (state.host === null ? "crash" : null);
       if (reason === null) throw error;
+      this.hasCrashed = reason === "crash";
       state.tape.clear();
       state.tape.error(`ERR ${stopText(reason)}`);
     } finally {
@@ -286,6 +294,7 @@ export class LuaEngine {
       this.pushList(args, keyCount, args.count);
     }
     const failed = api.lua_pcall(L, isFunction ? 2 : 0, 1, 1) !== 0;
+    state.host = null;
     state.tape.clear();
     if (failed) state.tape.error(this.errorText(name));
     else takeResult(lua, L, state.tape);
@@ -293,10 +302,9 @@ export class LuaEngine {
 
   private setList(name: string, args: ScriptArguments, from: number, to: number): void {
     const { lua } = this;
-    const { api, main: L } = lua;
-    lua.pushText(L, name);
+    lua.pushText(lua.main, name);
     this.pushList(args, from, to);
-    api.lua_rawset(L, globalsIndex);
+    setProtected(lua, globalsIndex);
   }
 
   private pushList(args: ScriptArguments, from: number, to: number): void {
@@ -336,7 +344,7 @@ export class LuaEngine {
       return `ERR Error running script ${name}, ${text.slice(0, 100)}`;
     }
     const field = (key: string): string | null => {
-      lua.api.lua_getfield(L, -1, lua.name(key));
+      lua.pushRaw(L, -1, key);
       const text = lua.textInC(L, -1);
       lua.pop(L);
       return text;

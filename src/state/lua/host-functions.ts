@@ -3,6 +3,7 @@
  * functions of WebAssembly, so a small module imports ours and exports them again.
  * @module
  */
+import type { LuaApi } from "./api.ts";
 import { unsigned } from "./meter.ts";
 import { compile, instantiate, type WasmFunction } from "./webassembly.ts";
 
@@ -18,7 +19,7 @@ const section = (id: number, content: readonly number[]): number[] => [
 ];
 
 /** Returns the functions in a form that a table accepts. */
-export function forTable(functions: readonly HostFunction[]): WasmFunction[] {
+function forTable(functions: readonly HostFunction[]): WasmFunction[] {
   const named = functions.map((_, n) => [String(n).length, ...Buffer.from(String(n))]);
   const count = unsigned(functions.length);
   const bytes = Buffer.from([
@@ -30,4 +31,12 @@ export function forTable(functions: readonly HostFunction[]): WasmFunction[] {
   const imports = { f: Object.fromEntries(functions.entries()) };
   const exports = instantiate<Record<number, WasmFunction>>(compile(bytes), imports);
   return functions.map((_, n) => exports[n]);
+}
+
+/** Adds functions to the table of the module. @returns the place of the first one. */
+export function addFunctions(api: LuaApi, functions: readonly HostFunction[]): number {
+  const table = api.__indirect_function_table;
+  const first = table.grow(functions.length);
+  for (const [n, code] of forTable(functions).entries()) table.set(first + n, code);
+  return first;
 }

@@ -1,7 +1,8 @@
 /**
  * Copies of an instance's memory. Every run of a script starts from the same copy, so nothing that
  * an earlier script did can change its result: not the addresses of tables, which decide the order
- * of `pairs`, and not the time of garbage collections.
+ * of `pairs`, and not the time of garbage collections. All other memory is zero then, so even a bug
+ * of the interpreter cannot show the data of an earlier script.
  * @module
  */
 import type { LuaInstance } from "./instance.ts";
@@ -18,25 +19,29 @@ export interface MemoryImage {
   readonly fuel: number;
 }
 
-/** End of the heap. Memory behind it was never used, or contains data of earlier runs. */
+/** End of the heap. The memory behind it is zero. */
 export function heapEnd({ words }: LuaInstance): number {
   return words[breakAt >> 2];
 }
 
 export function takeImage(lua: LuaInstance, fuel = 0): MemoryImage {
-  const { api, bytes } = lua;
+  const { bytes } = lua;
   return {
-    data: Buffer.from(bytes.subarray(dataStart, api.emscripten_stack_get_end())),
-    heap: Buffer.from(bytes.subarray(api.emscripten_stack_get_base(), heapEnd(lua))),
+    data: Buffer.from(bytes.subarray(dataStart, lua.stackEnd)),
+    heap: Buffer.from(bytes.subarray(lua.stackBase, heapEnd(lua))),
     fuel,
   };
 }
 
-/** Also resets the state of a run that ended with an exception. */
-export function restoreImage({ api, bytes }: LuaInstance, { data, heap }: MemoryImage): void {
+/** Also resets the state of a run that ended with an exception. Needs a few units of fuel. */
+export function restoreImage(lua: LuaInstance, { data, heap }: MemoryImage): void {
+  const { api, bytes, stackBase } = lua;
+  const end = stackBase + heap.length;
+  if (heapEnd(lua) > end) bytes.fill(0, end, heapEnd(lua));
+  lua.eraseStack();
   data.copy(bytes, dataStart);
-  heap.copy(bytes, api.emscripten_stack_get_base());
-  api.stackRestore(api.emscripten_stack_get_base());
+  heap.copy(bytes, stackBase);
+  api.stackRestore(stackBase);
   api.setThrew(0, 0);
   api.depth.value = 0;
 }

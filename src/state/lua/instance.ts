@@ -20,6 +20,8 @@ import { instantiate, type WasmModule } from "./webassembly.ts";
 
 /** The unused end of the C stack contains the buffers of this class. */
 const scratchBytes = 1 << 20;
+/** A function that calls no other one uses so much C stack without moving the pointer. */
+const redZoneBytes = 128;
 /** Shorter data is copied byte by byte, because a call into C++ costs more. */
 const shortBytes = 128;
 /** The same for texts, of which V8 makes a new one with each character. */
@@ -37,9 +39,14 @@ export class LuaInstance implements Instance {
   readonly words: Int32Array;
   /** The main thread. */
   readonly main: number;
+  /** The C stack grows from `stackBase` down to `stackEnd`. The heap begins at `stackBase`. */
+  readonly stackBase: number;
+  readonly stackEnd: number;
   private readonly lengthAt: number;
   private readonly recordAt: number;
   private readonly scratch: number;
+  /** Bytes of `scratch` that were used since `eraseStack`. */
+  private scratchUsed = 0;
   private readonly names = new Map<string, number>();
   /** Fuel that `charge` has not taken from the module yet. */
   private owed = 0;
@@ -54,11 +61,23 @@ export class LuaInstance implements Instance {
     this.fuel = 2 ** 31 - 1;
     api.emscripten_stack_init();
     api.__wasm_call_ctors();
-    this.lengthAt = api.emscripten_stack_get_end() + 64;
+    this.stackBase = api.emscripten_stack_get_base();
+    this.stackEnd = api.emscripten_stack_get_end();
+    api.stackLow.value = this.stackBase;
+    this.lengthAt = this.stackEnd + 64;
     this.recordAt = this.lengthAt + 64;
     this.scratch = this.lengthAt + 1024;
     this.main = api.luaL_newstate();
     this.name("nSl");
+  }
+
+  /** Sets all used bytes of the C stack to zero, with the buffers of this class. */
+  eraseStack(): void {
+    const { api, bytes, stackBase } = this;
+    bytes.fill(0, api.stackLow.value - redZoneBytes, stackBase);
+    bytes.fill(0, this.stackEnd, this.scratch + this.scratchUsed);
+    api.stackLow.value = stackBase;
+    this.scratchUsed = 0;
   }
 
   /** Address of a constant text that ends with a zero byte. */
@@ -186,7 +205,9 @@ export class LuaInstance implements Instance {
   /** A place for the bytes of a string. A long one gets a block of Lua's own memory. */
   private room(L: number, length: number): number {
     this.chargeBytes(length);
-    return length <= scratchBytes ? this.scratch : this.api.lua_newuserdata(L, length);
+    if (length > scratchBytes) return this.api.lua_newuserdata(L, length);
+    if (length > this.scratchUsed) this.scratchUsed = length;
+    return this.scratch;
   }
 
   private pushFrom(L: number, at: number, length: number): void {
@@ -201,10 +222,13 @@ export class LuaInstance implements Instance {
     return Math.abs(value) < 2 ** 63 ? Number(BigInt.asIntN(32, BigInt(value))) : 0;
   }
 
-  /** Raises an error whose text begins with the position in the script. */
-  raise(L: number, text: string): never {
+  /**
+   * Raises an error whose text begins with the position in the script.
+   * @param level - 1: the position of the caller; 0: that of the running function.
+   */
+  raise(L: number, text: string, level = 1): never {
     const { api } = this;
-    api.luaL_where(L, 1);
+    api.luaL_where(L, level);
     this.pushText(L, text);
     api.lua_concat(L, 2);
     return api.lua_error(L);
@@ -221,6 +245,12 @@ export class LuaInstance implements Instance {
     this.api.lua_createtable(L, 0, 1);
     this.pushText(L, text);
     this.api.lua_setfield(L, -2, this.name(field));
+  }
+
+  /** Pushes a field of the table at a negative index. No metamethod runs. */
+  pushRaw(L: number, index: number, field: string): void {
+    this.pushText(L, field);
+    this.api.lua_rawget(L, index - 1);
   }
 
   /** Raises an error as `redis.call` does. */

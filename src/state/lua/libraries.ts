@@ -2,17 +2,18 @@
  * Prepares an instance for scripts: opens the libraries that Redis 7.0 offers, and protects them.
  * @module
  */
-import { collect, globalsIndex, type LuaApi } from "./api.ts";
+import { collect, globalsIndex } from "./api.ts";
 import { baseFunctions } from "./base-functions.ts";
 import { bitFunctions } from "./bit.ts";
 import { decodeFunction } from "./cjson/decode.ts";
 import { encodeFunction } from "./cjson/encode.ts";
 import { type JsonOptions, optionFunctions } from "./cjson/options.ts";
-import { forTable, type HostFunction } from "./host-functions.ts";
+import { addFunctions, type HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 import { packFunction } from "./msgpack-pack.ts";
 import { unpackFunctions } from "./msgpack-unpack.ts";
 import { randomFunctions, type ScriptRandom } from "./random.ts";
+import { addRefusal, protectAll } from "./read-only.ts";
 import { type RedisState, redisConstants, redisFunctions } from "./redis-api.ts";
 import { formatFunction } from "./string-format.ts";
 import { structFunctions } from "./struct.ts";
@@ -69,6 +70,21 @@ function original(lua: LuaInstance, library: string, name: string): HostFunction
   return api.__indirect_function_table.get(code) as HostFunction;
 }
 
+/** Pushes a copy of a library, which the script may change. */
+function copyLibrary(lua: LuaInstance, L: number, name: string): number {
+  const { api } = lua;
+  api.lua_createtable(L, 0, 0);
+  api.lua_getfield(L, globalsIndex, lua.name(name));
+  api.lua_pushnil(L);
+  while (api.lua_next(L, -2) !== 0) {
+    api.lua_pushvalue(L, -2);
+    api.lua_insert(L, -2);
+    api.lua_rawset(L, -5);
+  }
+  lua.pop(L);
+  return 1;
+}
+
 function ownLibraries(lua: LuaInstance, state: LibraryState): Record<string, Functions> {
   const options = (): JsonOptions => state.json;
   return {
@@ -83,23 +99,12 @@ function ownLibraries(lua: LuaInstance, state: LibraryState): Record<string, Fun
       encode: encodeFunction(lua, options),
       decode: decodeFunction(lua, options),
       ...optionFunctions(lua, options),
-      new(L) {
-        lua.api.lua_getfield(L, globalsIndex, lua.name("cjson"));
-        return 1;
-      },
+      new: (L) => copyLibrary(lua, L, "cjson"),
     },
     cmsgpack: { pack: packFunction(lua), ...unpackFunctions(lua) },
     struct: structFunctions(lua),
     redis: redisFunctions(lua, state),
   };
-}
-
-/** Adds functions to the table of the module. @returns the place of the first one. */
-export function addFunctions(api: LuaApi, functions: readonly HostFunction[]): number {
-  const table = api.__indirect_function_table;
-  const first = table.grow(functions.length);
-  for (const [n, code] of forTable(functions).entries()) table.set(first + n, code);
-  return first;
 }
 
 /** Adds fields to the table `name`, which is created if it does not exist. */
@@ -138,34 +143,24 @@ function removeOtherGlobals(lua: LuaInstance): void {
   }
 }
 
-/** Refuses new fields in the globals and the libraries, and reads of unknown globals. */
-function protect(lua: LuaInstance, libraries: readonly string[]): void {
+/** Makes the read of an unknown global an error. */
+function refuseUnknownGlobals(lua: LuaInstance): void {
   const { api, main: L } = lua;
-  const refuseRead: HostFunction = (thread) => {
+  const refuse: HostFunction = (thread) => {
     const name = lua.text(thread, 2);
     return lua.raise(thread, `Script attempted to access nonexistent global variable '${name}'`);
   };
-  const refuseWrite: HostFunction = (thread) =>
-    lua.raise(thread, "Attempt to modify a readonly table");
-  const first = addFunctions(api, [refuseRead, refuseWrite]);
-  for (const name of ["_G", "table", ...libraries]) {
-    api.lua_getfield(L, globalsIndex, lua.name(name));
-    api.lua_createtable(L, 0, 2);
-    if (name === "_G") {
-      api.lua_pushcclosure(L, first, 0);
-      api.lua_setfield(L, -2, lua.name("__index"));
-    }
-    api.lua_pushcclosure(L, first + 1, 0);
-    api.lua_setfield(L, -2, lua.name("__newindex"));
-    api.lua_setmetatable(L, -2);
-    api.lua_settop(L, 0);
-  }
+  api.lua_createtable(L, 0, 1);
+  api.lua_pushcclosure(L, addFunctions(api, [refuse]), 0);
+  api.lua_setfield(L, -2, lua.name("__index"));
+  api.lua_setmetatable(L, globalsIndex);
 }
 
 /** Call it once for a new instance. */
 export function openLibraries(lua: LuaInstance, state: LibraryState): void {
   const { api, main: L } = lua;
   for (const name of fieldNames) lua.name(name);
+  addRefusal(lua);
   openOriginals(lua);
   const own = ownLibraries(lua, state);
   for (const [name, functions] of Object.entries(own)) {
@@ -176,9 +171,7 @@ export function openLibraries(lua: LuaInstance, state: LibraryState): void {
   api.lua_setfield(L, -2, lua.name("null"));
   api.lua_settop(L, 0);
   removeOtherGlobals(lua);
-  protect(
-    lua,
-    Object.keys(own).filter((name) => name !== "_G"),
-  );
+  refuseUnknownGlobals(lua);
+  protectAll(lua);
   api.lua_gc(L, collect, 0);
 }

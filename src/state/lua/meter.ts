@@ -19,13 +19,14 @@ export interface MeterOptions {
   /** Pages of 64 KiB of the memory, which never grows. */
   readonly memoryPages: number;
   /** Code to insert, by the place in the module that follows an instruction. */
-  readonly fixes: ReadonlyMap<number, Uint8Array>;
+  readonly patches: ReadonlyMap<number, Uint8Array>;
   readonly depthMax: number;
 }
 
 const i32 = 0x7f;
 const f64 = 0x7c;
-const op = {
+export const op = {
+  noResult: 0x40,
   block: 0x02,
   loop: 0x03,
   if: 0x04,
@@ -33,21 +34,31 @@ const op = {
   br: 0x0c,
   return: 0x0f,
   call: 0x10,
+  callIndirect: 0x11,
+  drop: 0x1a,
   select: 0x1b,
   localGet: 0x20,
   localTee: 0x22,
   get: 0x23,
   set: 0x24,
+  load: 0x28,
+  loadByte: 0x2d,
   const: 0x41,
   constDouble: 0x44,
   less: 0x48,
+  below: 0x49,
   greater: 0x4a,
   sameDouble: 0x61,
+  lessDouble: 0x63,
+  greaterDouble: 0x64,
   add: 0x6a,
   subtract: 0x6b,
+  and: 0x71,
   bitsOfDouble: 0xbd,
 } as const;
-const noResult = 0x40;
+const { noResult } = op;
+/** The global with the pointer of the C stack, which grows downwards. */
+const stackPointer = 0;
 
 /** Encodes an unsigned number. */
 export function unsigned(value: number): number[] {
@@ -59,7 +70,7 @@ export function unsigned(value: number): number[] {
 }
 
 /** Encodes a positive signed number. */
-function signed(value: number): number[] {
+export function signed(value: number): number[] {
   const bytes = unsigned(value);
   const last = bytes.pop() as number;
   return last < 64 ? [...bytes, last] : [...bytes, last | 128, 0];
@@ -69,13 +80,14 @@ const named = (name: string): number[] => [name.length, ...Buffer.from(name, "la
 
 /** The instructions that are inserted. */
 interface Inserted {
-  readonly fixes: ReadonlyMap<number, Uint8Array>;
+  readonly patches: ReadonlyMap<number, Uint8Array>;
   readonly fuel: Uint8Array;
   readonly enter: Uint8Array;
   readonly leave: Uint8Array;
+  readonly noteStack: Uint8Array;
 }
 
-function insertedCode(fuel: number, stop: number, { depthMax, fixes }: MeterOptions): Inserted {
+function insertedCode(fuel: number, stop: number, { depthMax, patches }: MeterOptions): Inserted {
   const add = (global: number[], change: number): number[] => [
     ...[op.get, ...global, op.const, 1, change, op.set, ...global],
   ];
@@ -83,12 +95,16 @@ function insertedCode(fuel: number, stop: number, { depthMax, fixes }: MeterOpti
     ...[op.get, ...global, op.const, ...signed(limit), compare],
     ...[op.if, noResult, op.call, ...unsigned(stop), op.end],
   ];
-  const [ofFuel, ofDepth] = [unsigned(fuel), unsigned(fuel + 1)];
+  const [ofFuel, ofDepth, ofStackLow] = [0, 1, 2].map((n) => unsigned(fuel + n));
   return {
-    fixes,
+    patches,
     fuel: Uint8Array.from([...add(ofFuel, op.subtract), ...check(ofFuel, 0, op.less)]),
     enter: Uint8Array.from([...add(ofDepth, op.add), ...check(ofDepth, depthMax, op.greater)]),
     leave: Uint8Array.from(add(ofDepth, op.subtract)),
+    noteStack: Uint8Array.from([
+      ...[op.get, stackPointer, op.get, ...ofStackLow, op.below],
+      ...[op.if, noResult, op.get, stackPointer, op.set, ...ofStackLow, op.end],
+    ]),
   };
 }
 
@@ -168,13 +184,16 @@ function meterFunction(
     } else if (opcode === op.return && isRecursive) {
       parts.push(bytes.subarray(from, at), Uint8Array.from([op.br, ...unsigned(nesting)]));
       from = reader.at;
+    } else if (opcode === op.set && bytes[at + 1] === stackPointer) {
+      parts.push(bytes.subarray(from, reader.at), code.noteStack);
+      from = reader.at;
     } else if (opcode === op.bitsOfDouble) {
       parts.push(bytes.subarray(from, at), fixedNan(locals.added));
       from = at;
     }
-    const fix = code.fixes.get(reader.at);
-    if (fix === undefined) continue;
-    parts.push(bytes.subarray(from, reader.at), fix);
+    const patch = code.patches.get(reader.at);
+    if (patch === undefined) continue;
+    parts.push(bytes.subarray(from, reader.at), patch);
     from = reader.at;
   }
   if (reader.at !== end || nesting !== -1) refuseModule("the end of a function");
@@ -225,7 +244,8 @@ function extended(bytes: Uint8Array, { start, end }: Section, added: number[][])
 }
 
 /**
- * Returns the module with its counters, which it exports as the globals `fuel` and `depth`.
+ * Returns the module with its counters, which it exports as the globals `fuel` and `depth`. The
+ * global `stackLow` follows the pointer of the C stack down, but not up.
  * @throws StrongroomError SCRIPT_ENGINE_DAMAGED for a module that uses unexpected features.
  */
 export function meter(bytes: Uint8Array, options: MeterOptions): Buffer {
@@ -241,9 +261,9 @@ export function meter(bytes: Uint8Array, options: MeterOptions): Buffer {
     const { id, start, end } = each;
     const pages = unsigned(options.memoryPages);
     if (id === sectionId.memory) return [Uint8Array.from([1, 1, ...pages, ...pages])];
-    if (id === sectionId.global) return extended(bytes, each, [counter, counter]);
+    if (id === sectionId.global) return extended(bytes, each, [counter, counter, counter]);
     if (id === sectionId.export) {
-      const exported = ["fuel", "depth"].map((name, n) => [
+      const exported = ["fuel", "depth", "stackLow"].map((name, n) => [
         ...named(name),
         3,
         ...unsigned(fuel + n),

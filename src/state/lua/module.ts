@@ -1,12 +1,13 @@
 /**
  * The Lua 5.1 interpreter: a file of the package `wasmoon-lua5.1`, to which the meter adds its
- * counters. A change of the file, of the meter or of a limit can change the results of scripts.
+ * counters. A change of the file, the meter, a patch or a limit can change the results of scripts.
  * Then replicas would differ, and so would a replay of the log. Such a change needs a new
  * `engineVersion`, and so does an existing command that gets another ACL category.
  * @module
  */
 import { depthMax } from "./imports.ts";
 import { meter } from "./meter.ts";
+import { patches } from "./patches.ts";
 import { refuseModule } from "./wasm-reader.ts";
 import { compile, type WasmModule } from "./webassembly.ts";
 
@@ -16,14 +17,6 @@ export const engineVersion = 1;
 const digest = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610";
 /** 128 MiB. The system provides only the pages that a script uses. */
 const memoryPages = 2048;
-
-/**
- * `luaD_precall` reserves too little stack for a function with `...` that has more parameters than
- * its caller gives (CVE-2014-5461), and Lua then overwrites other data. At these two places it has
- * read `maxstacksize` of the prototype in variable 11. The code adds `numparams`, as Redis does.
- */
-const addParameters = Uint8Array.from([0x20, 11, 0x2d, 0, 73, 0x6a]);
-const fixes = new Map([44492, 44828].map((at) => [at, addParameters]));
 
 /**
  * The functions of the file that can call themselves. Finding them takes half of the time that the
@@ -51,5 +44,5 @@ export const recursivePositions: ReadonlySet<number> = new Set(
 export function luaModule(file: Uint8Array, sha256: (data: Uint8Array) => string): WasmModule {
   if (sha256(file) !== digest) refuseModule("the file liblua5.1.wasm is not the expected one");
   const options = { stop: "_emscripten_throw_longjmp", recursive: recursivePositions };
-  return compile(meter(file, { ...options, memoryPages, depthMax, fixes }));
+  return compile(meter(file, { ...options, memoryPages, depthMax, patches }));
 }

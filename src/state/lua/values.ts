@@ -1,6 +1,9 @@
 /**
  * Converts replies of commands to values of Lua, and the result of a script to a reply, with the
  * rules of Redis 7.0: https://redis.io/docs/latest/develop/programmability/lua-api/
+ *
+ * Hazard: the script has ended when its result is converted. No code of it may run any more, so the
+ * conversion uses only raw access to tables.
  * @module
  */
 import { formatDouble } from "../../resp/numbers.ts";
@@ -212,10 +215,8 @@ const markers = [
 
 /** @returns false for a table that is an array. */
 function takeMarked(lua: LuaInstance, L: number, tape: ReplyTape, depth: number): boolean {
-  const { api } = lua;
   for (const [name, type] of markers) {
-    lua.pushText(L, name);
-    api.lua_rawget(L, -2);
+    lua.pushRaw(L, -1, name);
     if (lua.isType(L, -1, type)) {
       const taken = takeField(lua, L, tape, name, depth);
       lua.pop(L);
@@ -265,11 +266,11 @@ function takeKeys(
 }
 
 function takeVerbatim(lua: LuaInstance, L: number, tape: ReplyTape): boolean {
-  const { api } = lua;
-  api.lua_getfield(L, -1, lua.name("string"));
-  api.lua_getfield(L, -2, lua.name("format"));
-  const format = lua.text(L, -1);
-  const at = lua.stringAt(L, -2);
+  lua.pushRaw(L, -1, "string");
+  lua.pushRaw(L, -2, "format");
+  const format = lua.isType(L, -1, "string") ? lua.text(L, -1) : null;
+  const at = lua.isType(L, -2, "string") ? lua.stringAt(L, -2) : 0;
+  if (at !== 0) lua.chargeBytes(lua.length);
   const text = at === 0 ? null : lua.bytes.toString("utf8", at, at + lua.length);
   lua.pop(L, 2);
   if (text === null || format === null) return false;
