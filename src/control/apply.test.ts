@@ -36,7 +36,7 @@ describe("bootstrap", () => {
     const fresh = new Cluster();
     const { outcome, effects } = fresh.bootstrap();
     expect(outcome.kind).toBe("accepted");
-    expect(effects).toMatchObject({ unwrap: [1, 2, 3], keyringFile: true, closed: [] });
+    expect(effects).toMatchObject({ unwrap: [1, 2, 3, 5001], keyringFile: true, closed: [] });
     expect(effects.opened).toEqual([sessionOf(1)]);
     expect(fresh.state.cluster).toEqual(cluster);
     expect(world.row(1)).toEqual([1, 1]);

@@ -194,7 +194,7 @@ function applyChange(
   if (change.kind === "clear-index-key") return noop("unauthenticated");
   // Check this change before the session is advanced, because it is the only one that can halt.
   if (change.kind === "feature-level" && change.level > (state.deps.featureLevelMax ?? 1))
-    return applyFeatureLevel(state, change.level);
+    return applyFeatureLevel(state, index, change.level, draft);
   const turn = takeTurn(state, header);
   if (turn !== null) return turn;
   const earlier = doneBefore(state, stamp);
@@ -231,7 +231,7 @@ function performChange(
     case "enable-log":
       return applyCutover(state, index, change.kind, draft);
     case "feature-level":
-      return applyFeatureLevel(state, change.level);
+      return applyFeatureLevel(state, index, change.level, draft);
     case "skip":
       // The halted node found the skip by reading ahead (readSkip). In its own place it changes
       // nothing.

@@ -1,6 +1,6 @@
 /**
  * Applies the bootstrap entry (0x04), which is accepted once. It contains the cluster's first
- * storage, log and index DEK, and the registration of its proposer. The same bytes again are a
+ * key of each purpose, and the registration of its proposer. The same bytes again are a
  * no-op; otherwise a crash between entry and commit would halt the node permanently. This module
  * also applies the first entry of an unencrypted log (0x05/0a).
  * Hazard: anybody who can read the disk can copy wrapped keys. The entry therefore has a MAC, which
@@ -19,7 +19,7 @@ import type { KeyChange } from "../formats/codec/key-change.ts";
 import type { EntryHeader } from "../formats/codec/log-entry.ts";
 import { node16Of, type Registration, sessionIdOf } from "../formats/codec/registration.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
-import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
+import { type Purpose, purposes, type Wrap } from "../formats/codec/wraps.ts";
 import { describeChange, keepEvent } from "./events.ts";
 import { needMac, type VerifyMac } from "./macs.ts";
 import {
@@ -128,7 +128,7 @@ export function applyBootstrap(
 
 function newRows(bootstrap: Bootstrap, index: number, timeMs: number): Map<number, KeyRow> {
   const rows = new Map<number, KeyRow>();
-  for (const purpose of ["storage", "log", "index"] as const) {
+  for (const purpose of purposes) {
     const row = newKey({ ...bootstrap[purpose], purpose }, index, true, timeMs);
     rows.set(row.id, row);
   }
@@ -141,7 +141,7 @@ function checkBootstrap(
   rows: Map<number, KeyRow>,
   draft: Draft,
 ): Outcome | null {
-  if (rows.size < 3) return refused("CONTROL_KEY_IDS_NOT_DISTINCT", "bootstrap");
+  if (rows.size < purposes.length) return refused("CONTROL_KEY_IDS_NOT_DISTINCT", "bootstrap");
   if (bootstrap.sealed && state.clearIndexKeyId !== 0)
     return refused("CONTROL_CUTOVER_ORDER", "the log before the bootstrap is unencrypted");
   if (state.clearIndexKeyId !== 0 && state.clearIndexKeyId !== bootstrap.index.keyId)

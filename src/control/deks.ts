@@ -10,7 +10,7 @@ import { ByteWriter, equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Random } from "../base/ports.ts";
 import type { Bootstrap } from "../formats/codec/control.ts";
-import { type Purpose, purposeNumber, type Wrap } from "../formats/codec/wraps.ts";
+import { type Purpose, purposeNumber, purposes, type Wrap } from "../formats/codec/wraps.ts";
 
 /** The part of a KEK provider that this folder needs. `kek/provider.ts` implements it. */
 export interface Kek {
@@ -156,9 +156,9 @@ export function moveToKeystore(
   }
 }
 
-/** The three keys of a bootstrap. */
+/** The keys of a bootstrap. */
 export function bootstrapDeks(bootstrap: Bootstrap): WrappedDek[] {
-  return (["storage", "log", "index"] as const).map((purpose) => ({
+  return purposes.map((purpose) => ({
     ...bootstrap[purpose],
     purpose,
   }));

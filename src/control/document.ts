@@ -24,6 +24,9 @@ export interface KeyringFileDocument {
   readonly cluster: Buffer;
   /** The last entry here that changed the keyring; 0 while the bootstrap is pending. */
   readonly appliedIndex: number;
+  /** Counts the recoveries of the group's log. It is not part of the replicated state. */
+  readonly generation: number;
+  readonly featureLevel: number;
   readonly storageCutover: number;
   readonly logCutover: number;
   readonly keys: ReadonlyMap<number, KeyringFileKey>;
@@ -34,6 +37,15 @@ export interface KeyringFileDocument {
     readonly localEpoch: number;
   } | null;
 }
+
+/** The numbers of a document whose first log entry is pending. */
+export const beforeFirstEntry = {
+  appliedIndex: 0,
+  generation: 0,
+  featureLevel: 1,
+  storageCutover: 0,
+  logCutover: 0,
+} as const;
 
 export interface KeyringFileMac {
   readonly keyId: KeyId;

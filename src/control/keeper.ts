@@ -166,7 +166,7 @@ export class KeyringFileKeeper {
   private async catchUp(state: ControlState, nodeId: string): Promise<void> {
     if (this.kept !== null && this.kept.appliedIndex > state.keyringIndex) return;
     const clearRaw = this.kept?.clear?.raw ?? null;
-    const document = documentOf(state, nodeId, (id) => this.epochOf(id), clearRaw);
+    const document = documentOf(state, nodeId, (id) => this.epochOf(id), this.kept);
     if (document === null) return;
     if (this.kept !== null) {
       if (sameDocument(this.kept, document)) return;

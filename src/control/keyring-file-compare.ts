@@ -19,7 +19,7 @@ export function matchesState(document: KeyringFileDocument, state: ControlState)
     (id === 0 ? document.clear?.localEpoch : document.keys.get(id)?.localEpoch) ?? 0;
   const raw = document.clear?.raw ?? null;
   if (state.clearIndexKeyId !== 0 && raw === null) return false;
-  const expected = documentOf(state, document.nodeId, epochs, raw);
+  const expected = documentOf(state, document.nodeId, epochs, document);
   return expected !== null && sameDocument(document, expected);
 }
 

@@ -7,7 +7,7 @@
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
-import { kekIdBytesMax, wrapBytesMax, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
+import { kekIdBytesMax, purposes, wrapBytesMax, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
 import type {
   KeyringFileDocument,
   KeyringFileKey,
@@ -19,7 +19,6 @@ import type { KeyState } from "./state.ts";
 export const keyringFileBytesMax = 64 * 1024 * 1024;
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-const purposes: readonly string[] = ["storage", "log", "index"];
 const states: readonly string[] = ["active", "decrypt-only", "fenced", "retired"];
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -66,6 +65,8 @@ export function parseKeyringFile(bytes: Buffer): ReadKeyringFile {
     nodeId: text(root, "node_id", /^[\x20-\x7e]{1,255}$/),
     cluster: Buffer.from(text(root, "cluster_id", /^[0-9a-f]{32}$/), "hex"),
     appliedIndex: index(root, "applied_index"),
+    generation: index(root, "generation"),
+    featureLevel: integer(root, "feature_level", 1, 0xffff_ffff),
     storageCutover: index(root, "storage_cutover_index"),
     logCutover: index(root, "log_cutover_index"),
     keys: parseKeys(fields(root.keys, "keys")),
@@ -93,7 +94,7 @@ function parseKeys(from: Fields): Map<number, KeyringFileKey> {
 function parseKey(from: Fields): KeyringFileKey {
   const purpose = text(from, "purpose", /^[a-z]{1,16}$/);
   const state = text(from, "state", /^[a-z-]{1,16}$/);
-  if (!purposes.includes(purpose)) bad("purpose of a key");
+  if (!purposes.includes(purpose as Purpose)) bad("purpose of a key");
   if (!states.includes(state)) bad("state of a key");
   const wraps = from.wraps;
   if (!Array.isArray(wraps) || wraps.length > wrapsPerKeyMax) bad("wraps of a key");

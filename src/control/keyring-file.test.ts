@@ -30,18 +30,21 @@ const code = async (act: () => unknown): Promise<string> => {
 };
 
 const wrap = { kekId: "file:0a", bytes: Buffer.from("abc") };
-const keyOf = (purpose: "storage" | "log" | "index") =>
+const keyOf = (purpose: "storage" | "log" | "index" | "peer") =>
   ({ purpose, wraps: [wrap], created: 1, localEpoch: 2, state: "active" }) as const;
 const document: KeyringFileDocument = {
   nodeId: "node-a",
   cluster: Buffer.alloc(16, 0xc1),
   appliedIndex: 3,
+  generation: 7,
+  featureLevel: 1,
   storageCutover: 2,
   logCutover: 3,
   keys: new Map([
     [1, keyOf("storage")],
     [2, keyOf("log")],
     [3, keyOf("index")],
+    [4, keyOf("peer")],
   ]),
   clear: null,
 };
@@ -51,16 +54,19 @@ const expected = (mac: string): string => `{
   "node_id": "node-a",
   "cluster_id": "c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1",
   "applied_index": 3,
+  "generation": 7,
+  "feature_level": 1,
   "storage_envelope_active": true,
   "storage_cutover_index": 2,
   "log_cutover_index": 3,
   "active": {
     "storage": 1,
     "log": 2,
-    "index": 3
+    "index": 3,
+    "peer": 4
   },
   "keys": {
-${["storage", "log", "index"]
+${["storage", "log", "index", "peer"]
   .map(
     (purpose, at) => `    "${at + 1}": {
       "purpose": "${purpose}",
@@ -183,7 +189,7 @@ describe("keyring file against store and log", () => {
   test("missing: rebuilt from the store, with epochs above those in the registry", async () => {
     disk.unlink(path);
     const node = await start(disk, { nodeId: "node-a" });
-    expect(node.keeper.document.keys.size).toBe(5);
+    expect(node.keeper.document.keys.size).toBe(6);
     expect(node.keeper.epochOf(4)).toBe(2);
     expect(await node.write()).toBe("apply");
   });
@@ -195,7 +201,7 @@ describe("keyring file against store and log", () => {
     first.stop();
     fresh.unlink(path);
     const node = await start(fresh);
-    expect(node.keeper.document.keys.size).toBe(4);
+    expect(node.keeper.document.keys.size).toBe(5);
     expect(await node.write()).toBe("apply");
   });
 
@@ -212,7 +218,7 @@ describe("keyring file against store and log", () => {
   test("older: rebuilt from the store", async () => {
     disk.replaceFile(path, older);
     const node = await start(disk);
-    expect(node.keeper.document.keys.size).toBe(5);
+    expect(node.keeper.document.keys.size).toBe(6);
     expect(await node.write()).toBe("apply");
   });
 
@@ -288,7 +294,7 @@ describe("keyring file against store and log", () => {
     expect(node.applied).toBe(before);
     node.stop();
     const again = await start(disk);
-    expect(again.keeper.document.keys.size).toBe(6);
+    expect(again.keeper.document.keys.size).toBe(7);
     expect(await again.write()).toBe("apply");
   });
 });

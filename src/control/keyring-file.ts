@@ -44,6 +44,8 @@ export function keyringFileText(document: KeyringFileDocument, mac: KeyringFileM
     node_id: document.nodeId,
     cluster_id: document.cluster.toString("hex"),
     applied_index: document.appliedIndex,
+    generation: document.generation,
+    feature_level: document.featureLevel,
     storage_envelope_active: document.storageCutover > 0,
     storage_cutover_index: document.storageCutover,
     log_cutover_index: document.logCutover,
@@ -51,6 +53,7 @@ export function keyringFileText(document: KeyringFileDocument, mac: KeyringFileM
       storage: activeKey(document, "storage"),
       log: activeKey(document, "log"),
       index: activeKey(document, "index"),
+      peer: activeKey(document, "peer"),
     },
     keys,
     clear_index_key: clear && {
@@ -115,13 +118,14 @@ export function verifyKeyringFile(read: ReadKeyringFile, macs: MacSource): Keyri
 
 /**
  * Makes the document for a state, with this node's epochs. Null before the state has any key.
- * @param clearIndexKey - With encryption off: the index key, in case the state no longer has it.
+ * @param former - The node's document so far. It has the generation and, with encryption off, the
+ *   index key, in case the state no longer has it.
  */
 export function documentOf(
   state: ControlState,
   nodeId: string,
   epochs: (keyId: number) => number,
-  clearIndexKey: Buffer | null = null,
+  former: KeyringFileDocument | null = null,
 ): KeyringFileDocument | null {
   if (state.keyringIndex === 0 || state.cluster === null) return null;
   const keys = new Map<number, KeyringFileKey>();
@@ -133,13 +137,15 @@ export function documentOf(
       localEpoch: epochs(key.id),
       state: key.state,
     });
-  const raw = state.clearIndexKey ?? clearIndexKey;
+  const raw = state.clearIndexKey ?? former?.clear?.raw ?? null;
   const clearId = state.clearIndexKeyId as KeyId;
   if (clearId !== 0 && raw === null) throw new StrongroomError("SIDECAR_MISSING", "index key");
   return {
     nodeId,
     cluster: state.cluster,
     appliedIndex: state.keyringIndex,
+    generation: former?.generation ?? 0,
+    featureLevel: state.featureLevel,
     storageCutover: state.storageCutover,
     logCutover: state.logCutover,
     keys,

@@ -77,6 +77,9 @@ export function applyActivate(
     return refused("CONTROL_ACTIVE_CHANGED", `key ${change.previous} is not the active one`);
   if (key.activated > 0)
     return refused("CONTROL_KEY_NOT_ACTIVE", `key ${key.id} was active before`);
+  // Nodes refuse every peer key below the highest one that they have seen active.
+  if (key.purpose === "peer" && key.id < active.id)
+    return refused("CONTROL_KEY_NOT_ACTIVE", `key ${key.id} is older than the active one`);
   const keyOf = (dek: number): KeyRow | null => (dek === key.id ? key : null);
   const refusal = checkRegistrations(state, change.registrations, keyOf, draft);
   if (refusal !== null) return refusal;
@@ -167,7 +170,12 @@ export function applyCutover(
   return accepted;
 }
 
-export function applyFeatureLevel(state: ControlState, level: number): Outcome {
+export function applyFeatureLevel(
+  state: ControlState,
+  index: number,
+  level: number,
+  draft: Draft,
+): Outcome {
   const max = state.deps.featureLevelMax ?? 1;
   if (level > max)
     return halt("CONTROL_FEATURE_UNKNOWN", `level ${level}, this build knows ${max}`);
@@ -176,5 +184,7 @@ export function applyFeatureLevel(state: ControlState, level: number): Outcome {
     return refused("CONTROL_FEATURE_BACKWARDS", `level ${level} after ${state.featureLevel}`);
   state.featureLevel = level;
   state.touchedMeta = true;
+  state.keyringIndex = index;
+  draft.keyringFile = true;
   return accepted;
 }

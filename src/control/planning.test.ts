@@ -111,15 +111,16 @@ describe("rotation", () => {
 });
 
 describe("first keys", () => {
-  test("three DEKs with distinct ids and bytes, wrapped by every KEK, without epochs", async () => {
+  test("keys with distinct ids and bytes, wrapped by every KEK, without epochs", async () => {
     const keks = [kek, new TestKek(5)];
     const first = await planFirstKeys({ random: testRandom(), keks, nodeId: "n" });
     expect(first.deks.map((dek) => [dek.keyId, dek.purpose])).toEqual([
       [1, "storage"],
       [2, "log"],
       [3, "index"],
+      [5001, "peer"],
     ]);
-    expect(new Set(first.deks.map((dek) => dek.raw.toString("hex"))).size).toBe(3);
+    expect(new Set(first.deks.map((dek) => dek.raw.toString("hex"))).size).toBe(4);
     expect([...first.document.keys.values()].every((one) => one.localEpoch === 0)).toBe(true);
     for (const one of keks) {
       const opened = await unwrapAll(wrappedKeys(first.document.keys), first.document.cluster, [

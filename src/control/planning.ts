@@ -16,9 +16,14 @@ import {
   saltBytes,
   sessionIdOf,
 } from "../formats/codec/registration.ts";
-import type { Purpose } from "../formats/codec/wraps.ts";
+import { type Purpose, purposes } from "../formats/codec/wraps.ts";
 import { type Kek, newDek, type RawDek, wrapDek } from "./deks.ts";
-import { activeKey, type KeyringFileDocument, type KeyringFileKey } from "./document.ts";
+import {
+  activeKey,
+  beforeFirstEntry,
+  type KeyringFileDocument,
+  type KeyringFileKey,
+} from "./document.ts";
 import type { ControlState } from "./state.ts";
 
 export const epochMax = 0xffff;
@@ -44,10 +49,16 @@ export interface FirstKeys {
   readonly deks: readonly RawDek[];
 }
 
-/** Ids of the first keys. */
-const firstKeyIds = { storage: 1, log: 2, index: 3 } as const;
+/**
+ * Ids of the first keys. Peer keys are counted separately, above the ids that the other keys can
+ * reach (`keysMax`).
+ */
+const firstKeyIds = { storage: 1, log: 2, index: 3, peer: 5001 } as const;
 
-/** Creates the storage, log and index DEK of a new cluster, wrapped by every KEK. */
+/** The purposes whose keys can be replaced. */
+export type RotatedPurpose = Exclude<Purpose, "index">;
+
+/** Creates the first keys of a new cluster, wrapped by every KEK. */
 export async function planFirstKeys(with_: {
   readonly random: Random;
   readonly keks: readonly Kek[];
@@ -57,7 +68,7 @@ export async function planFirstKeys(with_: {
   const keys = new Map<number, KeyringFileKey>();
   const deks: RawDek[] = [];
   try {
-    for (const purpose of ["storage", "log", "index"] as const) {
+    for (const purpose of purposes) {
       const id = firstKeyIds[purpose] as KeyId;
       const { dek, wraps } = await newDek(purpose, id, cluster, with_.keks, with_.random);
       deks.push(dek);
@@ -86,8 +97,7 @@ function pendingDocument(
   keys: Map<number, KeyringFileKey>,
   clear: KeyringFileDocument["clear"],
 ): KeyringFileDocument {
-  const none = { appliedIndex: 0, storageCutover: 0, logCutover: 0 };
-  return { nodeId, cluster, ...none, keys, clear };
+  return { nodeId, cluster, ...beforeFirstEntry, keys, clear };
 }
 
 export interface IncarnationPlan {
@@ -100,7 +110,7 @@ export interface IncarnationPlan {
   /** Null with encryption off. */
   readonly storage: Registration | null;
   /** Purposes with few epochs left. Rotate their keys once this incarnation is registered. */
-  readonly rotateSoon: readonly Purpose[];
+  readonly rotateSoon: readonly RotatedPurpose[];
 }
 
 /**
@@ -121,7 +131,7 @@ export function planIncarnation(
   const storage = clear ? null : planRegistration(state, document, node, pick("storage"), random);
   const epochs = new Map<number, number>([[log.dek, log.epoch]]);
   if (storage !== null) epochs.set(storage.dek, storage.epoch);
-  const rotateSoon: Purpose[] = [];
+  const rotateSoon: RotatedPurpose[] = [];
   if (!clear && log.epoch >= epochRotateAt) rotateSoon.push("log");
   if (storage !== null && storage.epoch >= epochRotateAt) rotateSoon.push("storage");
   const session = sessionIdOf(log.salt, state.deps.sha256);
@@ -161,19 +171,22 @@ export interface RotationPlan {
 }
 
 /**
- * First half of a rotation: creates a DEK with an id above every id ever used.
+ * First half of a rotation: creates a DEK with an id that was never used.
  * @throws as `wrapDek`.
  */
 export async function planRotation(
   state: ControlState,
-  purpose: "storage" | "log",
+  purpose: RotatedPurpose,
   keks: readonly Kek[],
   random: Random,
 ): Promise<RotationPlan> {
   const active = state.active(purpose);
   if (active === null || state.cluster === null)
     throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-  const keyId = (Math.max(...state.keys.keys()) + 1) as KeyId;
+  const alike = [...state.keys.values()].filter(
+    (key) => (key.purpose === "peer") === (purpose === "peer"),
+  );
+  const keyId = (Math.max(...alike.map(({ id }) => id)) + 1) as KeyId;
   const { dek, wraps } = await newDek(purpose, keyId, state.cluster, keks, random);
   const previous = active.id;
   return { purpose, keyId, previous, dek, add: { kind: "add", keyId, purpose, previous, wraps } };
@@ -185,11 +198,12 @@ export async function planRotation(
  */
 export function pendingRotation(
   state: ControlState,
-  purpose: "storage" | "log",
+  purpose: RotatedPurpose,
   kekIds: readonly string[] = [],
 ): KeyId | null {
   for (const key of state.keys.values()) {
     if (key.purpose !== purpose || key.state !== "decrypt-only" || key.activated !== 0) continue;
+    if (purpose === "peer" && key.id < (state.active(purpose)?.id ?? 0)) continue;
     if (kekIds.every((id) => key.wraps.some(({ kekId }) => kekId === id))) return key.id;
   }
   return null;
@@ -234,7 +248,7 @@ export function planActivation(
 }
 
 /**
- * Plans the first keys of an unencrypted database: new storage and log DEKs, and wraps of the
+ * Plans the first keys of an unencrypted database: new storage, log and peer keys, and wraps of the
  * present index key. The document is written only when the bootstrap is applied.
  */
 export async function planMigration(
@@ -251,7 +265,7 @@ export async function planMigration(
   const raw = Buffer.from(clear.raw);
   deks.push({ keyId: clear.keyId, purpose: "index", raw });
   try {
-    for (const purpose of ["storage", "log"] as const) {
+    for (const purpose of ["storage", "log", "peer"] as const) {
       const id = firstKeyIds[purpose] as KeyId;
       const { dek, wraps } = await newDek(purpose, id, cluster, keks, random);
       deks.push(dek);

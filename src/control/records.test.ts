@@ -45,6 +45,7 @@ test("golden vectors", () => {
     [1, "!encryption|keys|<0><0><0><1>", key(1)],
     [1, "!encryption|keys|<0><0><0><2>", key(2)],
     [1, "!encryption|keys|<0><0><0><3>", key(3)],
+    [1, "!encryption|keys|<0><0><19><137>", key(5)],
     [2, "!encryption|writers|<0><0><0><1>|<203>S", "e6971cc22078cb5300010001"],
     [2, "!encryption|writers|<0><0><0><2>|<203>S", "e6971cc22078cb5300010001"],
     [2, "!encryption|writers|<0><0><0><2>|<205><6>", "e6971dc22078cd0600030003"],
@@ -57,9 +58,9 @@ test("golden vectors", () => {
       "!encryption|meta",
       `01${"c1".repeat(16)}00000000000000040000000100000000` +
         "0000000300000000000000000000000000000001" +
-        "9ac5da02e67385b311acd59cfc51b9daca53661cc3eb6c8bd2369727314ccb61",
+        "861951f3be98d07c4476a46994c3a248e8b5a0aa3c9429b67a4c1cedc17af7bc",
     ],
-    event("01", 1, "storage key 1, log key 2, index key 3"),
+    event("01", 1, "storage key 1, log key 2, index key 3, peer key 5001"),
     event("08", 3),
     event("09", 4),
   ]);

@@ -67,7 +67,8 @@ function checkKey(state: ControlState, dek: number, key: KeyRow | null): Verdict
     return clear ? null : refuse("CONTROL_KEY_UNKNOWN", "key 0 is only for an unencrypted log");
   }
   if (key === null) return refuse("CONTROL_KEY_UNKNOWN", `key ${dek}`);
-  if (key.purpose === "index") return refuse("CONTROL_KEY_PURPOSE", `key ${dek} is an index key`);
+  if (key.purpose === "index" || key.purpose === "peer")
+    return refuse("CONTROL_KEY_PURPOSE", `key ${dek} is the ${key.purpose} key`);
   if (key.state === "fenced" || key.state === "retired")
     return refuse("CONTROL_KEY_FENCED", `key ${dek}`);
   if (key.state === "decrypt-only" && key.activated > 0)

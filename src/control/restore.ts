@@ -12,6 +12,7 @@ import { requestBytes } from "../formats/codec/stamp.ts";
 import {
   type Purpose,
   purposeOf,
+  purposes,
   readKeyId,
   readText,
   readWraps,
@@ -267,7 +268,7 @@ function checkWhole(state: ControlState): void {
     [...state.keys.values()].filter((key) => key.purpose === purpose && key.state === "active")
       .length;
   const wanted = state.bootstrapped ? 1 : 0;
-  for (const purpose of ["storage", "log", "index"] as const)
+  for (const purpose of purposes)
     need(count(purpose) === wanted, `${count(purpose)} active ${purpose} keys`);
   need(state.bootstrapped || state.keys.size === 0, "keys without a bootstrap");
   need(

@@ -49,8 +49,8 @@ describe("first start", () => {
     const disk = new MemoryDisk();
     const random = testRandom(1);
     const node = await TestNode.start(setup(disk, { random }));
-    expect(node.keystore.list().length).toBe(3);
-    const raws = random.drawn.filter((bytes) => bytes.length === 32).slice(0, 3);
+    expect(node.keystore.list().length).toBe(4);
+    const raws = random.drawn.filter((bytes) => bytes.length === 32).slice(0, 4);
     for (const bytes of disk.contents().values())
       for (const raw of raws) {
         expect(bytes.includes(raw)).toBe(false);
@@ -165,7 +165,7 @@ describe("KEK", () => {
     const other = setup(disk, { keks: [new TestKek(8)] });
     await expect(TestNode.start(other)).rejects.toThrow(/KEK_WRONG/);
     expect(disk.contents()).toEqual(before);
-    expect((await TestNode.start(setup(disk))).state.keys.size).toBe(5);
+    expect((await TestNode.start(setup(disk))).state.keys.size).toBe(6);
   });
 
   test("one of several KEKs suffices; an unreachable one fails only if needed", async () => {

@@ -17,6 +17,7 @@ import {
 } from "../formats/codec/control.ts";
 import { encodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
 import { noStamp, type Stamp } from "../formats/codec/stamp.ts";
+import type { Purpose } from "../formats/codec/wraps.ts";
 import { activeKey, type KeyringFileDocument } from "./document.ts";
 import type { Encryption } from "./guards.ts";
 import { type MacSource, signControl } from "./macs.ts";
@@ -126,7 +127,7 @@ export function proposeBootstrap(
   sealed: boolean,
   stamp: Stamp = noStamp,
 ): Proposal {
-  const key = (purpose: "storage" | "log" | "index"): BootstrapKey => {
+  const key = (purpose: Purpose): BootstrapKey => {
     const keyId = activeKey(document, purpose) as KeyId;
     return { keyId, wraps: document.keys.get(keyId)?.wraps ?? [] };
   };
@@ -136,6 +137,7 @@ export function proposeBootstrap(
     storage: key("storage"),
     log: key("log"),
     index: key("index"),
+    peer: key("peer"),
     sealed,
     registrations: [incarnation.log, incarnation.storage],
   };

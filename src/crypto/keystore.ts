@@ -20,7 +20,7 @@ import {
   type SubkeyUse,
 } from "./subkey.ts";
 
-export type KeyPurpose = "storage" | "log" | "index";
+export type KeyPurpose = "storage" | "log" | "index" | "peer";
 
 interface Held {
   readonly purpose: KeyPurpose;

@@ -102,7 +102,7 @@ test("rotation: the spare KEK opens the new key, unless an operator leaves it ou
     if (names.length === 2) keks.missing.add("test:b");
     const node = await start(disk, keks, names);
     await expect(node.node.rotate("storage")).rejects.toThrow(code("KEK_NEEDED"));
-    expect(node.node.keys.keyring().keys).toHaveLength(3);
+    expect(node.node.keys.keyring().keys).toHaveLength(4);
     await node.node.close();
   }
   const node = await start(disk, keks, ["test:a"]);

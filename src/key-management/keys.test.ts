@@ -56,7 +56,7 @@ test("keys: a rotation is done once per request id, also after a restart", async
   const next = await start(disk, keks, ["test:a"]);
   expect(await next.node.keys.rotate(id, "storage", 0)).toEqual(again);
   expect(await next.node.keys.rotate(request(), "log", 0)).toMatchObject({ keyId: 5 });
-  expect(next.node.keys.keyring().active).toEqual({ storage: 4, log: 5, index: 3 });
+  expect(next.node.keys.keyring().active).toEqual({ storage: 4, log: 5, index: 3, peer: 5001 });
   const events = next.node.keys.history().map(({ kind, keyId }) => `${kind} ${keyId}`);
   expect(events).toEqual(["bootstrap 0", "add 4", "activate 4", "add 5", "activate 5"]);
   expect(next.node.keys.history().every(({ timeMs }) => timeMs > 0)).toBe(true);

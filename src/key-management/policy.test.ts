@@ -39,7 +39,7 @@ test("policy: only the key that reached its limit is rotated, once", async () =>
   const node = await openTestNode(new MemoryDisk(), { rotateAfter: ["log:40writes"] });
   for (let n = 0; n < 50; n++) await node.run("set", `k${n}`, "v");
   await until(() => active(node).log !== 2);
-  expect(active(node)).toEqual({ storage: 1, log: 4, index: 3 });
+  expect(active(node)).toEqual({ storage: 1, log: 4, index: 3, peer: 5001 });
   expect(node.node.keys.history().filter(({ kind }) => kind === "activate")).toHaveLength(1);
   await node.node.close();
 });
@@ -77,7 +77,7 @@ test("policy: a start rotates only keys that were active for an hour", async () 
     const node = await start();
     await until(() => active(node).storage === storage && active(node).log === log);
     await pause(50);
-    expect(active(node)).toEqual({ storage, log, index: 3 });
+    expect(active(node)).toEqual({ storage, log, index: 3, peer: 5001 });
     await node.node.close();
   }
 });

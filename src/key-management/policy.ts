@@ -13,7 +13,7 @@ import { usageOf } from "../replica/keystate/key-usage.ts";
 import type { Replica } from "../replica/replica.ts";
 import { renewIncarnation } from "./registration.ts";
 import type { KeyRequests } from "./requests.ts";
-import type { RotatedPurpose, Rotation } from "./rotation.ts";
+import type { Rotation } from "./rotation.ts";
 
 export interface Limits {
   /** Milliseconds since the key became active, by the proposer's clock. */
@@ -24,7 +24,10 @@ export interface Limits {
   readonly writes: number;
 }
 
-export type RotationPolicy = Readonly<Record<RotatedPurpose, Limits>>;
+/** Only a command rotates the peer key. */
+type DataPurpose = "storage" | "log";
+
+export type RotationPolicy = Readonly<Record<DataPurpose, Limits>>;
 
 const never: Limits = {
   ageMs: Number.POSITIVE_INFINITY,
@@ -57,7 +60,7 @@ export function parsePolicy(limits: readonly string[]): RotationPolicy {
     if (match === null || unit === undefined)
       throw new StrongroomError("KEY_POLICY_INVALID", text.slice(0, 40));
     const purposes = match[1] === undefined ? (["storage", "log"] as const) : [match[1]];
-    for (const purpose of purposes as readonly RotatedPurpose[])
+    for (const purpose of purposes as readonly DataPurpose[])
       policy[purpose] = { ...policy[purpose], [unit.of]: Number(match[2]) * unit.times };
   }
   return policy;
@@ -73,7 +76,7 @@ const startupRotationMsMin = 3_600_000;
 
 /** A task that is due. After a failure only the task of this name waits. */
 interface Due {
-  readonly name: "load" | RotatedPurpose;
+  readonly name: "load" | DataPurpose;
   readonly run: () => Promise<unknown>;
 }
 
@@ -85,7 +88,7 @@ export class RotationClock {
   private nextMs = 0;
   private readonly retryAt = { load: 0, storage: 0, log: 0 };
   /** Keys that were old enough at the start to be rotated. */
-  private readonly atStart = new Map<RotatedPurpose, number>();
+  private readonly atStart = new Map<DataPurpose, number>();
   private busy = false;
 
   constructor(requests: KeyRequests, rotation: Rotation, policy: RotationPolicy, renew = renewAt) {
@@ -144,7 +147,7 @@ export class RotationClock {
 
   private reason(replica: Replica, key: KeyRow, limits: Limits): string | null {
     const { clock, keeper } = replica.node;
-    if (this.atStart.get(key.purpose as RotatedPurpose) === key.id) return "startup";
+    if (this.atStart.get(key.purpose as DataPurpose) === key.id) return "startup";
     if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
     if (key.activatedMs > 0 && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";
     const { bytes, writes } = sealedUnder(replica, key);

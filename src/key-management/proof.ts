@@ -114,7 +114,7 @@ async function wrapsInLog({ log }: Replica, keyId: number): Promise<{ bytes: Uin
     if (entryHeaderIn(entry)?.keyId !== 0) continue;
     const bootstrap = bootstrapIn(entry);
     if (bootstrap !== null) {
-      for (const key of [bootstrap.storage, bootstrap.log, bootstrap.index])
+      for (const key of [bootstrap.storage, bootstrap.log, bootstrap.index, bootstrap.peer])
         if (key.keyId === keyId) found.push(...key.wraps);
     } else if (entry[entryHeaderBytes] === controlOpcodes.keyChange) {
       const body = splitTrailer(entry.subarray(entryHeaderBytes + 1))?.body;

@@ -6,10 +6,9 @@
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Encryption } from "../control/guards.ts";
-import { planIncarnation } from "../control/planning.ts";
+import { planIncarnation, type RotatedPurpose } from "../control/planning.ts";
 import { nextStep, proposalOf } from "../control/start.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
-import type { Purpose } from "../formats/codec/wraps.ts";
 import type { Replica } from "../replica/replica.ts";
 import { KeyRequests } from "./requests.ts";
 import { Rotation } from "./rotation.ts";
@@ -31,7 +30,7 @@ export async function registerWriter(
   replica: Replica,
   encryption: Encryption,
   leads: () => boolean,
-): Promise<readonly Purpose[]> {
+): Promise<readonly RotatedPurpose[]> {
   const { keeper, random, clock } = replica.node;
   const { control, session, storageKeys } = replica;
   const incarnation = await keeper.take((document) => planIncarnation(control, document, random));
@@ -60,11 +59,13 @@ export async function registerWriter(
  * `RotationClock` tries again.
  * @throws the reason of a halt, or NODE_STOPPING.
  */
-export async function rotateSoon(replica: Replica, purposes: readonly Purpose[]): Promise<void> {
+export async function rotateSoon(
+  replica: Replica,
+  purposes: readonly RotatedPurpose[],
+): Promise<void> {
   const { applier, node } = replica;
   const rotation = new Rotation(new KeyRequests(replica));
   for (const purpose of purposes) {
-    if (purpose === "index") continue;
     try {
       await rotation.because("epochs", purpose);
     } catch (error) {

@@ -67,8 +67,7 @@ function stepsOf(replica: Replica): Step[] {
 /** The correct content of the file: the applied keyring with this node's epochs. */
 function wantedDocument({ control, node }: Replica): KeyringFileDocument {
   const { keeper, identity } = node;
-  const raw = keeper.document.clear?.raw ?? null;
-  const document = documentOf(control, identity.id, (id) => keeper.epochOf(id), raw);
+  const document = documentOf(control, identity.id, (id) => keeper.epochOf(id), keeper.document);
   return document ?? keeper.document;
 }
 

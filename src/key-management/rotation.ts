@@ -11,7 +11,12 @@ import { assert } from "../base/assert.ts";
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { ControlEvent } from "../control/history.ts";
-import { pendingRotation, planActivation, planRotation } from "../control/planning.ts";
+import {
+  pendingRotation,
+  planActivation,
+  planRotation,
+  type RotatedPurpose,
+} from "../control/planning.ts";
 import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
@@ -19,7 +24,6 @@ import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { needHeld } from "./members.ts";
 import { doneBefore, type KeyRequests, reused } from "./requests.ts";
 
-export type RotatedPurpose = "storage" | "log";
 export type Rotated = Applied & { readonly keyId: number };
 
 export class Rotation {

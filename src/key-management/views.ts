@@ -47,7 +47,12 @@ export function keyringOf(replica: Replica): KeyringInfo {
     clusterId: document.cluster.toString("hex"),
     nodeId: document.nodeId,
     bootstrapped: control.bootstrapped,
-    active: { storage: active("storage"), log: active("log"), index: active("index") },
+    active: {
+      storage: active("storage"),
+      log: active("log"),
+      index: active("index"),
+      peer: active("peer"),
+    },
     storageCutover: control.storageCutover,
     logCutover: control.logCutover,
     appliedIndex: machine.appliedIndex,
@@ -97,7 +102,7 @@ function keysOf(replica: Replica): KeyInfo[] {
 
 /** Writes left under the current subkey. Each session and each segment has its own subkey. */
 function writesLeft({ session }: Replica, key: KeyRow): number {
-  if (key.state !== "active" || key.purpose === "index") return 0;
+  if (key.state !== "active" || key.purpose === "index" || key.purpose === "peer") return 0;
   if (key.purpose === "storage") return envelopesMax;
   return session.keyId === key.id ? envelopesMax - session.sealed : envelopesMax;
 }

@@ -16,7 +16,11 @@ import { equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import type { KeyringFileDocument, KeyringFileKey } from "../control/document.ts";
+import {
+  beforeFirstEntry,
+  type KeyringFileDocument,
+  type KeyringFileKey,
+} from "../control/document.ts";
 import type { Encryption } from "../control/guards.ts";
 import { documentOf } from "../control/keyring-file.ts";
 import { epochMax, identityOf } from "../control/planning.ts";
@@ -28,6 +32,7 @@ import type { Keystore } from "../crypto/keystore.ts";
 import { type Bootstrap, bootstrapIn, controlOpcodes } from "../formats/codec/control.ts";
 import { decodeKeyChange } from "../formats/codec/key-change.ts";
 import { entryHeaderBytes } from "../formats/codec/log-entry.ts";
+import { purposes } from "../formats/codec/wraps.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { keyringGroup } from "../replica/api/data-directory.ts";
@@ -143,14 +148,13 @@ function fromLog(input: RebuildInput, stored: string | null): KeyringFileDocumen
   const log = openedLog(input);
   const first = log === null ? undefined : [...log.read(log.first, log.first)][0];
   if (first === undefined) throw new StrongroomError("SIDECAR_MISSING");
-  const none = { appliedIndex: 0, storageCutover: 0, logCutover: 0 };
   const bootstrap = bootstrapIn(first.entry);
   if (bootstrap !== null) {
     const { registrations } = bootstrap;
     const cluster = Buffer.from(bootstrap.cluster);
     const wrote = (full: bigint) => registrations.some(({ fullNodeId }) => fullNodeId === full);
     const nodeId = nodeIdFor(input, stored, wrote);
-    return { nodeId, cluster, ...none, keys: keysOf(bootstrap), clear: null };
+    return { nodeId, cluster, ...beforeFirstEntry, keys: keysOf(bootstrap), clear: null };
   }
   const isChange = first.entry[entryHeaderBytes] === controlOpcodes.keyChange;
   const change = isChange ? decodeKeyChange(first.entry.subarray(entryHeaderBytes + 1)) : null;
@@ -158,12 +162,12 @@ function fromLog(input: RebuildInput, stored: string | null): KeyringFileDocumen
   const { cluster, keyId, raw, registration } = change;
   const nodeId = nodeIdFor(input, stored, (full) => registration.fullNodeId === full);
   const clear = { keyId, raw: Buffer.from(raw), localEpoch: beyond(registration.epoch) };
-  return { nodeId, cluster: Buffer.from(cluster), ...none, keys: new Map(), clear };
+  return { nodeId, cluster: Buffer.from(cluster), ...beforeFirstEntry, keys: new Map(), clear };
 }
 
 function keysOf(bootstrap: Bootstrap): Map<number, KeyringFileKey> {
   const keys = new Map<number, KeyringFileKey>();
-  for (const purpose of ["storage", "log", "index"] as const) {
+  for (const purpose of purposes) {
     const { keyId, wraps } = bootstrap[purpose];
     const registered = bootstrap.registrations.find(({ dek }) => dek === keyId);
     const localEpoch = beyond(registered?.epoch ?? 0);

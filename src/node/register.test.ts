@@ -61,6 +61,6 @@ test("register: a start with few epochs left rotates before it serves", async ()
   await keeperOf(first).raiseEpochs(new Map([1, 2].map((id) => [id, epochRotateAt - 1])));
   await first.node.close();
   const node = await openTestNode(disk);
-  expect(active(node)).toEqual({ storage: 5, log: 4, index: 3 });
+  expect(active(node)).toEqual({ storage: 5, log: 4, index: 3, peer: 5001 });
   await node.node.close();
 });

@@ -55,7 +55,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     bytes: usage.get(id)?.bytes ?? 0,
     records: usage.get(id)?.records ?? 0,
   }));
-  const active = (purpose: "storage" | "log" | "index"): number => control.active(purpose)?.id ?? 0;
+  const active = (purpose: KeyStatus["purpose"]): number => control.active(purpose)?.id ?? 0;
   const { haltedBy } = applier;
   return {
     nodeId: document.nodeId,
@@ -73,7 +73,12 @@ export function statusOf(group: StatusSource): NodeStatus {
       limit: flusher.residentMax,
       dirtyBytes: databases.resident.dirtyBytes + flusher.flushingBytes,
     },
-    active: { storage: active("storage"), log: active("log"), index: active("index") },
+    active: {
+      storage: active("storage"),
+      log: active("log"),
+      index: active("index"),
+      peer: active("peer"),
+    },
     keys,
     primitives: node.primitives.kind,
     ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),

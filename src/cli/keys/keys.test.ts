@@ -81,7 +81,7 @@ afterEach(async () => {
 
 test("status: JSON has the active keys, and all keys with state, bytes and records", async () => {
   const status = await json("keys", "status");
-  expect(status.active).toEqual({ storage: 1, log: 2, index: 3 });
+  expect(status.active).toEqual({ storage: 1, log: 2, index: 3, peer: 5001 });
   expect(status.keys).toContainEqual(
     expect.objectContaining({ id: 1, purpose: "storage", state: "active", bytes: 10, records: 1 }),
   );

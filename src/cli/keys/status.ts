@@ -97,8 +97,9 @@ export function renderKeyring(view: KeyringInfo): string[] {
     ["store", envelope(view.storageCutover)],
     ["log", envelope(view.logCutover)],
   ];
+  const { storage, log, index, peer } = active;
   if (view.bootstrapped)
-    facts.push(["active", `storage ${active.storage}, log ${active.log}, index ${active.index}`]);
+    facts.push(["active", `storage ${storage}, log ${log}, index ${index}, peer ${peer}`]);
   const rewrites = view.rewrites.map(rewriteLine);
   const letters = lettersOf(view);
   return [

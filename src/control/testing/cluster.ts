@@ -60,6 +60,7 @@ export function bootstrapBody(
     storage: { keyId: key(1), wraps: wrapsOf(wrapByte) },
     log: { keyId: key(2), wraps: wrapsOf(wrapByte) },
     index: { keyId: key(3), wraps: wrapsOf(wrapByte) },
+    peer: { keyId: key(5001), wraps: wrapsOf(wrapByte) },
     sealed,
     registrations,
   });

@@ -50,6 +50,7 @@ const bootstrap = {
   storage: { keyId: key(1), wraps },
   log: { keyId: key(2), wraps: wraps.slice(0, 1) },
   index: { keyId: key(3), wraps: wraps.slice(1) },
+  peer: { keyId: key(5001), wraps: wraps.slice(1) },
   sealed: true,
   registrations: [registration],
 };
@@ -99,7 +100,7 @@ describe("golden vectors", () => {
     expect(encodeBootstrap(bootstrap, stamp).toString("hex")).toBe(
       `01${stampHex}${"c1".repeat(16)}00000001${wrapsHex}` +
         "00000002010d66696c653a30303131323233330002aabb" +
-        `000000030102c3a90001010100000001${registrationHex}`,
+        `000000030102c3a9000101000013890102c3a90001010100000001${registrationHex}`,
     );
   });
   test("keyring changes", () => {

@@ -21,7 +21,7 @@ import {
   writeRegistrations,
 } from "./registration.ts";
 import { noStamp, readStamp, type Stamp, writeStamp } from "./stamp.ts";
-import { readKeyId, readWraps, type Wrap, writeWraps } from "./wraps.ts";
+import { purposes, readKeyId, readWraps, type Wrap, writeWraps } from "./wraps.ts";
 
 export const controlOpcodes = {
   registration: opcode.registration,
@@ -47,6 +47,7 @@ export interface Bootstrap {
   readonly storage: BootstrapKey;
   readonly log: BootstrapKey;
   readonly index: BootstrapKey;
+  readonly peer: BootstrapKey;
   /**
    * True: store and log are encrypted from this entry on. False: the database began unencrypted,
    * and later entries enable encryption.
@@ -109,15 +110,16 @@ export function decodeRegistration(body: Buffer): Registration {
 }
 
 /**
- * Encodes `version | stamp | cluster 16 | storage, log, index: (key_id, wraps) | sealed u8 | count
- * u32 | registrations`.
+ * Encodes `version | stamp | cluster 16 | storage, log, index, peer: (key_id, wraps) | sealed u8 |
+ * count u32 | registrations`.
  */
 export function encodeBootstrap(bootstrap: Bootstrap, stamp: Stamp = noStamp): Buffer {
   assert(bootstrap.cluster.length === clusterBytes);
   const writer = new ByteWriter(1024);
   writeHead(writer, stamp);
   writer.bytes(bootstrap.cluster);
-  for (const key of [bootstrap.storage, bootstrap.log, bootstrap.index]) {
+  for (const purpose of purposes) {
+    const key = bootstrap[purpose];
     writer.u32(key.keyId);
     writeWraps(writer, key.wraps);
   }
@@ -134,11 +136,12 @@ export function decodeBootstrap(body: Buffer): Bootstrap {
   const storage = key();
   const log = key();
   const index = key();
+  const peer = key();
   const sealed = reader.u8();
   if (sealed > 1) throw new StrongroomError("FORMAT_RANGE", "invalid flag in a bootstrap entry");
   const registrations = readRegistrations(reader);
   reader.finish();
-  return { cluster, storage, log, index, sealed: sealed === 1, registrations };
+  return { cluster, storage, log, index, peer, sealed: sealed === 1, registrations };
 }
 
 /** Returns the bootstrap in a log entry, without verifying its MAC; null for any other entry. */

@@ -11,9 +11,12 @@ import type { KeyId } from "../../base/brand.ts";
 import type { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 
-export type Purpose = "storage" | "log" | "index";
+/** A database has one active key of each purpose. The bootstrap lists them in this order. */
+export const purposes = ["storage", "log", "index", "peer"] as const;
+export type Purpose = (typeof purposes)[number];
 
-const purposeNames: readonly Purpose[] = ["storage", "log", "index"];
+/** Number 4 is reserved for the keys of backups. */
+const purposeNumbers: Readonly<Record<Purpose, number>> = { storage: 1, log: 2, index: 3, peer: 5 };
 
 export const wrapsPerKeyMax = 16;
 export const wrapBytesMax = 4096;
@@ -27,14 +30,14 @@ export interface Wrap {
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Returns 1 storage, 2 log, 3 index, as used on disk and in the authenticated data of a wrap. */
+/** Returns the number that is used on disk and in the authenticated data of a wrap. */
 export function purposeNumber(purpose: Purpose): number {
-  return purposeNames.indexOf(purpose) + 1;
+  return purposeNumbers[purpose];
 }
 
 /** @throws FORMAT_RANGE for an unknown number. */
 export function purposeOf(number: number): Purpose {
-  const purpose = purposeNames[number - 1];
+  const purpose = purposes.find((one) => purposeNumbers[one] === number);
   if (purpose === undefined) throw new StrongroomError("FORMAT_RANGE", "unknown purpose of a key");
   return purpose;
 }

@@ -56,7 +56,7 @@ export interface NodeOptions {
 
 export interface KeyStatus {
   readonly id: number;
-  readonly purpose: "storage" | "log" | "index";
+  readonly purpose: "storage" | "log" | "index" | "peer";
   readonly state: "active" | "decrypt-only" | "fenced" | "retired";
   readonly bytes: number;
   readonly records: number;
@@ -79,7 +79,7 @@ export interface NodeStatus {
     readonly limit: number;
     readonly dirtyBytes: number;
   };
-  readonly active: { readonly storage: number; readonly log: number; readonly index: number };
+  readonly active: Readonly<Record<KeyStatus["purpose"], number>>;
   readonly keys: readonly KeyStatus[];
   readonly primitives: "native" | "node";
   /** Absent for a node with an embedded log. */

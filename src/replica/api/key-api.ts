@@ -72,7 +72,7 @@ export interface KeyringInfo {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly bootstrapped: boolean;
-  readonly active: { readonly storage: number; readonly log: number; readonly index: number };
+  readonly active: Readonly<Record<KeyPurpose, number>>;
   /** Index from which the storage or log envelope is on; 0 while it is off. */
   readonly storageCutover: number;
   readonly logCutover: number;

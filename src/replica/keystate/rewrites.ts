@@ -205,8 +205,8 @@ export class RewriteJobs {
     }
     const key = state.keys.get(keyId);
     if (key === undefined) throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${keyId}`);
-    if (key.purpose === "index")
-      throw new StrongroomError("CONTROL_KEY_PURPOSE", `key ${keyId} is an index key`);
+    if (key.purpose === "index" || key.purpose === "peer")
+      throw new StrongroomError("CONTROL_KEY_PURPOSE", `key ${keyId} is the ${key.purpose} key`);
     if (key.state === "active") throw new StrongroomError("CONTROL_KEY_ACTIVE", `key ${keyId}`);
     return key.purpose;
   }

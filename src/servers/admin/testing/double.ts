@@ -31,7 +31,7 @@ export const nodeStatus: NodeStatus = {
   log: { first: 1, last: 5, bytes: 4096 },
   store: { bytes: 1536, deadBytes: 0, segments: 2 },
   resident: { bytes: 1, limit: 2, dirtyBytes: 0 },
-  active: { storage: 1, log: 2, index: 3 },
+  active: { storage: 1, log: 2, index: 3, peer: 5001 },
   keys: [
     { id: 1, purpose: "storage", state: "active", bytes: 10, records: 1 },
     { id: 2, purpose: "log", state: "active", bytes: 20, records: 2 },
@@ -65,7 +65,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
   kekConfigured = true;
   bootstrapped = true;
   index = 5;
-  active = { storage: 1, log: 2, index: 3 };
+  active = { storage: 1, log: 2, index: 3, peer: 5001 };
   keyInfos: KeyInfo[] = [
     keyInfo(1, "storage", "active"),
     keyInfo(2, "log", "active"),

@@ -161,7 +161,7 @@ export class FakeEngine implements Engine {
       log: { first: 1, last: 0, bytes: 0 },
       store: { bytes: 0, deadBytes: 0, segments: 0 },
       resident: { bytes: 0, limit: 1, dirtyBytes: 0 },
-      active: { storage: 1, log: 2, index: 3 },
+      active: { storage: 1, log: 2, index: 3, peer: 5001 },
       keys: [],
       primitives: "node",
     };

@@ -14,7 +14,9 @@ export interface LifeRecord extends LocalMember {
 
 export function encodeLife(life: LifeRecord): Buffer {
   const { nodeId, peerAddress, clientAddress, validMs, clockMs } = life;
-  return Buffer.from(JSON.stringify({ nodeId, peerAddress, clientAddress, validMs, clockMs }));
+  const empty = life.empty === true;
+  const fields = { nodeId, peerAddress, clientAddress, empty, validMs, clockMs };
+  return Buffer.from(JSON.stringify(fields));
 }
 
 /** Returns null for anything that `encodeLife` did not write. */
