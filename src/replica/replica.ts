@@ -29,6 +29,7 @@ import { fileSizesOf } from "./flush/file-sizes.ts";
 import { Flusher } from "./flush/flusher.ts";
 import { PageReclaimer } from "./flush/page-reclaimer.ts";
 import { GroupFlush } from "./group-flush.ts";
+import { flushDeletions } from "./keystate/deletions.ts";
 import type { ClearingDeps } from "./keystate/purge.ts";
 import { RequestLog } from "./keystate/request-log.ts";
 import { RewriteJobs } from "./keystate/rewrites.ts";
@@ -131,6 +132,7 @@ export class Replica implements ApplyObserver {
     const { machine, databases, executor } = this;
     this.flusher = new Flusher(new GroupFlush(this));
     this.catalog.attach(databases, this.flusher);
+    store.compactor.flushDeletions = () => flushDeletions(this);
     const isShared = deps.cluster !== null;
     const observed = { machine, state: control, executor, observer: this, isShared };
     this.applier = new ApplyLoop({ log, opener: session, ...observed });

@@ -2,7 +2,11 @@
  * Runs before each test file.
  * @module
  */
+import fc from "fast-check";
 import { afterAll, afterEach, expect } from "vitest";
+import { runSeed } from "../../src/platform/testing/sized.ts";
+
+fc.configureGlobal({ seed: runSeed() });
 
 // Synchronous tests would keep the worker from answering vitest, which then ends the run.
 afterEach(() => new Promise<void>((resolve) => setImmediate(resolve)));

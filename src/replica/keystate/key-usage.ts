@@ -6,7 +6,13 @@
  * @module
  */
 import type { GroupLog } from "../../storage/log/group-log.ts";
+import {
+  listStoreFiles,
+  type StoreFile,
+} from "../../storage/store/segments/recovery/list-files.ts";
 import type { SegmentStore } from "../../storage/store/segments/store.ts";
+import { folders } from "../api/data-directory.ts";
+import type { NodeContext } from "../node-context.ts";
 
 export interface UsageSource {
   readonly store: SegmentStore;
@@ -84,9 +90,13 @@ function surfaceOf(
  * Checks every file of store and log for data under the key. The result lists all surfaces, also
  * empty ones. For a retirement and its proof. Reads a block of every store file.
  */
-export async function evidenceOf(source: UsageSource, keyId: number): Promise<Evidence> {
+export async function evidenceOf(
+  source: UsageSource & { readonly node: NodeContext },
+  keyId: number,
+): Promise<Evidence> {
   const { store, log } = source;
   const files = await store.files();
+  const linked = await linkedFiles(source.node);
   const under = (kind: string) =>
     surfaceOf(
       `store ${kind}`,
@@ -110,9 +120,26 @@ export async function evidenceOf(source: UsageSource, keyId: number): Promise<Ev
       under("hint"),
       under("manifest"),
       surfaceOf("store file of an unknown key", unknown),
+      surfaceOf(
+        "linked file",
+        linked.filter((file) => file.keyId === keyId),
+      ),
       { surface: "pending flush", count: open, bytes: 0, files: [] },
       { surface: "log entry", ...entries, files: entries.files.slice(0, filesNamedMax) },
     ],
-    filesExamined: files.length + log.fileCount,
+    filesExamined: files.length + linked.length + log.fileCount,
   };
+}
+
+/** The hard links that keep files of the store while they are sent elsewhere. */
+async function linkedFiles({ disk, options, scheduler }: NodeContext): Promise<StoreFile[]> {
+  const parent = `${options.dataDir}/${folders.snapshot}`;
+  const files: StoreFile[] = [];
+  for (const name of disk.status(parent) === null ? [] : disk.list(parent)) {
+    // The transfer may have ended meanwhile.
+    if (disk.status(`${parent}/${name}`) === null) continue;
+    for (const file of await listStoreFiles(disk, `${parent}/${name}`, scheduler))
+      files.push({ ...file, name: `${folders.snapshot}/${name}/${file.name}` });
+  }
+  return files;
 }

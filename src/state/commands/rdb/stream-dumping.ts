@@ -39,16 +39,6 @@ function entriesOf(stream: Stream, { id: first }: StreamNode, next: Buffer | nul
 
 const namesOf = ({ fields }: Entry): Buffer[] => fields.filter((_, n) => n % 2 === 0);
 
-/** The names that the entries of the node are compared with. */
-function masterNames(node: StreamNode, first: Entry): Buffer[] {
-  const names: Buffer[] = [];
-  if (node.names.length === 0) return namesOf(first);
-  new EntryReader(node.names, 0).names((buffer, start, end) =>
-    names.push(Buffer.from(buffer.subarray(start, end))),
-  );
-  return names;
-}
-
 function packEntry(node: StreamNode, names: readonly Buffer[], entry: Entry): Buffer[] {
   const { id, fields } = entry;
   const own = namesOf(entry);
@@ -65,7 +55,7 @@ function packEntry(node: StreamNode, names: readonly Buffer[], entry: Entry): Bu
 const integer = (value: number | bigint): Buffer => encodeEntry(Buffer.from(String(value)));
 
 function packNode(node: StreamNode, entries: readonly Entry[]): Buffer[] {
-  const names = masterNames(node, entries[0]);
+  const names = namesOf(entries[0]);
   const header = [integer(entries.length), integer(0), integer(names.length)];
   const parts = [...header, ...names.map(encodeEntry), integer(0)];
   const pack = joinEntries([...parts, ...entries.flatMap((each) => packEntry(node, names, each))]);

@@ -25,6 +25,8 @@ export class DroppedCollections {
   private collections: DroppedCollection[] = [];
   private finished = 0;
   private changes: DropChange[] = [];
+  /** Number of collections that were finished since the start of the process. */
+  finishedCount = 0;
 
   /** Number of collections that may still have pages. */
   get waiting(): number {
@@ -60,6 +62,7 @@ export class DroppedCollections {
     if (first === undefined) return;
     this.changes.push({ collection: first, finished: true });
     this.finished++;
+    this.finishedCount++;
     // Removing them one by one would take quadratic time.
     if (this.finished < finishedMax || this.finished * 2 < collections.length) return;
     this.collections = collections.slice(this.finished);

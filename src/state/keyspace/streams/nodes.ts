@@ -3,13 +3,18 @@
  * 4096 bytes and 100 entries (stream-node-max-bytes and stream-node-max-entries).
  * @module
  */
+import { hashKey, hashSecret } from "../pages/hash.ts";
 import type { NewEntry } from "./entry.ts";
 import { emptyPackBytes, packedInteger } from "./packed.ts";
 import type { StreamNode } from "./records.ts";
 
 const nodeBytesMax = 4096;
 export const nodeEntriesMax = 100;
-const noNames: Buffer = Buffer.alloc(0);
+const fixedSecret = hashSecret(0);
+
+/** See `StreamNode.namesHash`. */
+const namesHashOf = ({ bytes, namesEnd }: NewEntry): number =>
+  hashKey(fixedSecret, 0, bytes, 0, namesEnd) & 0xffff;
 
 /**
  * Counts a new entry in the last node, or in a new one.
@@ -18,8 +23,7 @@ const noNames: Buffer = Buffer.alloc(0);
  */
 export function appendToNode(tail: StreamNode | null, id: Buffer, entry: NewEntry): StreamNode {
   if (tail === null || !hasRoom(tail, entry)) return newNode(id, entry);
-  const names = entry.bytes.subarray(0, entry.namesEnd);
-  tail.bytes += entryBytes(tail.id, id, entry, names.equals(tail.names));
+  tail.bytes += entryBytes(tail.id, id, entry, namesHashOf(entry) === tail.namesHash);
   tail.live++;
   tail.lastId = id;
   return tail;
@@ -30,13 +34,11 @@ function hasRoom({ bytes, live, deleted }: StreamNode, { contentBytes }: NewEntr
 }
 
 function newNode(id: Buffer, entry: NewEntry): StreamNode {
-  const { bytes: entryText, count, namesEnd, packedNames } = entry;
+  const { count, packedNames } = entry;
   // The listpack begins with the numbers of entries and deleted ones, and the names.
   const header = emptyPackBytes + 3 * packedInteger(0) + packedInteger(count) + packedNames;
   const bytes = header + entryBytes(id, id, entry, true);
-  // The names of a full node are never compared.
-  const names = bytes < nodeBytesMax ? Buffer.from(entryText.subarray(0, namesEnd)) : noNames;
-  return { id, lastId: id, bytes, live: 1, deleted: 0, names };
+  return { id, lastId: id, bytes, live: 1, deleted: 0, namesHash: namesHashOf(entry) };
 }
 
 /** Bytes of an entry in the listpack of the node that begins with `first`. */

@@ -71,8 +71,8 @@ export class StreamHeader {
   /** @returns the record, valid until the next call. */
   write(): Buffer {
     const { tail } = this;
-    const nodeBytes = tail === null ? 0 : idBytes + fixedNodeBytes + tail.names.length;
-    const length = at.node + nodeBytes;
+    const tailBytes = tail === null ? 0 : idBytes + nodeBytes;
+    const length = at.node + tailBytes;
     if (this.record.length !== length) this.record = Buffer.allocUnsafe(length);
     written = this;
     const bytes = this.record;
@@ -101,11 +101,14 @@ export interface StreamNode {
   live: number;
   /** Number of deleted entries. */
   deleted: number;
-  /** Number and names of the fields of the first entry, as in an entry. Empty for a full node. */
-  readonly names: Buffer;
+  /**
+   * 16 bits of a hash of the field names of the first entry. Later entries with the same names take
+   * less space in a listpack. The names themselves would outlast the deletion of their entry.
+   */
+  readonly namesHash: number;
 }
 
-const fixedNodeBytes = 24;
+const nodeBytes = 26;
 
 function copyOf(bytes: Buffer, start: number): Buffer {
   const id = Buffer.allocUnsafe(idBytes);
@@ -121,7 +124,7 @@ export function readNode(id: Buffer, bytes: Buffer, start = 0): StreamNode {
     bytes: bytes.readUInt32BE(rest),
     live: bytes.readUInt16BE(rest + 4),
     deleted: bytes.readUInt16BE(rest + 6),
-    names: Buffer.from(bytes.subarray(start + fixedNodeBytes)),
+    namesHash: bytes.readUInt16BE(rest + 8),
   };
 }
 
@@ -130,11 +133,11 @@ function putNode(node: StreamNode, bytes: Buffer, start: number): void {
   putU32(bytes, node.bytes, rest);
   bytes.writeUInt16BE(node.live, rest + 4);
   bytes.writeUInt16BE(node.deleted, rest + 6);
-  node.names.copy(bytes, start + fixedNodeBytes);
+  bytes.writeUInt16BE(node.namesHash, rest + 8);
 }
 
 export function writeNode(node: StreamNode): Buffer {
-  const bytes = Buffer.allocUnsafe(fixedNodeBytes + node.names.length);
+  const bytes = Buffer.allocUnsafe(nodeBytes);
   putNode(node, bytes, 0);
   return bytes;
 }

@@ -1,6 +1,7 @@
 /**
  * Changes the slots and the heap of single pages. A removed element leaves a hole in the heap and a
- * free slot. A page is packed when a quarter of it is unused, or before it would have to be split.
+ * free slot. Both are filled with zeros, because the whole page is stored. A page is packed when a
+ * quarter of it is unused, or before it would have to be split.
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
@@ -164,6 +165,8 @@ export class PageEditor {
     const at = slots + capacity * slotBytes + heapOffsetAt(view, slot, kind);
     const end = elementEnd(buffer, at, kind, level);
     moveBytes(buffer, slot, slot + slotBytes, slots + count * slotBytes);
+    clearBytes(buffer, slots + (count - 1) * slotBytes, slots + count * slotBytes);
+    clearBytes(buffer, at, end);
     view.setUint16(start + countOffset, count - 1);
     let holes = view.getUint16(start + holesOffset);
     if (end === start + length) store.resize(id, length - (end - at));
@@ -254,8 +257,13 @@ export class PageEditor {
   }
 }
 
-/** Up to this length, a loop in JavaScript is faster than `copyWithin`. */
+/** Up to this length, a loop in JavaScript is faster than `copyWithin` and `fill`. */
 const shortMove = 16;
+
+function clearBytes(buffer: Buffer, start: number, end: number): void {
+  if (end - start > shortMove) buffer.fill(0, start, end);
+  else for (let n = start; n < end; n++) buffer[n] = 0;
+}
 
 /** Moves buffer[start, end) to buffer[to]. The ranges may overlap. */
 function moveBytes(buffer: Buffer, to: number, start: number, end: number): void {

@@ -6,8 +6,8 @@ import { expect } from "vitest";
 import { chooser } from "../../../../platform/testing/chooser.ts";
 import { Collection } from "../collection.ts";
 import type { PageLimits } from "../page/editor.ts";
-import { Element } from "../page/element.ts";
-import { countOffset, levelOffset } from "../page/layout.ts";
+import { Element, Field } from "../page/element.ts";
+import { countOffset, keyed, levelOffset } from "../page/layout.ts";
 import { childAt, separatorAt } from "../tree/children.ts";
 import type { Tree } from "../tree/tree.ts";
 import { PageShelf, ShelfPages } from "./shelf.ts";
@@ -74,6 +74,25 @@ interface Sums {
   bytes: number;
 }
 
+/** A separator is the beginning of the first key below its child, and so of no deleted key. */
+function auditSeparator(tree: Tree, id: number, slot: number): void {
+  const { store } = tree.collection;
+  const { prefix, field: bytes } = separatorAt(store, slot);
+  const field = new Field(store);
+  field.read(bytes, new DataView(bytes.buffer, bytes.byteOffset), 0);
+  const rest = field.buffer.toString("latin1", field.start, field.end);
+  store.open(id);
+  store.open(store.find(childAt(store, slot).page));
+  while (store.buffer[store.start + levelOffset] > 0)
+    store.open(store.find(childAt(store, 0).page));
+  const first = new Element(store);
+  first.read(store.buffer, store.view, store.start, 0);
+  const { buffer, start, end } = first.key;
+  expect(first.prefix === prefix && buffer.toString("latin1", start, end).startsWith(rest)).toBe(
+    true,
+  );
+}
+
 /** Checks a page and all pages below it. `level` is -1 for the top page. */
 function auditPage(tree: Tree, page: number, level: number): Sums {
   const sums = { elements: 0, pages: 0, bytes: 0 };
@@ -101,6 +120,7 @@ function auditPage(tree: Tree, page: number, level: number): Sums {
     }
     if (separatorAt(store, slot).field.readUInt8() === 0xff) sums.pages++;
     const child = childAt(store, slot);
+    if (slot > 0 && (tree.kind & keyed) !== 0) auditSeparator(tree, id, slot);
     const below = auditPage(tree, child.page, own - 1);
     expect(below.elements).toBe(child.count);
     sums.elements += below.elements;

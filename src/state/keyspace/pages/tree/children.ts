@@ -62,7 +62,8 @@ export function separatorAt(store: PageStore, slot: number): Separator {
   return { prefix: view.getInt32(at + childPrefixOffset), field };
 }
 
-function separatorOffset(store: PageStore, slot: number): number {
+/** Offset of the separator of a slot of the open page. */
+export function separatorOffset(store: PageStore, slot: number): number {
   const { view, start } = store;
   const heap = start + headerBytes + view.getUint16(start + capacityOffset) * innerSlotBytes;
   return heap + heapOffsetAt(view, slotAt(store, slot), 0);

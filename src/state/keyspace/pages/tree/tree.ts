@@ -25,6 +25,7 @@ import {
   valued,
 } from "../page/layout.ts";
 import { shrink } from "./merge.ts";
+import { renewSeparator } from "./separators.ts";
 import { split } from "./split.ts";
 import { TreeState } from "./state.ts";
 
@@ -244,6 +245,7 @@ export class Tree extends TreeState {
     const { collection, path } = this;
     path.keepLeaf();
     this.reportRemoval(number);
+    if (path.slot === 0 && !collection.isSinglePage) renewSeparator(this, number);
     this.release(number);
     collection.editor.removeSlots(path.leaf, path.slot, number);
     this.addToCounts(-number);

@@ -53,6 +53,13 @@ export class Compactor {
   private shortage = noShortage;
   compactions = 0;
   compactedBytes = 0;
+  /**
+   * Called before the first copy from an older key to the active one. Resolves when the store has
+   * all earlier deletions, so that no deleted data reaches the new key.
+   */
+  flushDeletions: () => Promise<void> = () => Promise.resolve();
+  /** The newest active key for which `flushDeletions` has resolved. */
+  private flushedFor = -1;
   private readonly options: CompactorOptions;
   private readonly input: CompactionInput;
   private readonly parts: StoreParts;
@@ -123,16 +130,40 @@ export class Compactor {
   private once(pick: () => Work): Promise<boolean> {
     const result = this.turn.then(async () => {
       const work = this.stopped ? nothing : pick();
-      return work.victims.length > 0 && (await this.perform(work));
+      if (work.victims.length === 0) return false;
+      if (this.awaitsDeletions(work) && !(await this.untilDeletionsFlushed())) return false;
+      return this.perform(work);
     });
     this.turn = result.catch(() => {});
     return result;
   }
 
+  /** Making room on a full disk does not wait, because a flush may need that room. */
+  private awaitsDeletions({ reason, victims }: Work): boolean {
+    if (reason === "space" && this.shortage !== noShortage) return false;
+    const { keyId } = this.input.keys.active();
+    return keyId !== this.flushedFor && victims.some(({ header }) => header.keyId !== keyId);
+  }
+
+  /** @returns False if the work must wait for the next `wake`. */
+  private async untilDeletionsFlushed(): Promise<boolean> {
+    const { keyId } = this.input.keys.active();
+    const done = (): void => {
+      this.flushedFor = keyId;
+    };
+    // The flusher reports its own errors.
+    const flushing = this.flushDeletions().then(done, () => {});
+    const ended = flushing.then(() => true);
+    while (!(await Promise.race([ended, this.input.scheduler.delay(pauseMsMax)])))
+      if (this.stopped || this.shortage.urgent) break;
+    return this.flushedFor === keyId;
+  }
+
   private async perform(work: Work): Promise<boolean> {
     const compaction = new Compaction(this.input, this.parts, {
       stepBytes: this.options.stepBytes,
-      stopping: () => this.withdrawn(work),
+      // The key may change before the output is created.
+      stopping: () => this.withdrawn(work) || this.awaitsDeletions(work),
       throttle: (bytes) => this.throttle(work, bytes),
       quarantine: (victim, error) => this.aside.add(victim, error),
     });

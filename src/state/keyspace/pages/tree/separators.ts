@@ -1,0 +1,102 @@
+/**
+ * Keeps deleted keys out of inner pages. A split takes a separator from the first bytes of a key.
+ * When that key is removed, the separator is taken from the next key instead. So each separator is
+ * the beginning of a key that exists.
+ * @module
+ */
+import { Element, Field } from "../page/element.ts";
+import {
+  childPrefixOffset,
+  countOffset,
+  fieldBytes,
+  fieldEnd,
+  headerBytes,
+  holesOffset,
+  innerSlotBytes,
+  keyed,
+  putLength,
+  putReference,
+} from "../page/layout.ts";
+import { deleteOverflow } from "../page/overflow.ts";
+import type { PageStore } from "../ports.ts";
+import { separatorOffset } from "./children.ts";
+import type { TreeState } from "./state.ts";
+
+/** A copy of a key or separator. */
+interface SortKey {
+  readonly prefix: number;
+  readonly rest: Buffer;
+}
+
+/** Must precede the removal of the first `number` elements of the leaf to which the path leads. */
+export function renewSeparator(tree: TreeState, number: number): void {
+  const { path } = tree;
+  const { store } = tree.collection;
+  if ((tree.kind & keyed) === 0) return;
+  let depth = path.depth - 1;
+  while (depth >= 0 && path.slots[depth] === 0) depth--;
+  // The first leaf of a tree has no separator.
+  if (depth < 0) return;
+  const next = nextKey(tree, number, depth);
+  if (next === null) return;
+  const old = separatorIn(store, path.ids[depth], path.slots[depth]);
+  let length = 0;
+  if (old.prefix === next.prefix) {
+    while (length < old.rest.length && old.rest[length] === next.rest[length]) length++;
+    if (length === old.rest.length) return;
+    length++;
+  }
+  overwrite(tree, depth, { prefix: next.prefix, rest: next.rest.subarray(0, length) });
+}
+
+/**
+ * The beginning of the first key that remains below the child at `top`. Null if none remains: the
+ * child is then removed together with its separator.
+ */
+function nextKey({ collection, path }: TreeState, removed: number, top: number): SortKey | null {
+  const { store } = collection;
+  store.open(path.leaf);
+  if (removed < store.view.getUint16(store.start + countOffset)) {
+    const element = new Element(store);
+    element.read(store.buffer, store.view, store.start, removed);
+    return { prefix: element.prefix, rest: copyOf(element.key) };
+  }
+  for (let depth = path.depth - 1; depth > top; depth--) {
+    store.open(path.ids[depth]);
+    if (store.view.getUint16(store.start + countOffset) > 1)
+      return separatorIn(store, path.ids[depth], 1);
+  }
+  return null;
+}
+
+function separatorIn(store: PageStore, id: number, slot: number): SortKey {
+  store.open(id);
+  const prefix = store.view.getInt32(prefixOffset(store, slot));
+  const field = new Field(store);
+  field.read(store.buffer, store.view, separatorOffset(store, slot));
+  return { prefix, rest: copyOf(field) };
+}
+
+const copyOf = ({ buffer, start, end }: Field): Buffer => Buffer.from(buffer.subarray(start, end));
+
+const prefixOffset = (store: PageStore, slot: number): number =>
+  store.start + headerBytes + slot * innerSlotBytes + childPrefixOffset;
+
+/** Replaces a separator of the path in its place. The new one is never longer than the old one. */
+function overwrite({ collection, path }: TreeState, depth: number, separator: SortKey): void {
+  const { store } = collection;
+  const { prefix, rest } = separator;
+  const slot = path.slots[depth];
+  store.beforeUpdate(path.ids[depth]);
+  store.open(path.ids[depth]);
+  const { buffer, view, start } = store;
+  const at = separatorOffset(store, slot);
+  const end = fieldEnd(buffer, at);
+  view.setInt32(prefixOffset(store, slot), prefix);
+  deleteOverflow(store, buffer, view, at);
+  buffer.fill(0, at, end);
+  if (at + fieldBytes(rest.length) <= end) rest.copy(buffer, putLength(buffer, at, rest.length));
+  else putReference(view, at, collection.writeOverflow(rest, 0, rest.length), rest.length);
+  const holes = view.getUint16(start + holesOffset) + end - fieldEnd(buffer, at);
+  view.setUint16(start + holesOffset, holes);
+}
