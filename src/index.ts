@@ -16,6 +16,7 @@ import { type AuditEvent, codeOf, noAudit } from "./audit/event.ts";
 import type { AuditLog } from "./audit/log.ts";
 import { openAuditLog } from "./audit/place.ts";
 import { StrongroomError } from "./base/errors.ts";
+import { checkOpenOptions, type SharedOption } from "./cli/settings/library.ts";
 import { type Argument, LibraryClient } from "./library/client.ts";
 import { openNode, type StrongroomNode } from "./node/open.ts";
 import { defaultStateDir } from "./node/state-directory.ts";
@@ -33,7 +34,7 @@ export type { KeyStatus, NodeStatus, RotateResult } from "./replica/api/api.ts";
 export { ReplyError, StrongroomError };
 
 /** Settings, with the defaults of the command line. Sizes are in bytes. */
-export interface OpenOptions extends Partial<Omit<NodeOptions, "dataDir" | "keks">> {
+export interface OpenOptions extends Partial<Pick<NodeOptions, SharedOption>> {
   /** Data directory. Only one process can use it at a time. */
   readonly dataDir: string;
   /** KEKs, as `file:PATH` or `env:NAME`. Any one of them can open the data. */
@@ -259,10 +260,13 @@ function openAudit(options: OpenOptions): Promise<AuditLog | null> {
  * Opens a data directory. A missing or empty directory becomes a new database. `stateDir` (default
  * `~/.strongroom`) remembers the identity of the database: `open` refuses a different or missing
  * database in the same directory (DATA_DIR_EXCHANGED, DATA_DIR_EMPTIED).
- * @throws StrongroomError if the directory cannot be opened; nothing was changed then.
+ * @throws StrongroomError CONFIG_INVALID for an unknown option or a wrong value, and others if the
+ *   directory cannot be opened. Nothing was changed then.
  */
 export async function open(options: OpenOptions): Promise<Strongroom> {
-  const { kek = [], auditLog: _, ...rest } = options;
+  checkOpenOptions(options, memoryBytes(new NodeDisk()));
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  const { kek = [], auditLog: _, ...rest } = Object.fromEntries(given) as OpenOptions;
   const keks = typeof kek === "string" ? [kek] : [...kek];
   const auditLog = await openAudit(options);
   const audit = auditLog ?? noAudit;

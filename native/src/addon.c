@@ -220,6 +220,7 @@ NAPI_MODULE_INIT() {
       {"setMany", entries_set_many},     {"evictMany", entries_evict_many},
       {"pageOffset", io_page_offset}, {"pkcs11", pkcs11_call},
       {"setSlice", schedule_slice},
+      {"forbidCoreDumps", forbid_core_dumps},
       {"socketsOpen", sockets_open},
       {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},
       {"socketsReceive", sockets_receive}, {"socketsSendMany", sockets_send_many},

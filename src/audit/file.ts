@@ -5,6 +5,7 @@
  * @module
  */
 import type { Disk, Scheduler } from "../base/ports.ts";
+import { AuditChain } from "./chain.ts";
 
 /** Maximum size of a file before it is renamed. */
 export const fileBytesMax = 16 * 2 ** 20;
@@ -28,7 +29,10 @@ export class AuditFile {
   /** True if the last write failed. */
   failing = false;
   private readonly options: AuditFileOptions;
+  private readonly chain: AuditChain;
   private waiting: string[] = [];
+  /** The first waiting lines with the fields of the chain, from their first write on. */
+  private linked: string[] = [];
   private waitingBytes = 0;
   private writing = Promise.resolve();
   private busy = false;
@@ -36,6 +40,7 @@ export class AuditFile {
 
   constructor(options: AuditFileOptions) {
     this.options = options;
+    this.chain = new AuditChain(options.disk, options.path);
   }
 
   /**
@@ -48,7 +53,7 @@ export class AuditFile {
 
   /**
    * Adds a line.
-   * @param line - Without a newline.
+   * @param line - A JSON object, without a newline.
    */
   add(line: string): void {
     const bytes = Buffer.byteLength(line) + 1;
@@ -79,8 +84,9 @@ export class AuditFile {
 
   private async writeWaiting(): Promise<void> {
     const { disk, path } = this.options;
-    const count = this.waiting.length;
-    const lines = Buffer.from(`${this.waiting.join("\n")}\n`);
+    if (this.linked.length === 0) this.linked = this.chain.link(this.waiting);
+    const count = this.linked.length;
+    const lines = Buffer.from(`${this.linked.join("\n")}\n`);
     // A failed write may have left an incomplete line.
     const data = this.failing ? Buffer.concat([Buffer.from("\n"), lines]) : lines;
     try {
@@ -91,8 +97,10 @@ export class AuditFile {
     await disk.appendAsync(path, data);
     this.failing = false;
     this.written += count;
-    this.waiting.splice(0, count);
-    this.waitingBytes -= lines.length;
+    this.chain.written();
+    this.linked = [];
+    for (const line of this.waiting.splice(0, count))
+      this.waitingBytes -= Buffer.byteLength(line) + 1;
   }
 
   private fail(error: Error): void {

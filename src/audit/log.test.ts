@@ -61,10 +61,11 @@ test("audit log: a line has event, source and result; repeats are written at clo
   expect(lines).toHaveLength(singleMax + 2);
   const time = "2023-11-14T22:13:20.000Z";
   const failed = { event: "login", what: "auth", result: "failed", code: "WRONGPASS", from: "::1" };
-  expect(lines[0]).toEqual({ time, node: "n1", ...failed, port: 0 });
+  const chain = { prev: expect.any(String), hash: expect.any(String) };
+  expect(lines[0]).toEqual({ time, node: "n1", ...failed, port: 0, ...chain });
   expect(lines.at(-2)).toMatchObject({ result: "ok", who: "token", request: "ab" });
   const [since, last] = ["2023-11-14T22:13:20.005Z", "2023-11-14T22:13:20.007Z"];
-  expect(lines.at(-1)).toEqual({ time: last, node: "n1", ...failed, since, count: 3 });
+  expect(lines.at(-1)).toEqual({ time: last, node: "n1", ...failed, since, count: 3, ...chain });
 });
 
 test("audit log: counted events are written after their minute", async () => {
@@ -81,7 +82,7 @@ test("audit log: counted events are written after their minute", async () => {
 test("audit log: files are rotated by size, and a bounded number is kept", async () => {
   const world = new World();
   const file = new AuditFile(world.options);
-  const line = JSON.stringify("x".repeat(900_000));
+  const line = JSON.stringify({ what: "x".repeat(900_000) });
   const perFile = Math.floor(fileBytesMax / line.length);
   for (let n = 0; n < perFile * (oldFilesMax + 2); n++) {
     file.add(line);
@@ -91,6 +92,7 @@ test("audit log: files are rotated by size, and a bounded number is kept", async
   expect(names).toEqual([
     "audit.jsonl",
     ...Array.from({ length: oldFilesMax }, (_, n) => `audit.jsonl.${n + 1}`),
+    "audit.jsonl.head",
   ]);
   for (const name of names)
     expect(world.disk.status(`/state/${name}`)?.bytes).toBeLessThanOrEqual(fileBytesMax);

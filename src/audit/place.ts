@@ -19,6 +19,11 @@ export interface AuditPlace {
   readonly file: string | undefined;
 }
 
+/** @param file - Path from the settings. */
+export function auditPathOf(stateDir: string, file: string | undefined): string {
+  return file ?? join(stateDir, fileName);
+}
+
 /** Names the setting that solves the problem. */
 function unusable({ file }: AuditPlace, why: string, cause?: unknown): StrongroomError {
   const code = file === undefined ? "STATE_DIR_UNUSABLE" : "AUDIT_LOG_UNUSABLE";
@@ -38,7 +43,7 @@ export async function openAuditLog(
   const { dataDir, stateDir, file } = place;
   if (file === off) return null;
   if (file === undefined && stateDir === "") throw unusable(place, "no home directory");
-  const given = file ?? join(stateDir, fileName);
+  const given = auditPathOf(stateDir, file);
   try {
     const path = disk.realPath(given);
     if (`${path}/`.startsWith(join(disk.realPath(dataDir), "/")))

@@ -22,6 +22,7 @@ import type { PeerConnections } from "../servers/peers/network.ts";
 import type { ServerOptions, TlsPaths } from "../servers/redis/config/options.ts";
 import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
 import { commands } from "../state/commands/table.ts";
+import { loadAclFile } from "./acl-file.ts";
 
 /** The PEM files of the client port. */
 function pems(settings: Settings): TlsPaths {
@@ -82,6 +83,8 @@ export async function listen(
   audit: Audit,
 ): Promise<Listening> {
   if (node.cluster === null) await shareSettings(node, settings, logger);
+  const options = redisSettings(settings);
+  if (options.aclFile !== undefined) await loadAclFile(node, options.aclFile, logger);
   const cluster =
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);
   const listening = await serveRedis({
@@ -89,7 +92,7 @@ export async function listen(
     cluster,
     commands,
     bind: settings.bind,
-    settings: { ...redisSettings(settings), clientsMax: clientsMax(settings, logger) },
+    settings: { ...options, clientsMax: clientsMax(settings, logger) },
     report: (error) => logger.error(loggableFields(error), "a command failed because of a bug"),
     disconnected: (client, reason) => logger.warn({ client }, `closed a connection: ${reason}`),
     audit,

@@ -16,7 +16,7 @@ import type { CliContext } from "../cli/context.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
 import { alarmMessages } from "../cli/serve/alarms.ts";
 import { type Logger, loggableFields, openLogger } from "../cli/serve/logger.ts";
-import type { ServedNode } from "../cli/serve/serve.ts";
+import type { ServedNode, StartHooks } from "../cli/serve/serve.ts";
 import { StopRequest } from "../cli/serve/stop.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { lockForReading } from "../cli/verify/lock.ts";
@@ -24,6 +24,7 @@ import type { StrongroomNode } from "../node/open.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemClock } from "../platform/process/clock.ts";
+import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 
@@ -33,6 +34,9 @@ Buffer.poolSize = 8192;
 // Limits the young generation of worker threads, which produce little garbage. The main thread's
 // heap already has the size from the launcher; that flag would also apply to workers.
 setFlagsFromString("--max-semi-space-size=1");
+
+// Commands such as `verify` hold keys, too.
+const dumpsCore = !forbidCoreDumps();
 
 const stop = new StopRequest();
 
@@ -83,6 +87,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     rotateOnStartup: settings["rotate-on-startup"],
     flushBytes: settings["flush-bytes"],
     flushIntervalMs: settings["flush-interval-ms"],
+    skipEntry: settings["skip-entry"],
     rebuildSidecar: settings["rebuild-sidecar"],
     clusterId: settings["cluster-id"],
     keepsLeader: settings["keep-leader"],
@@ -93,14 +98,21 @@ function nodeOptions(settings: Settings): NodeOptions {
   };
 }
 
-async function openServed(settings: Settings, stop: StopRequest, logger: Logger, audit: Audit) {
+async function openServed(
+  settings: Settings,
+  stop: StopRequest,
+  logger: Logger,
+  audit: Audit,
+  hooks: StartHooks,
+) {
+  if (dumpsCore) logger.warn("core dumps would contain data keys: start the node with ulimit -c 0");
   const { openNode } = await import("../node/open.ts");
   const shutdown = (): Promise<void> => {
     stop.request({ kind: "shutdown" });
     return new Promise(() => {});
   };
   const stopping = (): boolean => stop.reason !== null;
-  const deps = { alarm: alarmOf(logger), audit, shutdown, stopping };
+  const deps = { alarm: alarmOf(logger), audit, shutdown, stopping, ...hooks };
   if (settings.etcd.length === 0) return openNode(nodeOptions(settings), deps);
   const { clusterOf } = await import("./cluster.ts");
   const cluster = await clusterOf(settings);

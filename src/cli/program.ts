@@ -7,6 +7,7 @@ import { StrongroomError } from "../base/errors.ts";
 import { kekForms } from "../crypto/kek/spec.ts";
 import { inGroups } from "./admin/groups.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
+import { addAudit } from "./audit.ts";
 import { addCluster } from "./cluster/commands.ts";
 import { addJoinToken, settingsInToken } from "./cluster/token.ts";
 import type { CliContext } from "./context.ts";
@@ -204,6 +205,7 @@ function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): Command
   const report = (well: boolean): void => {
     if (!well) end(exitStatus.unwell);
   };
+  addAudit(program, on.context, report);
   addKeys(program, on.context, report);
   addEncryption(program, on.context);
   addJoin(addCluster(program, on.context, report), on, end);

@@ -14,7 +14,9 @@ import { keyOperations } from "../key-management/operations.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import type { HeldFiles, PeerCalls } from "../replica/api/peer-api.ts";
 import type { Replica } from "../replica/replica.ts";
+import { ReplicatedUsers } from "../replica/shared/replicated-users.ts";
 import { statusOf } from "../replica/status.ts";
+import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import { sharedOperations } from "./key-forwarding.ts";
 import type { SlotMoves } from "./slots/slot-moves.ts";
 import { sendSnapshot } from "./snapshot/send.ts";
@@ -62,6 +64,12 @@ export class PeerService implements PeerCalls {
   async slots(request: Buffer): Promise<Buffer> {
     if (this.slotMoves === null) throw new StrongroomError("NODE_NOT_LEADER");
     return this.slotMoves.answer(request);
+  }
+
+  async changeUsers(changes: readonly RowChange[]): Promise<boolean> {
+    const { following, machine, proposer } = this.replica;
+    if (following !== null) throw following;
+    return new ReplicatedUsers(machine.databases.users, proposer).change(changes);
   }
 
   async leave(): Promise<void> {

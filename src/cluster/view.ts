@@ -7,6 +7,7 @@ import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import type { ClusterMembership, ClusterParts, SlotCalls } from "../replica/api/peer-api.ts";
+import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
 import type { Membership } from "./membership.ts";
@@ -64,6 +65,12 @@ export class MemberView implements ClusterMembership {
   }
   onChange(run: () => void): void {
     this.listeners.push(run);
+  }
+
+  async changeUsers(changes: readonly RowChange[]): Promise<boolean> {
+    const { leader } = this;
+    if (leader === null) throw new StrongroomError("CLUSTER_NO_LEADER");
+    return this.parts.peers.to(leader).changeUsers(changes);
   }
 
   statusOf(member: Member, group?: number): Promise<NodeStatus> {

@@ -20,7 +20,7 @@ import {
   noLogDigest,
   writeEntryHeader,
 } from "../formats/codec/log-entry.ts";
-import type { Stamp } from "../formats/codec/stamp.ts";
+import { noStamp, type Stamp } from "../formats/codec/stamp.ts";
 import { markIncoming } from "../replica/api/data-directory.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -63,6 +63,20 @@ export async function skip(
     } else await goOn(replica);
     return { appliedIndex: at, changed: true };
   });
+}
+
+/**
+ * Skips the entry of `--skip-entry`, at which the start of a single node has halted. The caller
+ * opens the group again. In a cluster the operator confirms with `skip`, which may delete more.
+ * @throws KEY_SKIP_REFUSED, LOG_*.
+ */
+export async function skipAtStart(replica: Replica): Promise<void> {
+  const { skipping, clock } = replica.node;
+  const { index } = skipping;
+  const reason = "--skip-entry";
+  const stamp = { ...noStamp, timeMs: clock.nowMs() };
+  await append(replica, checkSkip(replica, index, reason), index, reason, stamp);
+  skipping.index = 0;
 }
 
 function refuse(why: string): never {
@@ -167,6 +181,7 @@ async function skipInCluster(replica: Replica, index: number, reason: string): P
       throw new StrongroomError("KEY_SKIP_REFUSED", "the log has changed: repeat the command");
     alarm("entry-skipped", `entry ${index} and all later ones: ${reason}`);
   }
+  replica.node.skipping.index = 0;
   await replica.reopen();
   return { appliedIndex: index, changed: true };
 }

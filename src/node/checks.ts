@@ -95,6 +95,7 @@ export async function checkLogMatchesStore(
  * applies the entry from the beginning.
  */
 const ofEntries = [
+  "NODE_ENTRY_HELD",
   "STORE_RECORD_DAMAGED",
   "STORE_READ_FAILED",
   "CRYPTO_TAG_MISMATCH",

@@ -341,3 +341,18 @@ test("damaged: pipelined removals from a list stop before a damaged page", async
   expect(node.node.status().state).toBe("serving");
   await node.node.close();
 });
+
+test("damaged: a damaged page is reported once, and a read gets only an error", async () => {
+  const fields = Array.from({ length: 3000 }, (_, n) => [`f${n}`, "v"]).flat();
+  const disk = await damagedDisk({}, (node) =>
+    node.run("hset", "hash", ...fields, "long", "x".repeat(4000)),
+  );
+  const node = await openTestNode(disk);
+  const error = /-ERR \[STORE_RECORD_DAMAGED\][^\r]*\r\n/.source;
+  expect(await node.run("hvals", "hash")).toMatch(new RegExp(`^${error}$`));
+  const replies = await node.exec(["hgetall", "hash"], ["incr", "n"]);
+  expect(replies).toMatch(new RegExp(`^\\*2\r\n${error}:1\r\n$`));
+  expect(node.alarms.filter((text) => text.startsWith("record-damaged"))).toHaveLength(1);
+  expect(node.node.engine.counters().damagedRecords).toBe(1);
+  await node.node.close();
+});

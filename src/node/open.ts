@@ -7,12 +7,14 @@
 
 import { type Audit, noAudit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
+import { StrongroomError } from "../base/errors.ts";
 import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { identityOf } from "../control/planning.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { type KekSet, type OpenKek, openKeks } from "../crypto/kek/kek-set.ts";
 import { register } from "../key-management/register.ts";
+import { skipAtStart } from "../key-management/skip.ts";
 import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
@@ -71,6 +73,10 @@ export interface NodeDeps {
   readonly openKek?: OpenKek;
   /** True once the node was asked to stop. A start that is waiting then ends. */
   readonly stopping?: () => boolean;
+  /** Called once no other process can use the data directory. The start waits for it. */
+  readonly locked?: () => Promise<void>;
+  /** Called during the start, before each entry of the log is applied. */
+  readonly replaying?: (index: number, last: number) => void;
 }
 
 /** @throws StrongroomError: the reason to refuse the start. Nothing stays open. */
@@ -79,7 +85,7 @@ export async function openNode(options: NodeOptions, deps: NodeDeps = {}): Promi
   // Keeps the process alive while the start waits for a KEK.
   const alive = setInterval(() => {}, aliveMs);
   try {
-    return await new Opening(systemOf(options, deps), closers).open(deps.openKek);
+    return await new Opening(systemOf(options, deps), closers).open(deps);
   } catch (error) {
     // Report the reason of the refusal, not errors of the clean-up.
     await closeAll(closers).catch(() => {});
@@ -93,7 +99,7 @@ function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const { clock = systemClock, audit = noAudit } = deps;
   const alarmCounts = new AlarmCounts(audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
-  const observers = new Observers();
+  const observers = new Observers(alarmCounts.alarm);
   return {
     options,
     startedMs: clock.monotonicMs(),
@@ -111,6 +117,8 @@ function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     audit,
     cluster: deps.cluster ?? null,
     stopping: deps.stopping ?? (() => false),
+    skipping: { index: options.skipEntry ?? 0 },
+    replaying: deps.replaying ?? (() => {}),
     shutdown: deps.shutdown ?? (() => Promise.resolve()),
   };
 }
@@ -134,7 +142,7 @@ class Opening {
     this.closers = closers;
   }
 
-  async open(openKek?: OpenKek): Promise<StrongroomNode> {
+  async open({ openKek, locked }: NodeDeps): Promise<StrongroomNode> {
     const { system, closers } = this;
     const { options, disk, random, primitives, scheduler, alarm, stopping } = system;
     const kekSet = await openKeks(options.keks, openKek);
@@ -143,17 +151,30 @@ class Opening {
     closers.push(() => known.release());
     const lock = lockDirectory(disk, options.dataDir);
     closers.push(() => (this.served ? lock.release() : lock.undo()));
+    await locked?.();
     const waiting = { scheduler, alarm, stopping };
     const { keks, broken } = kekSet;
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
     const { cluster } = system;
     if (cluster !== null) return this.openMember({ ...own, known, root: cluster.root }, kekSet);
-    const opened = await this.openKeysAndGroup({ ...own, known }, kekSet);
+    return this.openSingle({ ...own, known }, kekSet);
+  }
+
+  /** Opens a node with a log of its own. */
+  private async openSingle(deps: KeyMaterialDeps, kekSet: KekSet): Promise<StrongroomNode> {
+    const { closers, system } = this;
+    const mark = closers.length;
+    const opened = await this.openKeysAndGroup(deps, kekSet);
     const { replica } = opened.group;
     replica.space.makeRoom();
     const full = this.mayServeReads(opened) && !replica.space.allowsStart();
     const whole = await this.replay(opened, full);
+    if (!whole && replica.applier.haltedAt === system.skipping.index) {
+      await skipAtStart(replica);
+      await closeAll(closers.splice(mark));
+      return this.openSingle(deps, kekSet);
+    }
     const complete = (): Promise<void> => this.complete(opened);
     if (whole && !full) await complete();
     this.served = true;
@@ -243,6 +264,10 @@ class Opening {
     const { keeper } = opened.material;
     const { replica } = opened.group;
     const { log, control } = replica;
+    const { skipEntry = 0 } = this.system.options;
+    // A later start would skip whichever entry gets this index.
+    if (skipEntry > log.last)
+      throw new StrongroomError("KEY_SKIP_REFUSED", `the log ends at entry ${log.last}`);
     if (full) log.confirmLast();
     else await log.start();
     const whole = await replayLog(replica);

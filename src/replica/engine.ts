@@ -49,9 +49,9 @@ import {
 import { WritePreloader } from "./prepare/preload.ts";
 import type { Proposer } from "./propose/proposer.ts";
 import type { ExpiryCycle } from "./read/active-expiry.ts";
-import type { NodeKeyCatalog } from "./read/key-catalog.ts";
 import type { MemoryLoader } from "./read/memory-loader.ts";
 import { ReadCommands } from "./read/read-commands.ts";
+import type { RecordLoader } from "./read/record-loader.ts";
 import { runUnreplicated } from "./reply/batch-replies.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
@@ -76,7 +76,7 @@ interface EngineDeps extends AdmissionDeps {
   readonly applier: ApplyLoop;
   readonly flusher: Flusher;
   readonly log: ReplicatedLog;
-  readonly catalog: NodeKeyCatalog;
+  readonly source: RecordLoader;
   readonly memoryLoader: MemoryLoader;
   readonly expiry: ExpiryCycle;
   readonly clock: Clock;
@@ -108,6 +108,7 @@ export class GroupEngine implements Engine {
   users!: UserDirectory;
   readonly slots: GroupSlots;
   readonly probe: CommandProbe;
+  readonly observers: Observers;
   readonly keyEvents: KeyEventQueue;
   /** For transactions that only read. */
   private readonly stopwatch: CommandTimer;
@@ -142,6 +143,7 @@ export class GroupEngine implements Engine {
       },
     );
     this.probe = deps.probe;
+    this.observers = deps.observers;
     this.blocked = new BlockedClients(deps.proposer);
     this.keyEvents = new KeyEventQueue(deps.machine.databases, deps.observers);
     this.stopwatch = new CommandTimer(deps);
@@ -249,9 +251,12 @@ export class GroupEngine implements Engine {
     databases.beginCommand(true);
     databases.accesses.noting = spec.touches !== false;
     const begin = (this.readCount++ & sampleMask) === 0 ? this.deps.clock.monotonicMs() : 0;
+    const mark = reply.mark ?? 0;
     try {
       spec.run(this.contexts[db], spec.parse(args), reply);
     } catch (error) {
+      // The client would take the error for an element of an incomplete reply.
+      reply.retract?.(mark);
       throw readError(error);
     } finally {
       this.keyEvents.deliver(null);
@@ -420,7 +425,7 @@ export class GroupEngine implements Engine {
       evictedKeys: 0,
       stalePercent,
       expiryLimited: limited - this.before.limited,
-      damagedRecords: this.deps.catalog.damagedRecords,
+      damagedRecords: this.deps.source.damagedRecords,
       keyspaceHits: machine.databases.hits - this.before.hits,
       keyspaceMisses: machine.databases.misses - this.before.misses,
     };

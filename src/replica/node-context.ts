@@ -48,6 +48,10 @@ export interface NodeSystem {
   readonly cluster: ClusterParts | null;
   /** True once the node was asked to stop, also during its start. */
   readonly stopping: () => boolean;
+  /** The entry of `--skip-entry`, until it is skipped; else 0. */
+  readonly skipping: { index: number };
+  /** Called during a start, before each entry of the log is applied. */
+  readonly replaying: (index: number, last: number) => void;
   /** Called when a client sends SHUTDOWN. */
   readonly shutdown: () => Promise<void>;
 }

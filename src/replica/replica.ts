@@ -23,13 +23,14 @@ import type { SegmentStore } from "../storage/store/segments/store.ts";
 import { folders, markIncoming } from "./api/data-directory.ts";
 import { ApplyLoop, type ApplyObserver } from "./apply/apply-loop.ts";
 import { ControlExecutor } from "./apply/control-executor.ts";
+import { ReplayPacing } from "./apply/pacing.ts";
 import { GroupEngine } from "./engine.ts";
+import { flushDeletions } from "./flush/deletions.ts";
 import { DiskSpace } from "./flush/disk-space.ts";
 import { fileSizesOf } from "./flush/file-sizes.ts";
 import { Flusher } from "./flush/flusher.ts";
 import { PageReclaimer } from "./flush/page-reclaimer.ts";
 import { GroupFlush } from "./group-flush.ts";
-import { flushDeletions } from "./keystate/deletions.ts";
 import type { ClearingDeps } from "./keystate/purge.ts";
 import { RequestLog } from "./keystate/request-log.ts";
 import { RewriteJobs } from "./keystate/rewrites.ts";
@@ -90,6 +91,7 @@ export class Replica implements ApplyObserver {
   readonly rewrites: RewriteJobs;
   readonly requests = new RequestLog();
   readonly reclaimer: PageReclaimer;
+  private readonly pacing: ReplayPacing;
   /** True if the store has the row with the node id. */
   nodeKnown = false;
   readonly guard: ClockGuard;
@@ -111,6 +113,7 @@ export class Replica implements ApplyObserver {
 
   constructor(node: NodeContext, deps: ReplicaDeps) {
     this.node = node;
+    this.pacing = new ReplayPacing(node);
     this.place = deps.place;
     this.control = deps.control;
     this.session = deps.session;
@@ -121,8 +124,8 @@ export class Replica implements ApplyObserver {
     this.cluster = deps.cluster;
     const { clock, random, scheduler, alarm, probe, settings } = node;
     const { control, session, keys, store, log } = deps;
-    const source = new RecordLoader(store, keys);
-    this.catalog = new NodeKeyCatalog({ store, source, keys, random, alarm });
+    const source = new RecordLoader(store, keys, alarm);
+    this.catalog = new NodeKeyCatalog({ store, source, keys, random });
     const resident = new ResidentSet(source, random.bytes(4).readInt32BE(), nativeEntries);
     if (store.durable.appliedIndex === 0) resident.holds = "all";
     this.databases = new Databases(resident, this.catalog, keys.orderSeed());
@@ -157,7 +160,7 @@ export class Replica implements ApplyObserver {
     this.memoryLoader = new MemoryLoader({ databases, store, source, bytesMax });
     this.space = this.makeSpace();
     this.expiry = new ExpiryCycle(databases, store, source, this.proposer);
-    this.engine = this.makeEngine();
+    this.engine = this.makeEngine(source);
     const timer = new CommandTimer({ probe, clock });
     const { keyEvents, blocked } = this.engine;
     this.applier.attach(this.proposer, new BatchReplies(this.engine, timer, keyEvents, blocked));
@@ -207,7 +210,7 @@ export class Replica implements ApplyObserver {
     });
   }
 
-  private makeEngine(): GroupEngine {
+  private makeEngine(source: RecordLoader): GroupEngine {
     const { settings, scripts, probe, observers, primitives, shutdown } = this.node;
     return new GroupEngine({
       machine: this.machine,
@@ -217,7 +220,7 @@ export class Replica implements ApplyObserver {
       space: this.space,
       role: this.role,
       log: this.log,
-      catalog: this.catalog,
+      source,
       memoryLoader: this.memoryLoader,
       expiry: this.expiry,
       clock: this.guard.steady,
@@ -238,6 +241,14 @@ export class Replica implements ApplyObserver {
   applied(): void {
     if (this.phase === "serving") this.flusher.tick();
     this.engine.progressed();
+  }
+
+  next(index: number): Promise<void> {
+    return this.pacing.before(index, this.log.last, this.phase === "starting");
+  }
+
+  get heldEntry(): number {
+    return this.phase === "starting" ? this.node.skipping.index : 0;
   }
 
   diskFull(): void {

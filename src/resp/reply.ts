@@ -11,6 +11,10 @@ export interface Reply {
    * True after HELLO 3. Only for the few commands whose structure differs between the protocols.
    */
   readonly resp3: boolean;
+  /** The present position, for `retract`. */
+  readonly mark?: number;
+  /** Discards the incomplete value that was begun after `mark`, in the same tick. */
+  retract?(mark: number): void;
   /** `+OK` */
   ok(): void;
   /** `+QUEUED` */

@@ -72,6 +72,14 @@ export class ValueReply implements Reply {
     return this.done.shift() as Value;
   }
 
+  get mark(): number {
+    return this.stack.length;
+  }
+
+  retract(mark: number): void {
+    this.stack.length = Math.min(mark, this.stack.length);
+  }
+
   private add(value: Value): void {
     let current = value;
     for (;;) {

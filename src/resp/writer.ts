@@ -89,6 +89,22 @@ export class RespWriter implements Reply, ChunkHolder {
     return this.fullBytes + this.at - this.from;
   }
 
+  get mark(): number {
+    return this.pending;
+  }
+
+  retract(mark: number): void {
+    if (this.pending <= mark) return;
+    this.endRegion();
+    while (this.fullBytes > mark) {
+      const { chunk, from, to } = this.full.pop() as Region;
+      const kept = Math.max(0, to - from - (this.fullBytes - mark));
+      this.fullBytes -= to - from - kept;
+      if (kept > 0) this.full.push({ chunk, from, to: from + kept });
+      else this.pool.give(chunk);
+    }
+  }
+
   /** Bytes in the current region. Equals `pending` if there is only one region. */
   get currentBytes(): number {
     return this.at - this.from;

@@ -66,6 +66,8 @@ test("cluster: ACL users are the same on every node, and every node enforces the
     expect(await ann.set("mine:1", port)).toBe("OK");
     await expect(ann.get("secret")).rejects.toThrow(/NOPERM/);
     await expect(ann.multi().get("secret").exec()).rejects.toThrow(/NOPERM|EXECABORT/);
+    const slot = await ann.call("CLUSTER", "KEYSLOT", "secret");
+    expect(await ann.call("CLUSTER", "GETKEYSINSLOT", `${slot}`, "9")).toEqual([]);
     ann.disconnect();
   }
   expect(await admin.call("ACL", "DELUSER", "ann")).toBe(1);

@@ -112,7 +112,7 @@ const pureModules = ["node:assert", "node:buffer", "node:util"];
 
 /** Built-in modules that these folders may import, besides `foldersWithIo`. */
 const builtinFolders: Readonly<Record<string, readonly string[]>> = {
-  "node:crypto": ["crypto"],
+  "node:crypto": ["crypto", "audit"],
   "node:zlib": ["crypto", "formats", "storage"],
   "node:path": ["crypto/kek", "audit", "formats/files", "storage"],
 };

@@ -2,11 +2,13 @@
 // the command takes. Users survive a kill. ACL SAVE and LOAD use a file outside the data directory.
 
 import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { open } from "../../src/index.ts";
 import { until } from "../../src/platform/testing/wait.ts";
-import { type Client, ServerError } from "../support/resp.ts";
+import { Client, ServerError } from "../support/resp.ts";
 import { Server, temporaryFolder } from "../support/server.ts";
 
 const noPermission = /^NOPERM/;
@@ -164,6 +166,7 @@ test("acl: scripts of the library obey its users", async () => {
 
 test("acl: SAVE and LOAD use a file outside the data directory", async () => {
   const file = join(temporaryFolder(), "users.acl");
+  writeFileSync(file, "");
   const server = await new Server({ flags: ["--aclfile", file] }).start();
   const admin = await server.client();
   await admin.call("ACL", "SETUSER", "ann", "on", ">pw", "~mine:*", "+get");
@@ -182,4 +185,37 @@ test("acl: SAVE and LOAD use a file outside the data directory", async () => {
   await server.stop();
   server.flags = ["--aclfile", join(server.dataDir, "users.acl")];
   expect((await server.refused()).output).toContain("ACL_FILE_UNUSABLE");
+});
+
+test("acl: a start loads a changed file, and refuses one that it cannot use", async () => {
+  const file = join(temporaryFolder(), "users.acl");
+  const server = new Server({ flags: ["--aclfile", file] });
+  expect((await server.refused()).output).toMatch(/ACL_FILE_UNUSABLE.*ENOENT/);
+  writeFileSync(file, "user default off\nuser ann on >secret +nothing\n");
+  expect((await server.refused()).output).toMatch(/ACL_FILE_UNUSABLE.*users.acl:2/);
+  const usersAfterStart = async (...command: string[]): Promise<unknown> => {
+    await server.start();
+    const client = await Client.open({ port: server.port });
+    expect(String(await client.send("SET", "k", "v"))).toContain("NOAUTH");
+    await client.call("AUTH", "ann", "pw");
+    const users = await client.call("ACL", "USERS");
+    await client.call(...command);
+    await server.kill();
+    return users;
+  };
+  const both = "user default off\nuser ann on >pw ~* +@all\n";
+  writeFileSync(file, both);
+  expect(await usersAfterStart("ACL", "SETUSER", "bob")).toEqual(["ann", "default"]);
+  expect(await usersAfterStart("PING")).toEqual(["ann", "bob", "default"]);
+  writeFileSync(file, `${both}user cat\n`);
+  expect(await usersAfterStart("PING")).toEqual(["ann", "cat", "default"]);
+});
+
+test("acl: a client that deletes its own user gets the reply, and is then closed", async () => {
+  const server = await new Server().start();
+  await (await server.client()).call("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all");
+  const socket = connect(server.port, "127.0.0.1");
+  socket.write("AUTH ann pw\r\nACL DELUSER ann\r\nPING\r\n");
+  expect(await text(socket)).toBe("+OK\r\n:1\r\n");
+  await server.stop();
 });

@@ -11,6 +11,7 @@ import {
   renameSync,
   statSync,
   symlinkSync,
+  writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -20,7 +21,13 @@ import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
 import { Client } from "../support/resp.ts";
-import { Server, type ServerOptions, stateDir, temporaryFolder } from "../support/server.ts";
+import {
+  runProgram,
+  Server,
+  type ServerOptions,
+  stateDir,
+  temporaryFolder,
+} from "../support/server.ts";
 
 type Line = Readonly<Record<string, unknown>>;
 
@@ -243,4 +250,23 @@ test("audit: several nodes can share a file, and its mode is not changed", async
   expect(new Set(lines.map(({ node }) => node)).size).toBe(2);
   expect(lines.map(brief).filter((line) => line === "command flushall ok")).toHaveLength(2);
   expect(statSync(path).mode & 0o777).toBe(0o640);
+});
+
+test("audit: commands of scripts are recorded, and verify finds a changed line", async () => {
+  const { server, path } = audited();
+  const client = await (await server.start()).client();
+  await client.call("EVAL", "return redis.call('flushall')", "0");
+  await client.call("ACL", "SETUSER", "default", "-flushdb");
+  await client.send("EVAL", "return redis.call('flushdb')", "0");
+  await server.stop();
+  const text = readFileSync(path, "utf8");
+  expect(text).toMatch(/"what":"flushall","result":"ok","detail":\{"script":true\}/);
+  expect(text).toMatch(/"what":"flushdb","result":"failed","code":"NOPERM"/);
+  const verify = () => runProgram(["audit", "verify", path]);
+  expect(await verify()).toMatchObject({ status: 0, output: expect.stringMatching(/^INTACT/) });
+  writeFileSync(path, text.replace("flushall", "flushdb"));
+  expect(await verify()).toMatchObject({
+    status: 3,
+    output: expect.stringMatching(/:2: .*changed/),
+  });
 });

@@ -1,29 +1,25 @@
 /*
- * HMAC-SHA-256 (RFC 2104, FIPS 180-4). The hash states after the inner and outer pad are computed
- * once per key, so that a short message needs two blocks of SHA-256 instead of four.
+ * HMAC-SHA-256 (RFC 2104, FIPS 180-4) through EVP_MAC(3). A context keeps the hash states after the
+ * inner and outer pad, so that a short message needs two blocks of SHA-256 instead of four.
  */
 #include "addon.h"
 
-/* OpenSSL 3 deprecates the block functions of SHA-256 in favour of EVP, but an EVP context costs
- * more than hashing a short message. */
-#define OPENSSL_SUPPRESS_DEPRECATED
+#include <openssl/core_names.h>
 #include <openssl/crypto.h>
-#include <openssl/sha.h>
+#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* FIPS 180-4, figure 1: SHA-256 works on blocks of 512 bits. */
-#define BLOCK_BYTES 64
 #define HASH_BYTES 32
 
 struct mac_key {
   struct key base;
-  SHA256_CTX inner;
-  SHA256_CTX outer;
+  EVP_MAC_CTX *context;
 };
 
+/* OpenSSL zeroes the key and the hash states. */
 void mac_free(struct key *base) {
-  OPENSSL_cleanse(base, sizeof(struct mac_key));
+  EVP_MAC_CTX_free(((struct mac_key *)base)->context);
   free(base);
 }
 
@@ -31,40 +27,37 @@ void mac_free(struct key *base) {
 napi_value mac_new(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes secret;
-  uint8_t pad[BLOCK_BYTES] = {0};
   if (!call_begin(&call, env, info, 1) || !call_bytes(&call, 0, &secret)) return NULL;
   struct mac_key *key = calloc(1, sizeof *key);
-  if (key == NULL) {
-    throw_plain(env, "out of memory");
+  EVP_MAC *hmac = EVP_MAC_fetch(NULL, OSSL_MAC_NAME_HMAC, NULL);
+  if (key != NULL && hmac != NULL) key->context = EVP_MAC_CTX_new(hmac);
+  EVP_MAC_free(hmac);
+  char digest[] = OSSL_DIGEST_NAME_SHA2_256;
+  const OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
+                               OSSL_PARAM_construct_end()};
+  /* For OpenSSL, NULL is not an empty key. */
+  const uint8_t *bytes = secret.length > 0 ? secret.data : (const uint8_t *)"";
+  if (key == NULL || key->context == NULL ||
+      !EVP_MAC_init(key->context, bytes, secret.length, params)) {
+    if (key != NULL) mac_free(&key->base);
+    throw_plain(env, "OpenSSL cannot create an HMAC key");
     return NULL;
   }
   key->base.kind = KEY_MAC;
-  /* RFC 2104, section 2: a key longer than a block is hashed first. */
-  if (secret.length > BLOCK_BYTES) SHA256(secret.data, secret.length, pad);
-  else if (secret.length > 0) memcpy(pad, secret.data, secret.length);
-  for (size_t at = 0; at < BLOCK_BYTES; at++) pad[at] ^= 0x36;
-  SHA256_Init(&key->inner);
-  SHA256_Update(&key->inner, pad, BLOCK_BYTES);
-  for (size_t at = 0; at < BLOCK_BYTES; at++) pad[at] ^= 0x36 ^ 0x5c;
-  SHA256_Init(&key->outer);
-  SHA256_Update(&key->outer, pad, BLOCK_BYTES);
-  OPENSSL_cleanse(pad, sizeof pad);
   return key_add(env, call.state, &key->base);
 }
 
 void mac_sign_into(const struct key *base, const uint8_t *data, size_t length, uint8_t *out,
                    size_t out_length) {
-  const struct mac_key *key = (const struct mac_key *)base;
-  SHA256_CTX context = key->inner;
+  EVP_MAC_CTX *context = ((const struct mac_key *)base)->context;
   uint8_t hash[HASH_BYTES];
-  SHA256_Update(&context, data, length);
-  SHA256_Final(hash, &context);
-  context = key->outer;
-  SHA256_Update(&context, hash, HASH_BYTES);
-  SHA256_Final(hash, &context);
+  size_t written;
+  /* Only a lack of memory makes these fail. A wrong MAC must never reach the disk. */
+  if (!EVP_MAC_init(context, NULL, 0, NULL) || !EVP_MAC_update(context, data, length) ||
+      !EVP_MAC_final(context, hash, &written, HASH_BYTES))
+    napi_fatal_error("mac", NAPI_AUTO_LENGTH, "OpenSSL cannot compute an HMAC", NAPI_AUTO_LENGTH);
   memcpy(out, hash, out_length);
-  /* The remaining hash state is as sensitive as the key. */
-  OPENSSL_cleanse(&context, sizeof context);
+  OPENSSL_cleanse(hash, sizeof hash);
 }
 
 static bool range_fits(size_t length, uint64_t at, uint64_t wanted) {

@@ -65,6 +65,18 @@ export const nodeErrors = {
     kept: "its changes up to this moment remain, as after any other error of a script",
     todo: "process the data in smaller parts",
   },
+  NODE_STARTING: {
+    retryable: true,
+    what: "the node is still starting",
+    kept: "the request had no effect, and all acknowledged writes are durable",
+    todo: "try again later; the log of the node shows its progress",
+  },
+  NODE_ENTRY_HELD: {
+    retryable: false,
+    what: "the node did not apply this log entry, because --skip-entry names it",
+    kept: "nothing is lost yet",
+    todo: "confirm with `strongroom keys skip INDEX`, or start the node without --skip-entry",
+  },
   NODE_STOPPING: {
     retryable: true,
     what: "the node is stopping",

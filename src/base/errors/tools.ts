@@ -33,13 +33,19 @@ export const toolErrors = {
       "correct the path, or use another file outside the data directory with --audit-log PATH; " +
       "--audit-log off starts without an audit log",
   },
+  AUDIT_LOG_UNREADABLE: {
+    retryable: false,
+    what: "the audit log cannot be read",
+    kept: "nothing was changed",
+    todo: "name the file, or give the --state-dir or --audit-log of the node",
+  },
   ACL_FILE_UNUSABLE: {
     retryable: false,
     what: "the ACL file cannot be used",
     kept: "the users were not changed",
     todo:
-      "name a file outside the data directory with --aclfile PATH, in a directory that the node " +
-      "can write to",
+      "correct the file or its path; it must exist (it may be empty) outside the data directory, " +
+      "and ACL SAVE must be able to write to its directory",
   },
   KEYGEN_FAILED: {
     retryable: false,

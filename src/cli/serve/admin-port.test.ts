@@ -15,6 +15,7 @@ import { NodeDouble } from "../../servers/admin/testing/double.ts";
 import { resolveSettings } from "../settings/resolve.ts";
 import { openAdminPort } from "./admin-port.ts";
 import { openLogger } from "./logger.ts";
+import { StartProgress } from "./progress.ts";
 
 const stale = "http://127.0.0.1:9";
 
@@ -48,16 +49,14 @@ test("confidentiality: no new token goes to the address of a killed node", async
   const { settings } = resolveSettings({ flags, environment: {} });
   const out = (): void => {};
   const context = { disk, random, clock: systemClock, out, err: out, environment: {}, home: "" };
-  const backend = new NodeDouble();
-  const input = {
-    backend,
-    settings,
-    dataDir,
-    listens: () => true,
-    commands: () => null,
-    auditLog: null,
-  };
-  const port = await openAdminPort(context, input, openLogger("silent"));
+  const logger = openLogger("silent");
+  const progress = new StartProgress(systemClock, logger);
+  const port = await openAdminPort(
+    context,
+    { settings, dataDir, auditLog: null, progress },
+    logger,
+  );
+  port.attach({ backend: new NodeDouble(), listens: () => true, commands: () => null });
   onTestFinished(() => port.close());
   expect(warnings).toEqual([null, null]);
   expect(readRunFile(disk, other)).toBeNull();

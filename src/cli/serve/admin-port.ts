@@ -4,6 +4,7 @@
  * @module
  */
 
+import { resolve } from "node:path";
 import type { AuditLog } from "../../audit/log.ts";
 import { shareDescriptors } from "../../base/descriptors.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -23,11 +24,17 @@ import {
   tokenFile,
   writeRunFile,
 } from "../../servers/admin/run-file.ts";
-import { type AdminOptions, type AdminServer, serveAdmin } from "../../servers/admin/serve.ts";
+import {
+  type AdminOptions,
+  type AdminServer,
+  type AdminServices,
+  serveAdmin,
+} from "../../servers/admin/serve.ts";
 import { drawToken, keepToken } from "../../servers/admin/token.ts";
 import type { CliContext } from "../context.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { Logger } from "./logger.ts";
+import type { StartProgress } from "./progress.ts";
 
 const adminPortDefault = 6381;
 
@@ -66,6 +73,8 @@ async function openPort(
 
 export interface AdminPort {
   readonly url: string;
+  /** Ends the start: the port answers calls from now on. */
+  attach(node: AttachedNode): void;
   /**
    * Reads the certificates again. The returned function applies them to new connections.
    * @throws ADMIN_TLS_INVALID.
@@ -74,15 +83,37 @@ export interface AdminPort {
   close(): Promise<void>;
 }
 
-export interface AdminPortInput {
+export interface AttachedNode {
   readonly backend: AdminBackend;
-  readonly settings: Settings;
-  readonly dataDir: string;
   /** True once clients can connect. */
   readonly listens: () => boolean;
   /** Metrics of the Redis server; null before it listens. */
   readonly commands: () => CommandMetrics | null;
+}
+
+export interface AdminPortInput {
+  readonly settings: Settings;
+  readonly dataDir: string;
   readonly auditLog: AuditLog | null;
+  readonly progress: StartProgress;
+}
+
+function servicesOf(
+  { disk, random }: CliContext,
+  settings: Settings,
+  auditLog: AuditLog | null,
+  { backend, listens, commands }: AttachedNode,
+): AdminServices {
+  return {
+    backend,
+    random,
+    etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
+    probe: keyringFileProbe(disk, resolve(settings["data-dir"], keyringFileFolder)),
+    pages: {
+      ...healthPages(backend, listens),
+      "/metrics": metricsPage(backend, commands, auditLog?.measures),
+    },
+  };
 }
 
 /**
@@ -91,7 +122,7 @@ export interface AdminPortInput {
  */
 export async function openAdminPort(
   context: CliContext,
-  { backend, settings, dataDir, listens, commands, auditLog }: AdminPortInput,
+  { settings, dataDir, auditLog, progress }: AdminPortInput,
   logger: Logger,
 ): Promise<AdminPort> {
   const { disk, random } = context;
@@ -113,17 +144,10 @@ export async function openAdminPort(
   });
   const options = {
     ...tokens,
-    backend,
-    random,
-    etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
-    probe: keyringFileProbe(disk, `${dataDir}/${keyringFileFolder}`),
     host: settings["admin-bind"],
     tls,
     doorLimits: { ...doorLimits, connectionsMax: shareDescriptors(disk.descriptorsMax).admin },
-    pages: {
-      ...healthPages(backend, listens),
-      "/metrics": metricsPage(backend, commands, auditLog?.measures),
-    },
+    progress: () => progress.text,
     ...(auditLog === null ? {} : { audit: auditLog }),
   };
   const server = await openPort(options, settings["admin-port"], logger);
@@ -140,6 +164,7 @@ export async function openAdminPort(
   }
   return {
     url: server.url,
+    attach: (node) => server.attach(servicesOf(context, settings, auditLog, node)),
     prepareTls: (next) => {
       const read = tlsOf(context, next);
       if (tls === undefined || read === undefined) return () => {};

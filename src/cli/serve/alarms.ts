@@ -23,6 +23,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "left-behind": "the node was behind for too long, and takes the data of another one",
   "log-continued": "the cluster's log continues with the data of this node",
   "log-truncate": "old log files could not be deleted; the next flush tries again",
+  "observer-failed": "a bug has lost a reply, an event or a statistic; the data is not affected",
   "pages-lost": "the disk space of a deleted collection could not be freed",
   "record-damaged": "a stored record is damaged",
   "registration-waits": "the node cannot register at the leader, and changes nothing on its disk",

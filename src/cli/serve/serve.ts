@@ -17,9 +17,11 @@ import type { CliContext } from "../context.ts";
 import { defaultKeyFile, isInside } from "../key-file.ts";
 import { checkMemory, checkSettings, warningsOf } from "../settings/check.ts";
 import type { Settings } from "../settings/resolve.ts";
+import type { AdminPort } from "./admin-port.ts";
 import { noteFailedStart, noteStart, noteStop, openAudit } from "./audit.ts";
 import { banner, newKeyAdvice } from "./banner.ts";
 import { type Logger, loggableFields } from "./logger.ts";
+import { StartProgress } from "./progress.ts";
 import { needRestart, Reload } from "./reload.ts";
 import type { StopReason, StopRequest } from "./stop.ts";
 
@@ -42,9 +44,22 @@ export interface Listening {
   close(): Promise<void>;
 }
 
+/** The calls of a node while it opens. */
+export interface StartHooks {
+  /** The node has locked its data directory. */
+  locked(): Promise<void>;
+  replaying(index: number, last: number): void;
+}
+
 /** The parts of a running server. `bin` passes the real ones, tests pass fakes. */
 export interface ServeParts<Node extends ServedNode> {
-  openNode(settings: Settings, stop: StopRequest, logger: Logger, audit: Audit): Promise<Node>;
+  openNode(
+    settings: Settings,
+    stop: StopRequest,
+    logger: Logger,
+    audit: Audit,
+    hooks: StartHooks,
+  ): Promise<Node>;
   listen(
     node: Node,
     settings: Settings,
@@ -98,11 +113,49 @@ const unchanged = (): void => {};
 
 type Close = () => void | Promise<void>;
 
+type Starting = ServeRequest & { stop: StopRequest; logger: Logger; auditLog: AuditLog | null };
+
+/**
+ * Opens the node and the admin port, which answers health checks during a long start. The port
+ * opens only after the lock, because it replaces the token of the data directory.
+ */
+async function openWithAdminPort<Node extends ServedNode>(
+  context: CliContext,
+  parts: ServeParts<Node>,
+  { settings, stop, logger, auditLog }: Starting,
+  closers: Close[],
+): Promise<{ node: Node; admin: AdminPort }> {
+  const dataDir = resolve(settings["data-dir"]);
+  const progress = new StartProgress(context.clock, logger);
+  const mark = closers.length;
+  const openPort = async (): Promise<AdminPort> => {
+    // Loaded only here, so that the other commands start faster.
+    const { openAdminPort } = await import("./admin-port.ts");
+    const input = { settings, dataDir, auditLog, progress };
+    const admin = await openAdminPort(context, input, logger).catch((error) => {
+      throw pathError(error, dataDir);
+    });
+    closers.push(() => admin.close());
+    return admin;
+  };
+  let port: Promise<AdminPort> | null = null;
+  const opened = (): Promise<AdminPort> => {
+    port ??= openPort();
+    return port;
+  };
+  const node = await parts.openNode(settings, stop, logger, auditLog ?? noAudit, {
+    locked: async () => void (await opened()),
+    replaying: (index, last) => progress.replaying(index, last),
+  });
+  closers.splice(mark, 0, () => node.close());
+  return { node, admin: await opened() };
+}
+
 /** Opens all parts. Each opened part adds its `close` to `closers`. */
 async function start<Node extends ServedNode>(
   context: CliContext,
   parts: ServeParts<Node>,
-  request: ServeRequest & { stop: StopRequest; logger: Logger; auditLog: AuditLog | null },
+  request: Starting,
   closers: Close[],
 ): Promise<string[]> {
   const { settings, stop, logger, auditLog } = request;
@@ -112,8 +165,7 @@ async function start<Node extends ServedNode>(
   const created = settings.etcd.length === 0 && isNew(context, dataDir);
   const reload = new Reload(() => rereadSettings(context, request), logger);
   parts.onHangup?.(() => reload.request());
-  const node = await parts.openNode(settings, stop, logger, audit);
-  closers.push(() => node.close());
+  const { node, admin } = await openWithAdminPort(context, parts, request, closers);
   const status = await node.status();
   if (!status.encryption)
     logger.warn("encryption is not fully enabled: some or all data is written as plaintext");
@@ -124,13 +176,7 @@ async function start<Node extends ServedNode>(
   let listening: Listening | null = null;
   const commands = () => listening?.measures?.() ?? null;
   const listens = () => listening !== null;
-  const input = { backend: node, settings, dataDir, listens, commands, auditLog };
-  // Loaded only here, so that the other commands start faster.
-  const { openAdminPort } = await import("./admin-port.ts");
-  const admin = await openAdminPort(context, input, logger).catch((error) => {
-    throw pathError(error, dataDir);
-  });
-  closers.push(() => admin.close());
+  admin.attach({ backend: node, listens, commands });
   const opened = await parts.listen(node, settings, stop, logger, audit);
   listening = opened;
   closers.push(() => opened.close());

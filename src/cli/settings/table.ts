@@ -65,7 +65,7 @@ export const settingTable = {
     kind: "text",
     placeholder: "path",
     default: undefined,
-    help: "file that ACL SAVE writes and ACL LOAD reads, in plaintext; not in the data directory",
+    help: "file with ACL users, read at the start; in plaintext, so not in the data directory",
   },
   "cache-bytes": {
     kind: "size",
@@ -90,6 +90,13 @@ export const settingTable = {
     placeholder: "name",
     default: undefined,
     help: "name of this node; random by default, and saved with the data",
+  },
+  "skip-entry": {
+    kind: "count",
+    min: 1,
+    max: Number.MAX_SAFE_INTEGER,
+    default: undefined,
+    help: "index of a log entry that this start skips; its writes are lost for good",
   },
   "rebuild-sidecar": {
     kind: "switch",

@@ -42,6 +42,7 @@ const silent: PeerCalls = {
   status: refuse,
   durable: refuse,
   leave: refuse,
+  changeUsers: refuse,
   slots: refuse,
   keys: refuse,
   admin: refuse,

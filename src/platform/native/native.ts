@@ -269,6 +269,8 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
    * errno.
    */
   setSlice(thread: number, nanoseconds: number): number;
+  /** Sets RLIMIT_CORE to 0. @returns 0 or a negated errno. */
+  forbidCoreDumps(): number;
   /** Address of the first byte modulo 4096. */
   pageOffset(bytes: Uint8Array): number;
 }

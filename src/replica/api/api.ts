@@ -20,6 +20,8 @@ export interface NodeOptions {
   readonly rebuildSidecar?: boolean;
   /** Continue a shared log that has lost entries with the state of this node. */
   readonly continueLog?: boolean;
+  /** Index of a log entry that the start must not apply. Its writes are lost. */
+  readonly skipEntry?: number | undefined;
   /** Refuse any other database than the one with this id, and never create one. 32 hex digits. */
   readonly clusterId?: string | undefined;
   /** Do not hand over to spread the leaders of the groups over the machines. */

@@ -135,7 +135,7 @@ export interface EngineCounters {
   readonly stalePercent: number;
   /** Steps of active expiry that found more expired keys than they propose to delete. */
   readonly expiryLimited: number;
-  /** Unreadable records that SCAN, KEYS or RANDOMKEY left out. */
+  /** Damaged records and pages that the node has tried to read. */
   readonly damagedRecords: number;
   readonly keyspaceHits: number;
   readonly keyspaceMisses: number;

@@ -1,22 +1,62 @@
 /**
  * Reports the events of a replica to its front ends, such as the Redis server and the library. The
  * list of observers belongs to the node, so they stay attached when the node replaces its engine.
- * Hazard: most reports come while an entry is applied. An observer must not throw, and only
- * `ready` may run commands.
+ * Hazard: most reports come while an entry is applied. An exception of an observer would halt the
+ * node, so it only raises an alarm. Only `ready` may run commands.
  * @module
  */
+import type { Alarm } from "../../base/alarm.ts";
 import type { EngineObserver } from "./engine-api.ts";
 
+const reports = [
+  "ready",
+  "replaced",
+  "userChanged",
+  "slotsChanged",
+  "measured",
+  "keyEvent",
+  "keysChanged",
+  "scriptCalled",
+  "scriptPublished",
+] as const;
+
+type Report = (first: unknown, second: unknown, third: unknown) => void;
+
 export class Observers {
+  private readonly alarm: Alarm;
   /** Replaced at each change, so that an observer may detach while a report is under way. */
   all: readonly EngineObserver[] = [];
   /** Belongs to the present engine, which collects only the key events that somebody wants. */
   onChange: () => void = () => {};
 
+  constructor(alarm: Alarm = () => {}) {
+    this.alarm = alarm;
+  }
+
   /** @returns the function that detaches the observer. */
-  attach(observer: EngineObserver): () => void {
+  attach(given: EngineObserver): () => void {
+    const observer = Object.create(given);
+    for (const name of reports) {
+      const report = given[name] as Report | undefined;
+      if (report !== undefined) observer[name] = this.guarded(report.bind(given));
+    }
     this.replace([...this.all, observer]);
     return () => this.replace(this.all.filter((other) => other !== observer));
+  }
+
+  private guarded(report: Report): Report {
+    return (first, second, third) => {
+      try {
+        report(first, second, third);
+      } catch (error) {
+        this.failed(error);
+      }
+    };
+  }
+
+  /** Reports an exception of code that does not change the replicated state. */
+  failed(error: unknown): void {
+    this.alarm("observer-failed", error instanceof Error ? error : "a bug");
   }
 
   private replace(all: readonly EngineObserver[]): void {

@@ -7,6 +7,7 @@
  */
 import type { LogIndex } from "../../base/brand.ts";
 import type { SlotState, SlotTable } from "../../state/keyspace/slots/state.ts";
+import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
 import type { ClusterLog, ClusterRoot, KnownNode, Member } from "../../storage/log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
@@ -40,6 +41,8 @@ export interface PeerCalls {
   slots(request: Buffer): Promise<Buffer>;
   /** Runs a call of the admin service for a node of another group (`admin/groups.ts`). */
   admin(request: Buffer): Promise<Buffer>;
+  /** Asks the leader to write rows of ACL users. See `SharedUsers.change`. */
+  changeUsers(changes: readonly RowChange[]): Promise<boolean>;
   /** Stops the node, as SIGTERM does. Resolves once it has begun to stop. */
   leave(): Promise<void>;
   /**
@@ -89,6 +92,8 @@ export interface ClusterView
    * run all commands, also those of READONLY clients.
    */
   readonly mayReadLocally: boolean;
+  /** `PeerCalls.changeUsers` of the leader. @throws CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
+  changeUsers(changes: readonly RowChange[]): Promise<boolean>;
 }
 
 /** The cluster as the admin service sees it. */

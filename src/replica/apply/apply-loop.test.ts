@@ -83,7 +83,14 @@ function member(shared: SharedLog, isShared = false) {
     state,
     executor: { effectsPending: false, skipIn: () => null } as unknown as ApplyLoopDeps["executor"],
     opener: { open: () => ({ at: 0, end: 0 }) },
-    observer: { applied: () => {}, diskFull: () => {}, halted: () => {}, room: () => null },
+    observer: {
+      applied: () => {},
+      diskFull: () => {},
+      halted: () => {},
+      room: () => null,
+      next: async () => {},
+      heldEntry: 0,
+    },
   });
   const rest = { machine, flusher: { backpressure: false }, probe, clock };
   const defer = (run: () => void): void => void turns.push(run);
@@ -91,7 +98,10 @@ function member(shared: SharedLog, isShared = false) {
   const timer = new CommandTimer({ probe, clock });
   const events = { held: false, deliver: () => {}, publish: () => {}, scriptCalled: () => {} };
   const blocked = new BlockedClients(proposer);
-  applier.attach(proposer, new BatchReplies({ read: () => {} }, timer, events, blocked));
+  applier.attach(
+    proposer,
+    new BatchReplies({ read: () => {}, observers: probe.observers }, timer, events, blocked),
+  );
   proposer.restart();
   const reply = new RespWriter();
   let completed = 0;

@@ -32,6 +32,10 @@ import { haltOf, isDefect } from "./defect.ts";
 
 /** Learns what the apply loop has done. */
 export interface ApplyObserver {
+  /** Called before each entry from the log. @throws NODE_STOPPING. */
+  next(index: number): Promise<void>;
+  /** Index of the entry that the operator wants to skip; the group halts there. 0: none. */
+  readonly heldEntry: number;
   /** Called after entries were applied, to evict and flush. */
   applied(): void;
   /** Called once, when the group halts. */
@@ -145,10 +149,11 @@ export class ApplyLoop implements Applier {
    * @throws the error of an entry that cannot be applied; `haltedAt` is its index.
    */
   async follow(): Promise<void> {
-    const { log, machine, state } = this.deps;
+    const { log, machine, state, observer } = this.deps;
     const from = (machine.appliedIndex + 1) as LogIndex;
     if (!this.deps.isShared) await this.readSkips(from);
     for await (const { index, entry } of log.follow(from)) {
+      await observer.next(index);
       this.needRunning();
       const skip = this.skips.get(index);
       try {
@@ -156,6 +161,7 @@ export class ApplyLoop implements Applier {
           this.pass(skip, entry);
           continue;
         }
+        if (index === observer.heldEntry) throw new StrongroomError("NODE_ENTRY_HELD");
         await this.applyLogged(index, entry);
         // This entry may have added the key that signs a skip. Search for skips again.
         if (state.keyringIndex === index && !this.deps.isShared)

@@ -31,6 +31,7 @@ export const alarmEvents = [
   "left-behind",
   "log-continued",
   "log-truncate",
+  "observer-failed",
   "pages-lost",
   "record-damaged",
   "registration-waits",

@@ -28,7 +28,7 @@ const slowCodes = new Set(
 );
 
 export class CommandProbe implements LatencyProbe {
-  private readonly observers: Observers;
+  readonly observers: Observers;
   timesAll = false;
   sampling = false;
   /** Number of calls of each quick command. */

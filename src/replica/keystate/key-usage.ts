@@ -5,6 +5,7 @@
  * entries are counted as they are written, or read at start. docs/operations.
  * @module
  */
+import type { Disk, Scheduler } from "../../base/ports.ts";
 import type { GroupLog } from "../../storage/log/group-log.ts";
 import {
   listStoreFiles,
@@ -12,11 +13,16 @@ import {
 } from "../../storage/store/segments/recovery/list-files.ts";
 import type { SegmentStore } from "../../storage/store/segments/store.ts";
 import { folders } from "../api/data-directory.ts";
-import type { NodeContext } from "../node-context.ts";
 
 export interface UsageSource {
   readonly store: SegmentStore;
   readonly log: GroupLog;
+}
+
+interface NodeFiles {
+  readonly disk: Disk;
+  readonly scheduler: Scheduler;
+  readonly options: { readonly dataDir: string };
 }
 
 /** Data sealed under one key. Sizes are bytes on disk. */
@@ -91,7 +97,7 @@ function surfaceOf(
  * empty ones. For a retirement and its proof. Reads a block of every store file.
  */
 export async function evidenceOf(
-  source: UsageSource & { readonly node: NodeContext },
+  source: UsageSource & { readonly node: NodeFiles },
   keyId: number,
 ): Promise<Evidence> {
   const { store, log } = source;
@@ -132,7 +138,7 @@ export async function evidenceOf(
 }
 
 /** The hard links that keep files of the store while they are sent elsewhere. */
-async function linkedFiles({ disk, options, scheduler }: NodeContext): Promise<StoreFile[]> {
+async function linkedFiles({ disk, options, scheduler }: NodeFiles): Promise<StoreFile[]> {
   const parent = `${options.dataDir}/${folders.snapshot}`;
   const files: StoreFile[] = [];
   for (const name of disk.status(parent) === null ? [] : disk.list(parent)) {

@@ -5,7 +5,6 @@
  * log entry.
  * @module
  */
-import type { Alarm } from "../../base/alarm.ts";
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
@@ -17,10 +16,6 @@ import type { RecordLoader } from "./record-loader.ts";
 
 /** RANDOMKEY tries this often to find an unexpired key, as in Redis. */
 const randomAttempts = 100;
-/** Codes for a damaged record, as opposed to a temporary read error. */
-const damageCodes = ["STORE_RECORD_DAMAGED"] as const;
-/** Most damaged records that are reported one by one. */
-const damagedMax = 10_000;
 
 /** `flushing`: ids of the entries in the current flush. */
 export type Flushing = { readonly flushing: Int32Array };
@@ -30,8 +25,6 @@ export interface DirectoryDeps {
   readonly source: RecordLoader;
   readonly keys: PhysicalKeys;
   readonly random: Random;
-  /** Reports damaged records to the operator. */
-  readonly alarm: Alarm;
 }
 
 export class NodeKeyCatalog implements KeyCatalog {
@@ -40,8 +33,6 @@ export class NodeKeyCatalog implements KeyCatalog {
   private flusher: Flushing | null = null;
   /** Unflushed entries that are marked in the index, by physical key. */
   private readonly marks = new Map<string, number>();
-  /** Physical keys of damaged records that were reported. */
-  private readonly damaged = new Set<string>();
 
   constructor(deps: DirectoryDeps) {
     this.deps = deps;
@@ -161,22 +152,9 @@ export class NodeKeyCatalog implements KeyCatalog {
     try {
       return this.nameOf(keyspace, physical);
     } catch (error) {
-      if (!isStrongroomError(error, ...damageCodes)) throw error;
-      this.noteDamage(physical, error);
+      if (!isStrongroomError(error, "STORE_RECORD_DAMAGED")) throw error;
       return null;
     }
-  }
-
-  private noteDamage(physical: Buffer, error: Error): void {
-    const key = physical.toString("latin1", 0, 16);
-    if (this.damaged.has(key) || this.damaged.size >= damagedMax) return;
-    this.damaged.add(key);
-    this.deps.alarm("record-damaged", error);
-  }
-
-  /** Number of damaged records found by scans, up to `damagedMax`. */
-  get damagedRecords(): number {
-    return this.damaged.size;
   }
 
   /** A copy of the key's name; null if the key was deleted or has expired. */

@@ -4,8 +4,9 @@
  * Allocates only views.
  * @module
  */
+import type { Alarm } from "../../base/alarm.ts";
 import { sameBytes } from "../../base/bytes.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import { type RootHeader, readRootHeader, rootHeaderBytes } from "../../formats/codec/root.ts";
 import { keyspaceOf } from "../../state/keyspace/resident/entries.ts";
@@ -17,6 +18,9 @@ export interface LoadedName extends LoadedRoot {
   readonly keyspace: number;
   readonly keyStart: number;
 }
+
+/** Most damaged records that are reported one by one. */
+const damagedMax = 10_000;
 
 class Root implements LoadedName, RootHeader {
   type = 0;
@@ -40,7 +44,12 @@ export class RecordLoader implements RecordSource {
   /** Number of keys in the current prefetch. */
   private count = 0;
 
-  constructor(store: Store, keys: PhysicalKeys) {
+  private readonly alarm: Alarm;
+  /** Physical keys of damaged records that were reported. */
+  private readonly damaged = new Set<string>();
+
+  constructor(store: Store, keys: PhysicalKeys, alarm: Alarm) {
+    this.alarm = alarm;
     this.store = store;
     this.keys = keys;
   }
@@ -48,7 +57,7 @@ export class RecordLoader implements RecordSource {
   load(keyspace: number, buffer: Buffer, start: number, end: number): LoadedRoot | null {
     const { root } = this;
     this.keys.root(keyspace, buffer, start, end, root.physical, 0);
-    const record = this.store.get(root.physical, 0);
+    const record = this.get(root.physical, 0);
     if (record === null) return null;
     this.parse(record);
     const { keyStart, keyLength } = root;
@@ -80,10 +89,29 @@ export class RecordLoader implements RecordSource {
 
   /** Loads the record under a physical key. Its name is `buffer[keyStart, valueStart)`. */
   loadPhysical(physical: Uint8Array, at: number): LoadedName | null {
-    const record = this.store.get(physical, at);
+    const record = this.get(physical, at);
     if (record === null) return null;
     this.parse(record);
     return this.root;
+  }
+
+  /** Number of damaged records that were found, up to `damagedMax`. */
+  get damagedRecords(): number {
+    return this.damaged.size;
+  }
+
+  /** Reports each damaged record once. */
+  private get(physical: Uint8Array, at: number): OpenedRecord | null {
+    try {
+      return this.store.get(physical, at);
+    } catch (error) {
+      const { damaged } = this;
+      const { size } = damaged;
+      if (isStrongroomError(error, "STORE_RECORD_DAMAGED") && size < damagedMax)
+        damaged.add(Buffer.from(physical.subarray(at, at + 16)).toString("latin1"));
+      if (damaged.size > size) this.alarm("record-damaged", error as Error);
+      throw error;
+    }
   }
 
   private parse(record: OpenedRecord): void {

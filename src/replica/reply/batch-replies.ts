@@ -1,6 +1,7 @@
 /**
  * Sends the replies of a batch to its clients, in order. Each client is notified of its completed
- * write before the next command runs, so that its reads see exactly that state.
+ * write before the next command runs, so that its reads see exactly that state. Hazard: clients run
+ * inside the apply loop. An exception of a client closes only that client.
  * @module
  */
 
@@ -16,13 +17,16 @@ import type { BatchSink } from "../../state/machine/ports.ts";
 import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 import type { Client, Engine, QueuedCommand } from "../api/engine-api.ts";
+import type { Observers } from "../api/observers.ts";
 import type { AuditedWrite, PendingBatch, PendingTransaction } from "../propose/pending-batch.ts";
 import type { BlockedClients } from "./blocked-clients.ts";
 import type { CommandTimer } from "./command-timer.ts";
 import type { KeyEventQueue } from "./key-events.ts";
 
 /** Runs the reads of a transaction in their place. */
-export type Reader = Pick<Engine, "read">;
+export interface Reader extends Pick<Engine, "read"> {
+  readonly observers: Pick<Observers, "failed">;
+}
 
 type Delivery = Pick<KeyEventQueue, "held" | "deliver" | "publish" | "scriptCalled">;
 
@@ -31,8 +35,8 @@ export class BatchReplies implements BatchSink {
   readonly others: BatchSink = {
     ...discardSink,
     replyToWaiter: (waiter) => this.blocked.replyTo(waiter),
-    waiterServed: (waiter) => this.blocked.served(waiter),
-    waitEnded: (waiter) => this.blocked.ended(waiter),
+    waiterServed: (waiter) => this.waiterServed(waiter),
+    waitEnded: (waiter) => this.waitEnded(waiter),
     published: (channel, message, isShard) => this.published(channel, message, isShard),
   };
   private readonly reader: Reader;
@@ -101,7 +105,26 @@ export class BatchReplies implements BatchSink {
     const { last } = this;
     this.events.deliver(last);
     this.last = null;
-    last?.completed(1);
+    if (last !== null) this.complete(last, 1);
+  }
+
+  private complete(client: Client, count: number): void {
+    try {
+      client.completed(count);
+    } catch (error) {
+      this.reader.observers.failed(error);
+      // Its later replies could be in the wrong order.
+      this.guarded(() => client.abandon?.());
+    }
+  }
+
+  /** For the notices that only some commands cause. */
+  private guarded(notify: () => void): void {
+    try {
+      notify();
+    } catch (error) {
+      this.reader.observers.failed(error);
+    }
   }
 
   plainSetsMax(ordinal: number, max: number): number {
@@ -124,7 +147,7 @@ export class BatchReplies implements BatchSink {
       n += own;
       if (client === null) continue;
       if (!client.closed) for (let left = own; left > 0; left--) client.reply.ok();
-      client.completed(own);
+      this.complete(client, own);
     }
   }
 
@@ -150,15 +173,22 @@ export class BatchReplies implements BatchSink {
   }
 
   failed(spec: CommandSpec, text: string): void {
-    this.last?.failed?.(spec, text);
+    this.guarded(() => this.last?.failed?.(spec, text));
   }
 
-  ranInner(spec: CommandSpec, error: string | null): void {
+  ranInner(spec: CommandSpec, db: number, error: string | null): void {
     this.events.scriptCalled(spec, error);
+    if (spec.audited === undefined) return;
+    const record = recordOf({ spec, db } as AuditedWrite, error);
+    this.audit({ ...record, detail: { ...record.detail, script: true } });
+  }
+
+  private audit(record: AuditEvent): void {
+    this.guarded(() => this.last?.audited?.(record));
   }
 
   denied(denial: ScriptDenial): void {
-    this.last?.denied?.(denial);
+    this.guarded(() => this.last?.denied?.(denial));
   }
 
   published(channel: Buffer, message: Buffer, isShard: boolean): void {
@@ -175,7 +205,7 @@ export class BatchReplies implements BatchSink {
     if (this.transaction !== null) {
       const write = this.transaction.commands[this.transaction.next++];
       this.watch.startInner(this.last, write.spec, write.args);
-      if (write.isNoted) this.last?.noted?.(write);
+      if (write.isNoted) this.guarded(() => this.last?.noted?.(write));
       return this.replyTo(write);
     }
     return this.reply;
@@ -189,7 +219,7 @@ export class BatchReplies implements BatchSink {
   }
 
   parked(waiter: Waiter): void {
-    this.blocked.park(this.last as Client, waiter);
+    this.guarded(() => this.blocked.park(this.last as Client, waiter));
     this.last = null;
   }
 
@@ -199,18 +229,18 @@ export class BatchReplies implements BatchSink {
   }
 
   waiterServed(waiter: Waiter): void {
-    this.blocked.served(waiter);
+    this.guarded(() => this.blocked.served(waiter));
   }
 
   waitEnded(waiter: Waiter): void {
-    this.blocked.ended(waiter);
+    this.guarded(() => this.blocked.ended(waiter));
   }
 
   /** The reply for this write. For an audited write it also records the outcome. */
   private replyTo(write: QueuedCommand | AuditedWrite | null): Reply {
-    const { last, reply } = this;
-    const recorded = write !== null && last !== null && isAudited(write);
-    return recorded ? withAuditedOutcome(last, write, reply) : reply;
+    const { reply } = this;
+    if (write === null || !isAudited(write)) return reply;
+    return withOutcome(reply, (error) => this.audit(recordOf(write, error)));
   }
 
   /** Runs the commands that are not in the log entry: reads and commands of the server. */
@@ -223,7 +253,7 @@ export class BatchReplies implements BatchSink {
       // Skip them for a closed client, which for example must not subscribe any more.
       if (this.last?.closed !== false) continue;
       this.watch.startInner(this.last, command.spec, command.args);
-      runUnreplicated(command, reply, this.reader, this.last);
+      this.guarded(() => runUnreplicated(command, reply, this.reader, this.last));
       this.watch.stop();
     }
   }
@@ -279,9 +309,10 @@ export function runUnreplicated(
     if (spec === null) command.local?.(reply);
     else reader.read(spec, db, args, reply, client, user);
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    reply.error(error.message);
-    client?.failed?.(command.spec, error.message);
+    if (!(error instanceof CommandError)) reader.observers.failed(error);
+    const text = error instanceof CommandError ? error.message : "ERR internal error";
+    reply.error(text);
+    client?.failed?.(command.spec, text);
   }
 }
 
@@ -298,16 +329,16 @@ function recordOf({ spec, db }: AuditedWrite, error: string | null): AuditEvent 
   return { event: "command", what: spec.name, ...failureIn(error), ...detail };
 }
 
-/** Passes the outcome to `client.audited`. It is known only when the write is applied. */
-function withAuditedOutcome(client: Client, write: AuditedWrite, reply: Reply): Reply {
+/** Reports the outcome of a write, which is known only when the write is applied. */
+function withOutcome(reply: Reply, report: (error: string | null) => void): Reply {
   return {
     ...discardReply,
     ok: () => {
-      client.audited?.(recordOf(write, null));
+      report(null);
       reply.ok();
     },
     error: (text) => {
-      client.audited?.(recordOf(write, text));
+      report(text);
       reply.error(text);
     },
   };

@@ -94,6 +94,14 @@ export class CommandTimer {
   stop(): void {
     if (!this.running) return;
     this.running = false;
+    try {
+      this.report();
+    } catch (error) {
+      this.deps.probe.observers.failed(error);
+    }
+  }
+
+  private report(): void {
     const ms = this.deps.clock.monotonicMs() - this.beganMs;
     const { client, inner, batch } = this;
     this.client = null;

@@ -30,6 +30,7 @@ const cluster: ClusterMembership = {
   leader: members[1],
   leads: false,
   groups: null,
+  changeUsers: async () => false,
   administer: async (_, request) => request,
   onAdmin: async (request) => request,
   slotsOf: () => {

@@ -63,10 +63,19 @@ function warnings({ keys }: HealthSource): string[] {
   return lines;
 }
 
+const alive = async (): Promise<Page> => json(200, { status: "ok" });
+
+/** The pages until the node is open. @param progress - The present step of the start. */
+export function startingPages(progress: () => string): Pages {
+  const starting = async (): Promise<Page> =>
+    json(503, { status: "unready", reasons: [`starting: ${progress()}`], warnings: [] });
+  return { "/healthz": alive, "/readyz": starting, "/metrics": starting };
+}
+
 /** @param listens - True once clients can connect. */
 export function healthPages(source: HealthSource, listens: () => boolean): Pages {
   return {
-    "/healthz": async () => json(200, { status: "ok" }),
+    "/healthz": alive,
     "/readyz": async () => {
       const reasons = await unready(source, listens);
       const ready = reasons.length === 0;

@@ -30,6 +30,7 @@ import {
 } from "./auditing.ts";
 import { wireError } from "./errors.ts";
 import { adminHandlers, type HandlerDeps } from "./handlers.ts";
+import { startingPages } from "./health.ts";
 import { hostCheck } from "./host.ts";
 import {
   type Access,
@@ -48,7 +49,13 @@ const requestBytesMax = 64 * 1024;
 /** Maximum timeout that a client can request. */
 const waitMsMax = 24 * 3600 * 1000;
 
-export interface AdminOptions extends HandlerDeps {
+/** The parts that need an open node. */
+export interface AdminServices extends HandlerDeps {
+  /** Metrics and health. */
+  readonly pages: Pages;
+}
+
+export interface AdminOptions {
   readonly token: string;
   /** Permits metrics, health and read-only methods. */
   readonly readToken: string;
@@ -56,8 +63,8 @@ export interface AdminOptions extends HandlerDeps {
   /** 0: any free one. */
   readonly port: number;
   readonly tls?: HttpTls | undefined;
-  /** Metrics and health. */
-  readonly pages: Pages;
+  /** The present step of the start. It is the answer to all calls until `attach`. */
+  readonly progress?: () => string;
   readonly doorLimits?: HttpLimits;
   readonly audit?: Audit;
 }
@@ -65,6 +72,8 @@ export interface AdminOptions extends HandlerDeps {
 export interface AdminServer {
   /** `http://127.0.0.1:PORT` or https. For a wildcard address, the loopback address. */
   readonly url: string;
+  /** Begins to answer calls. */
+  attach(services: AdminServices): void;
   /**
    * Checks other certificates for a server with TLS. New connections use them once the returned
    * function was called.
@@ -110,7 +119,7 @@ const refusalKey = createContextKey<StrongroomError | null>(refusalOf(null, ""))
 
 type Route = ConnectRouter["handlers"][number];
 
-function routesOf(deps: HandlerDeps, audit: Audit): Map<string, Route> {
+function routesOf(deps: HandlerDeps | null, audit: Audit): Map<string, Route> {
   const router = createConnectRouter({
     acceptCompression: [],
     interceptors: [auditInterceptor(audit)],
@@ -122,7 +131,7 @@ function routesOf(deps: HandlerDeps, audit: Audit): Map<string, Route> {
       if (refusal !== null) throw wireError(refusal);
     },
   });
-  router.service(AdminService, adminHandlers(deps));
+  router.service(AdminService, deps === null ? {} : adminHandlers(deps));
   return new Map(router.handlers.map((handler) => [handler.requestPath, handler]));
 }
 
@@ -155,20 +164,29 @@ function sendError(response: DoorResponse, status: number, error: StrongroomErro
 }
 
 class Desk {
-  readonly #routes: Map<string, Route>;
+  #routes: Map<string, Route>;
   readonly #isAdmin: (header: string | undefined) => boolean;
   readonly #isReader: (header: string | undefined) => boolean;
   #isOwnName: (host: string | undefined) => boolean;
-  readonly #pages: Pages;
+  #pages: Pages;
+  /** Null once the node is open. */
+  #progress: (() => string) | null;
   readonly #audit: Audit;
 
   constructor(options: AdminOptions) {
     this.#audit = options.audit ?? noAudit;
-    this.#routes = routesOf(options, this.#audit);
+    this.#routes = routesOf(null, this.#audit);
     this.#isAdmin = tokenCheck(options.token);
     this.#isReader = tokenCheck(options.readToken);
     this.#isOwnName = hostCheck({ host: options.host, certificate: options.tls?.cert });
-    this.#pages = options.pages;
+    this.#progress = options.progress ?? (() => "");
+    this.#pages = startingPages(this.#progress);
+  }
+
+  attach(services: AdminServices): void {
+    this.#routes = routesOf(services, this.#audit);
+    this.#pages = services.pages;
+    this.#progress = null;
   }
 
   /** @param own - Names of this server from now on. */
@@ -211,7 +229,10 @@ class Desk {
       noteRefusal(this.#audit, caller, known ?? null, refusal.code);
     }
     if (route !== undefined) {
-      callRoute(route, request, response, refusal, caller).catch(() => request.destroy());
+      const starting = this.#progress && new StrongroomError("NODE_STARTING", this.#progress());
+      callRoute(route, request, response, refusal ?? starting, caller).catch(() =>
+        request.destroy(),
+      );
     } else if (admitted) {
       sendError(response, 404, new StrongroomError("ADMIN_REQUEST_INVALID", "no such method"));
     } else {
@@ -239,6 +260,7 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
   const scheme = tls === undefined ? "http" : "https";
   return {
     url: `${scheme}://${reachable(host)}:${door.port}`,
+    attach: (services) => desk.attach(services),
     prepareTls: (next) => {
       const own = hostCheck({ host, certificate: next.cert });
       const renew = door.prepareTls(next);

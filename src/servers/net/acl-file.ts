@@ -1,7 +1,7 @@
 /**
- * The ACL file of `--aclfile`, which ACL SAVE writes and ACL LOAD reads. Hazard: it contains names,
- * patterns and password digests in plaintext. It must therefore be outside the data directory, and
- * only the node's user may read it.
+ * The ACL file of `--aclfile`, which ACL SAVE writes, and a start and ACL LOAD read. Hazard: it
+ * contains names, patterns and password digests in plaintext. It must therefore be outside the data
+ * directory, and only the node's user may read it.
  * @module
  */
 import { readFile, stat } from "node:fs/promises";

@@ -6,6 +6,7 @@ import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { HeldFiles, PeerCalls } from "../../replica/api/peer-api.ts";
+import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { PeerLink } from "./link.ts";
 import { answering, call, callMsMax, indexBytes, keyCallMsMax, readIndex } from "./request.ts";
 import { type Service, serviceNumbers } from "./services.ts";
@@ -31,6 +32,11 @@ export class RemoteCalls implements PeerCalls {
 
   async durable(): Promise<LogIndex> {
     return readIndex(await this.call(serviceNumbers.durable, nothing));
+  }
+
+  async changeUsers(changes: readonly RowChange[]): Promise<boolean> {
+    const reply = await this.call(serviceNumbers.users, Buffer.from(JSON.stringify(changes)));
+    return reply[0] === 1;
   }
 
   async leave(): Promise<void> {
@@ -159,6 +165,10 @@ export function callServices(calls: PeerCalls): [number, Service][] {
     [serviceNumbers.slots, answering((request) => calls.slots(request))],
     [serviceNumbers.admin, answering((request) => calls.admin(request))],
     [serviceNumbers.leave, answering(() => calls.leave().then(() => nothing))],
+    [
+      serviceNumbers.users,
+      answering(async (bytes) => Buffer.of(+(await calls.changeUsers(JSON.parse(`${bytes}`))))),
+    ],
     [serviceNumbers.keys, answering((bytes) => runKeys(calls, bytes))],
   ];
 }

@@ -34,6 +34,7 @@ const calls: PeerCalls = {
   durable: async () => 7 as LogIndex,
   slots: async (request) => request,
   admin: async (request) => request,
+  changeUsers: async (changes) => changes.length > 0,
   leave: async () => {},
   keys: async (operation, args) => ({ operation, args }),
   async *snapshot(from) {

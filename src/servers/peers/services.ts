@@ -22,6 +22,8 @@ export const serviceNumbers = {
   leave: 9,
   /** A step of a move of slots between groups. */
   slots: 12,
+  /** A change of ACL users, for the leader. */
+  users: 15,
   /** An operation on keys. */
   keys: 20,
   /** A call of the admin service, from a node of another group. */

@@ -11,6 +11,8 @@ import { mergeSelectors, User, type UserOptions, withDigest } from "./user.ts";
 
 export const defaultName = "default";
 const defaultRules = "on nopass ~* &* +@all";
+/** The row with the digest of the ACL file that was last loaded or saved. No user has this name. */
+const fileRow = "acl file";
 const usersMax = 10_000;
 /** Attempts to change a user that others change at the same time. */
 const attemptsMax = 100;
@@ -42,10 +44,12 @@ function isEqual(one: string, other: string): boolean {
 export class UserDirectory {
   readonly options: { openChannels: boolean } & UserOptions = { openChannels: false };
   private shared: SharedUsers;
-  private readonly host: Hasher;
+  readonly host: Hasher;
   private readonly users = new Map<string, User>();
   /** Digest of `requirepass` ("": no password); null if the stored passwords count. */
   private required: string | null = null;
+  /** Digest of an ACL file whose rules do not hold yet; null if there is none. */
+  private awaitedFile: string | null = null;
   /** Belongs to the engine. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
 
@@ -79,6 +83,13 @@ export class UserDirectory {
   }
 
   private refresh(name: string): void {
+    if (name === fileRow) {
+      if (this.awaitedFile !== this.shared.all.get(fileRow)) return;
+      this.awaitedFile = null;
+      // Its connections may need no password any more.
+      this.onChange(defaultName);
+      return;
+    }
     if (name === defaultName) this.readDefault();
     else this.read(name);
     this.onChange(name);
@@ -86,7 +97,7 @@ export class UserDirectory {
 
   private read(name: string): void {
     const rules = this.shared.all.get(name);
-    const user = rules === undefined ? null : User.parse(name, rules);
+    const user = rules === undefined || name === fileRow ? null : User.parse(name, rules);
     if (user === null) this.users.delete(name);
     else this.users.set(name, user);
   }
@@ -106,7 +117,7 @@ export class UserDirectory {
 
   /** New connections need no password. */
   get isOpen(): boolean {
-    return this.default.enabled && this.default.nopass;
+    return this.default.enabled && this.default.nopass && !this.isLocked;
   }
 
   get(name: string): User | undefined {
@@ -128,7 +139,7 @@ export class UserDirectory {
   login(name: string, password: Uint8Array): User | null {
     const digest = this.host.sha256(password).toString("hex");
     const user = this.users.get(name);
-    if (user === undefined || !user.enabled) return null;
+    if (user === undefined || !user.enabled || this.isLocked) return null;
     let fits = user.nopass;
     for (const known of user.passwords) if (isEqual(known, digest)) fits = true;
     return fits ? user : null;
@@ -174,19 +185,68 @@ export class UserDirectory {
     return found.length;
   }
 
+  /** True if an ACL file was ever loaded or saved. */
+  get knowsFile(): boolean {
+    return this.shared.all.has(fileRow);
+  }
+
+  /** True while nobody can log in. */
+  get isLocked(): boolean {
+    return this.awaitedFile !== null;
+  }
+
+  /** Lets nobody in until this ACL file is loaded. @returns false if it is loaded already. */
+  lockUntilLoaded(text: string): boolean {
+    const { from, to } = this.fileChange(text);
+    this.awaitedFile = from === to ? null : to;
+    return this.isLocked;
+  }
+
+  private fileChange(text: string): RowChange {
+    const to = this.host.sha256(Buffer.from(text, "latin1")).toString("hex");
+    return { name: fileRow, from: this.shared.all.get(fileRow) ?? "", to };
+  }
+
+  /**
+   * Replaces all users by those of an ACL file. The user "default" stays if the file does not name
+   * it: otherwise it would lose its password.
+   * @param text - The whole file.
+   * @param write - Default: a write of this node.
+   * @throws CommandError if the node does not accept writes.
+   */
+  load(found: ReadonlyMap<string, User>, text: string, write?: SharedUsers["change"]) {
+    return this.commit(write, () => {
+      const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
+      const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
+      return [...this.rowsOf(new Map([...deleted, ...found])), this.fileChange(text)];
+    });
+  }
+
+  /** Records the text that ACL SAVE has written, so that the next start does not load it. */
+  saved(text: string, write?: SharedUsers["change"]): Promise<void> {
+    return this.commit(write, () => [this.fileChange(text)]);
+  }
+
   /**
    * Changes users. `edit` returns the new users by name, null for a deleted one. It runs again if
    * others changed these users at the same time.
    * @throws CommandError of `edit`, or if the node does not accept writes.
    */
-  async change(edit: () => ReadonlyMap<string, User | null>): Promise<void> {
+  private change(edit: () => ReadonlyMap<string, User | null>): Promise<void> {
+    return this.commit(undefined, () => this.rowsOf(edit()));
+  }
+
+  private rowsOf(users: ReadonlyMap<string, User | null>): RowChange[] {
+    const { all } = this.shared;
+    return [...users].map(([name, user]) => {
+      return { name, from: all.get(name) ?? "", to: user?.toString() ?? "" };
+    });
+  }
+
+  private async commit(write: SharedUsers["change"] | undefined, rows: () => RowChange[]) {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const changes: RowChange[] = [];
-      for (const [name, user] of edit()) {
-        const from = this.shared.all.get(name) ?? "";
-        changes.push({ name, from, to: user?.toString() ?? "" });
-      }
-      if (changes.length === 0 || (await this.shared.change(changes))) return;
+      const changes = rows();
+      if (changes.length === 0 || (await (write?.(changes) ?? this.shared.change(changes)))) return;
     }
     throw new CommandError("ERR other clients keep changing the same users; try again");
   }

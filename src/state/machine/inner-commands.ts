@@ -70,7 +70,7 @@ export class EntryCommands implements InnerCommands {
     if (refusal !== null) reply.error(refusal);
     const context = this.state.contexts[database];
     const error = refusal ?? runCommand(spec, context, args, reply);
-    this.sink?.ranInner(spec, error);
+    this.sink?.ranInner(spec, database, error);
     return error;
   }
 

@@ -33,7 +33,7 @@ export interface BatchSink {
   /** The client waits no longer, and was not served. */
   waitEnded(waiter: Waiter): void;
   /** A script has called this command. `error`: the error reply, or null. */
-  ranInner(spec: CommandSpec, error: string | null): void;
+  ranInner(spec: CommandSpec, database: number, error: string | null): void;
   /** The user of a script may not run a command that the script called. */
   denied(denial: ScriptDenial): void;
   /** A script has sent a message to the subscribers of a channel. */

@@ -11,7 +11,7 @@ import { NodeDisk } from "../../../platform/disk/disk.ts";
 import { healthPages } from "../health.ts";
 import { metricsPage } from "../metrics/page.ts";
 import { readTokenFile, tokenFile, writeRunFile } from "../run-file.ts";
-import { type AdminOptions, type AdminServer, serveAdmin } from "../serve.ts";
+import { type AdminOptions, type AdminServer, type AdminServices, serveAdmin } from "../serve.ts";
 import { drawToken, keepToken } from "../token.ts";
 import { NodeDouble } from "./double.ts";
 
@@ -31,7 +31,9 @@ export interface TestPort {
   close(): Promise<void>;
 }
 
-export async function openTestPort(options: Partial<AdminOptions> = {}): Promise<TestPort> {
+export async function openTestPort(
+  options: Partial<AdminOptions & AdminServices> = {},
+): Promise<TestPort> {
   const directory = mkdtempSync(join(tmpdir(), "admin-"));
   const stateDir = mkdtempSync(join(tmpdir(), "admin-state-"));
   const folder = stateFolderOf(stateDir, directory);
@@ -39,14 +41,11 @@ export async function openTestPort(options: Partial<AdminOptions> = {}): Promise
   const node = new NodeDouble();
   const token = drawToken(disk, systemRandom, tokenFile(folder));
   const readToken = keepToken(disk, systemRandom, readTokenFile(folder));
-  const server = await serveAdmin({
+  const server = await serveAdmin({ token, readToken, host: "127.0.0.1", port: 0, ...options });
+  server.attach({
     backend: node,
     random: systemRandom,
     probe: async () => {},
-    token,
-    readToken,
-    host: "127.0.0.1",
-    port: 0,
     pages: { ...healthPages(node, () => true), "/metrics": metricsPage(node, () => null) },
     ...options,
   });

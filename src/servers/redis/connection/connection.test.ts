@@ -321,17 +321,6 @@ test("connection: a bug in a command causes one error reply and a report", () =>
   expect(host.bugs).toHaveLength(1);
 });
 
-test("connection: an error within a reply closes the connection", () => {
-  const client = new FakeServer().connect();
-  client.server.engine.read = (_spec, _db, _args, reply) => {
-    reply.array(2);
-    reply.nil();
-    throw new CommandError("ERR damaged");
-  };
-  expect(client.call("mget a b", "ping")).toBe("");
-  expect(client.transport.destroyed).toBe(true);
-});
-
 test("connection: CLIENT REPLY OFF and SKIP discard only their replies", () => {
   const client = new FakeServer().connect();
   expect(client.call("client reply skip", "set a 1", "ping z")).toBe("$1\r\nz\r\n");

@@ -391,18 +391,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.session.monitor || subscriptions(this.session) > 0;
   }
 
-  /**
-   * Replies to a read that failed. If a part of the reply is written, the client would take the
-   * error for an element of it, so the connection is closed.
-   * @param pending - Output before the command.
-   */
-  private failRead(entry: TableEntry, error: unknown, pending: number): void {
-    const text = this.server.errorText(error);
-    this.server.countError(entry, text);
-    if (this.writer.pending === pending) this.writer.error(text);
-    else this.kill();
-  }
-
   closeAfterReplies(): void {
     if (this.pausedBy === ended) return;
     if (this.pausedBy === blocked) this.unblock("closed");
@@ -678,12 +666,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.passed = false;
     const calls = server.callsToTime(entry);
     const begin = calls > 0 ? server.host.clock.monotonicMs() : 0;
-    const { pending } = this.writer;
     if (this.tracked && notes(this.session, entry)) server.tracking.note(this, entry.access, args);
     try {
       server.engine.read(entry.spec!, db, args, this.writer, this, this.scriptUser);
     } catch (error) {
-      this.failRead(entry, error, pending);
+      const text = server.errorText(error);
+      server.countError(entry, text);
+      this.writer.error(text);
     }
     if (calls > 0) server.timed(this, entry, args, begin, calls);
   }

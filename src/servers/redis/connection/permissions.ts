@@ -64,12 +64,14 @@ export function permissionError(
 
 /** Notes a command that a script called, and that its user may not run. */
 export function noteScriptDenial(
-  server: ServerContext,
+  server: ConnectionServer,
   client: ClientConnection,
   denial: ScriptDenial,
 ): void {
   const line = describe({ server, client, args: new Args() }, client);
   server.aclLog.note({ ...denial, context: "lua" }, line, server.nowMs);
+  const entry = denial.reason === "command" ? server.table.byName(denial.object) : null;
+  if (entry) server.audit.refused(client, entry, "NOPERM");
 }
 
 /**

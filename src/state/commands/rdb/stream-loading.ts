@@ -4,7 +4,7 @@
  * @module
  */
 import type { Database } from "../../keyspace/api.ts";
-import { newEntry } from "../../keyspace/streams/entry.ts";
+import { namesHashOf, newEntry } from "../../keyspace/streams/entry.ts";
 import { addGroup } from "../../keyspace/streams/groups.ts";
 import { idBytes, idOf, zeroId } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
@@ -107,9 +107,8 @@ export function readNode(id: Buffer, pack: Buffer): LoadedNode {
     if ((flags & deletedFlag) === 0) entries.push({ id: own, fields });
   }
   check(elements.isEmpty && entries.length === live && live + deleted < 0x1_0000);
-  const { bytes, namesEnd } = newEntry(names.flatMap((name) => [name, name]));
-  const own = pack.length < 4096 ? bytes.subarray(0, namesEnd) : Buffer.alloc(0);
-  return { node: { id, lastId, bytes: pack.length, live, deleted, names: own }, entries };
+  const namesHash = namesHashOf(newEntry(names.flatMap((name) => [name, name])));
+  return { node: { id, lastId, bytes: pack.length, live, deleted, namesHash }, entries };
 }
 
 function readId(reader: RdbReader): Buffer {

@@ -59,6 +59,13 @@ export function newEntry(parts: readonly Buffer[]): NewEntry {
   return { count, bytes, namesEnd, contentBytes, packedNames: packed[0], packedValues: packed[1] };
 }
 
+/** The low 16 bits of FNV-1a (32 bits) of an entry's count and names. */
+export function namesHashOf({ bytes, namesEnd }: NewEntry): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < namesEnd; at++) hash = Math.imul(hash ^ bytes[at], 0x01000193);
+  return hash & 0xffff;
+}
+
 /** Reads the fields of an entry in their order. */
 export class EntryReader {
   /** Number of fields. */

@@ -3,18 +3,12 @@
  * 4096 bytes and 100 entries (stream-node-max-bytes and stream-node-max-entries).
  * @module
  */
-import { hashKey, hashSecret } from "../pages/hash.ts";
-import type { NewEntry } from "./entry.ts";
+import { type NewEntry, namesHashOf } from "./entry.ts";
 import { emptyPackBytes, packedInteger } from "./packed.ts";
 import type { StreamNode } from "./records.ts";
 
 const nodeBytesMax = 4096;
 export const nodeEntriesMax = 100;
-const fixedSecret = hashSecret(0);
-
-/** See `StreamNode.namesHash`. */
-const namesHashOf = ({ bytes, namesEnd }: NewEntry): number =>
-  hashKey(fixedSecret, 0, bytes, 0, namesEnd) & 0xffff;
 
 /**
  * Counts a new entry in the last node, or in a new one.

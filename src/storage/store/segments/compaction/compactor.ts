@@ -142,7 +142,8 @@ export class Compactor {
   private awaitsDeletions({ reason, victims }: Work): boolean {
     if (reason === "space" && this.shortage !== noShortage) return false;
     const { keyId } = this.input.keys.active();
-    return keyId !== this.flushedFor && victims.some(({ header }) => header.keyId !== keyId);
+    const copies = (one: Segment) => one.header.keyId !== keyId && one.deadBytes < one.recordBytes;
+    return keyId !== this.flushedFor && victims.some(copies);
   }
 
   /** @returns False if the work must wait for the next `wake`. */

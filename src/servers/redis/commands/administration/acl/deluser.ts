@@ -15,8 +15,9 @@ export const deluser = command({
   arguments: "username*",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, args, reply }) => {
+  run: async ({ server, client, args, reply }) => {
     const names = Array.from({ length: args.count }, (_, n) => args.text(n));
     reply.integer(await server.users.delete(names));
+    if (names.includes(client.session.user.name)) client.closeAfterReplies();
   },
 });

@@ -1,12 +1,8 @@
 /**
- * ACL LOAD. Replaces all users by those of the ACL file. An error in the file changes nothing. If
- * the file does not name the user "default", that one stays as it is: otherwise it would lose its
- * password.
+ * ACL LOAD. Replaces all users by those of the ACL file. An error in the file changes nothing.
  * @module
  */
 
-import { defaultName } from "../../../../../state/acl/directory.ts";
-import type { User } from "../../../../../state/acl/user.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { parseFile } from "../../../acl-file.ts";
 import { adminFlags, command } from "../../define.ts";
@@ -24,18 +20,15 @@ export const load = command({
   complexity: "O(users)",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, reply }) => {
+  run: async ({ server, client, reply }) => {
     const { users, host } = server;
     const file = fileOf(server);
     const text = await withFile(() => file.read());
     const found = parseFile(file.path, text, users.options, host.sha256);
     if (found.errors.length > 0)
       throw new CommandError(`ERR ${[...found.errors, unchanged].join(" ")}`);
-    await users.change(() => {
-      const gone = users.all.filter(({ name }) => name !== defaultName && !found.users.has(name));
-      const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
-      return new Map([...deleted, ...found.users]);
-    });
+    await users.load(found.users, text);
     reply.ok();
+    if (users.get(client.session.user.name) === undefined) client.closeAfterReplies();
   },
 });

@@ -1,5 +1,5 @@
 /**
- * ACL SAVE. Writes all users to the ACL file, in plaintext. The node itself does not need the file.
+ * ACL SAVE. Writes all users to the ACL file, in plaintext.
  * @module
  */
 import { StrongroomError } from "../../../../../base/errors.ts";
@@ -38,7 +38,12 @@ export const save = command({
   answersLater: () => true,
   run: async ({ server, reply }) => {
     const file = fileOf(server);
-    await withFile(() => file.write(fileText(server.users.all)));
+    const { users, cluster } = server;
+    const text = fileText(users.all);
+    await withFile(() => file.write(text));
+    // After a failure the next start loads the file, as Redis does.
+    const atLeader = server.relays ? cluster?.view.changeUsers.bind(cluster.view) : undefined;
+    await users.saved(text, atLeader).catch(() => {});
     reply.ok();
   },
 });

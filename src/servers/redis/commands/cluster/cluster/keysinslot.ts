@@ -18,14 +18,16 @@ export function keyslot(call: Call): void {
   call.reply.integer(slotOf(call.args.bytes(0)));
 }
 
-/** At most `countMax` keys of a slot. */
-function keysIn({ server, reply }: Call, slot: number, countMax: number): Buffer[] {
+/** At most `countMax` keys of a slot. Keys that the client's user may not access are left out. */
+function keysIn({ server, client, reply }: Call, slot: number, countMax: number): Buffer[] {
+  const { user } = client.session;
   const found: Buffer[] = [];
   let cursor = 0n;
   const page = look(({ keyspace, db }) => {
     keyspace.counting = false;
     const { keys, cursor: next } = keyspace.directory.scan(db.number, cursor, pageKeys);
-    for (const key of keys) if (slotOf(key) === slot) found.push(Buffer.from(key));
+    for (const key of keys)
+      if (slotOf(key) === slot && user.allowsName(key)) found.push(Buffer.from(key));
     cursor = next;
   });
   do server.engine.read(page, 0, new Args(), reply);

@@ -6,8 +6,8 @@
  */
 import type { Scheduler } from "../../base/ports.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
-import type { Flusher } from "../flush/flusher.ts";
-import type { PageReclaimer } from "../flush/page-reclaimer.ts";
+import type { Flusher } from "./flusher.ts";
+import type { PageReclaimer } from "./page-reclaimer.ts";
 
 export interface DeletionDeps {
   readonly node: { readonly scheduler: Scheduler };

@@ -1,0 +1,118 @@
+/**
+ * The hash chain of the audit log. Each line ends with the hash of the line before it and with its
+ * own hash, so a changed, removed, inserted or moved line shows. docs/operations/audit.md has the
+ * format.
+ * @module
+ */
+import { createHash } from "node:crypto";
+import type { Disk } from "../base/ports.ts";
+
+/** Names a line. */
+export interface Link {
+  /** SHA-256, as hex digits. */
+  readonly hash: string;
+  /** The line's field `time`. */
+  readonly time: string;
+}
+
+/** The fields of a line that belong to the chain. */
+export interface ChainedLine extends Link {
+  /** Hash of the line that was the last one of the file; empty for the first line of a log. */
+  readonly prev: string;
+  /** The last line that the writer knew, if that is another one: several nodes may share a file. */
+  readonly also?: Link;
+}
+
+const hashField = /,"hash":"([0-9a-f]{64})"\}$/;
+/** No line is longer. */
+const tailBytes = 1 << 16;
+
+const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+/** Null unless the line is complete and has the hash of its own text. */
+export function parseLine(line: string): ChainedLine | null {
+  const found = hashField.exec(line);
+  if (found === null || sha256(`${line.slice(0, found.index)}}`) !== found[1]) return null;
+  try {
+    return JSON.parse(line) as ChainedLine;
+  } catch {
+    return null;
+  }
+}
+
+/** The file that names the newest line, so that the removal of the last lines shows. */
+export const headPathOf = (path: string): string => `${path}.head`;
+
+/** Null if there is no readable head file. */
+export function readHead(disk: Disk, path: string): Link | null {
+  try {
+    const [hash, time] = disk.readFile(headPathOf(path)).toString("latin1").trim().split(" ");
+    return time === undefined ? null : { hash, time };
+  } catch {
+    return null;
+  }
+}
+
+/** Links the lines of one writer. */
+export class AuditChain {
+  private readonly disk: Disk;
+  private readonly path: string;
+  private last: Link | null;
+
+  constructor(disk: Disk, path: string) {
+    this.disk = disk;
+    this.path = path;
+    this.last = readHead(disk, path);
+  }
+
+  /**
+   * Adds the fields of the chain to lines that are appended next.
+   * @param lines - JSON objects with the field `time`.
+   */
+  link(lines: readonly string[]): string[] {
+    let prev = this.lastInFile()?.hash ?? this.last?.hash ?? "";
+    return lines.map((line) => {
+      const also = this.last === null || this.last.hash === prev ? {} : { also: this.last };
+      const fields = { ...JSON.parse(line), prev, ...also };
+      const text = JSON.stringify(fields);
+      prev = sha256(text);
+      this.last = { hash: prev, time: fields.time };
+      return `${text.slice(0, -1)},"hash":"${prev}"}`;
+    });
+  }
+
+  /** Call it when the lines of `link` are in the file. */
+  written(): void {
+    const { disk, last } = this;
+    const path = headPathOf(this.path);
+    try {
+      const file = disk.open(path, { mode: disk.status(path) === null ? "create" : "write" });
+      try {
+        file.write(Buffer.from(`${last?.hash} ${last?.time}\n`), 0);
+      } finally {
+        file.close();
+      }
+    } catch {
+      // The folder may belong to another user. The chain works without the head file.
+    }
+  }
+
+  private lastInFile(): Link | null {
+    const size = this.disk.status(this.path)?.bytes ?? 0;
+    if (size === 0) return null;
+    const tail = Buffer.alloc(Math.min(size, tailBytes));
+    try {
+      const file = this.disk.open(this.path, { mode: "read" });
+      try {
+        file.read(tail, size - tail.length);
+      } finally {
+        file.close();
+      }
+    } catch {
+      // The node may be allowed only to append. Its own last line is then the previous one.
+      return null;
+    }
+    const lines = tail.toString("utf8").split("\n");
+    return parseLine(lines.findLast((line) => parseLine(line) !== null) ?? "");
+  }
+}

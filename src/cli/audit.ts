@@ -1,0 +1,93 @@
+/**
+ * `audit verify` checks the hash chain of the audit log. It needs neither a node nor a KEK.
+ * @module
+ */
+import { basename, dirname } from "node:path";
+import { gunzipSync } from "node:zlib";
+import type { Command } from "commander";
+import { readHead } from "../audit/chain.ts";
+import { auditPathOf } from "../audit/place.ts";
+import { type AuditReport, type AuditText, verifyAudit } from "../audit/verify.ts";
+import { StrongroomError } from "../base/errors.ts";
+import type { Disk } from "../base/ports.ts";
+import { addPlaces } from "./admin/target.ts";
+import type { CliContext } from "./context.ts";
+import { settingsOf } from "./settings/read.ts";
+
+/** The end of the name of a rotated file: `.1`, `.2.gz`, `-20261225`. */
+const rotated = /^[.-](\d+)(\.gz)?$/;
+const problemsShownMax = 20;
+
+/** The rotated files of a log, the oldest first. */
+function rotatedFiles(disk: Disk, path: string): string[] {
+  const ends = disk
+    .list(dirname(path))
+    .filter((name) => name.startsWith(basename(path)))
+    .map((name) => name.slice(basename(path).length))
+    .filter((end) => rotated.test(end));
+  // A higher number is older, and a higher date is newer.
+  const rank = (end: string): number => Number(rotated.exec(end)?.[1]) * (end[0] === "." ? -1 : 1);
+  return ends.sort((one, other) => rank(one) - rank(other)).map((end) => path + end);
+}
+
+function* read(disk: Disk, names: readonly string[]): Generator<AuditText> {
+  for (const name of names) {
+    let text: string;
+    try {
+      const bytes = disk.readFile(name);
+      text = (name.endsWith(".gz") ? gunzipSync(bytes) : bytes).toString("utf8");
+    } catch (cause) {
+      const { code } = cause as NodeJS.ErrnoException;
+      throw new StrongroomError("AUDIT_LOG_UNREADABLE", `${name}: ${code}`, { cause });
+    }
+    yield { name, text };
+  }
+}
+
+function render({ lines, first, last, problems }: AuditReport): string[] {
+  const period = first === null ? "" : ` from ${first.time} to ${last?.time}`;
+  if (problems.length === 0)
+    return [
+      `INTACT: ${lines} lines${period}`,
+      ...(last === null ? [] : [`last hash: ${last.hash}`]),
+      "Keep this hash on another machine, and give it to the next check with --expect.",
+    ];
+  return [
+    ...problems.slice(0, problemsShownMax),
+    `BROKEN: ${problems.length} problems; ${lines} intact lines${period}`,
+    "A power failure or a full disk can damage single lines. Otherwise somebody has changed the " +
+      "log: compare it with your copy on another machine. The data is not affected.",
+  ];
+}
+
+/** @param report - Receives whether the log is intact. */
+export function addAudit(program: Command, context: CliContext, report: (well: boolean) => void) {
+  const { disk } = context;
+  const audit = program.command("audit").summary("check the audit log");
+  addPlaces(audit.command("verify"))
+    .summary("check that no line of the audit log was changed, added or removed")
+    .description(
+      "Checks the hash chain of the audit log and of its rotated files. Ends with status 3 if " +
+        "the chain is broken. The node may run meanwhile.",
+    )
+    .argument("[file]", "the audit log; default: that of --audit-log or --state-dir")
+    .option("--audit-log <path>", "the audit log, as for serve")
+    .option("--expect <hash...>", "the last hash of an earlier check, which must still be there")
+    .option("--partial", "accept that the lines before the first one are missing")
+    .option("--json", "print JSON")
+    .addHelpText("after", "\nExample:\n  $ strongroom audit verify --state-dir /var/lib/strongroom")
+    .action((file: string | undefined, options: Record<string, unknown>) => {
+      const settings = settingsOf(context, options);
+      const path = auditPathOf(settings["state-dir"], file ?? settings["audit-log"]);
+      // A running node writes the head after its lines.
+      const head = readHead(disk, path);
+      const older = rotatedFiles(disk, path);
+      const names = older.length > 0 && disk.status(path) === null ? older : [...older, path];
+      const hashes = (options.expect as string[] | undefined) ?? [];
+      const hasOlder = older.length > 0 || options.partial === true;
+      const result = verifyAudit(read(disk, names), { head, hashes, hasOlder });
+      const lines = options.json === true ? [JSON.stringify(result, null, 2)] : render(result);
+      for (const line of lines) context.out(line);
+      report(result.problems.length === 0);
+    });
+}

@@ -1,0 +1,40 @@
+/**
+ * The progress of a start, for the log and for the admin port.
+ * @module
+ */
+import type { Clock } from "../../base/ports.ts";
+import type { Logger } from "./logger.ts";
+
+const lineMs = 2000;
+/**
+ * Each of the last entries gets a line. If a node was killed because an entry took too long, that
+ * entry is one of them.
+ */
+const namedEntries = 4;
+
+export class StartProgress {
+  private readonly clock: Clock;
+  private readonly logger: Logger;
+  private entry = 0;
+  private last = 0;
+  private nextLineMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.clock = clock;
+    this.logger = logger;
+  }
+
+  /** The present step, in a few words. */
+  get text(): string {
+    const { entry, last } = this;
+    return entry === 0 ? "opening keys, store and log" : `replaying log entry ${entry} of ${last}`;
+  }
+
+  replaying(entry: number, last: number): void {
+    [this.entry, this.last] = [entry, Math.max(entry, last)];
+    const nowMs = this.clock.monotonicMs();
+    if (nowMs < this.nextLineMs && last - entry >= namedEntries) return;
+    this.nextLineMs = nowMs + lineMs;
+    this.logger.info({ entry, last: this.last }, "replaying the log");
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Checks the options of the library's `open` by the rules for the settings of `serve`. Hazard: a
+ * program in JavaScript can pass anything, and a node with a wrong size would halt later.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
+import { cacheProblem } from "../../replica/api/memory-budget.ts";
+import type { Setting } from "./spec.ts";
+import { settingTable } from "./table.ts";
+
+/** The settings that apply to an embedded node. Their options have the names in camel case. */
+const shared = [
+  "audit-log",
+  "cache-bytes",
+  "clock",
+  "cluster-id",
+  "compress",
+  "data-dir",
+  "encryption",
+  "flush-bytes",
+  "flush-interval-ms",
+  "kek",
+  "log-file-bytes",
+  "lua-fuel-max",
+  "node-id",
+  "rebuild-sidecar",
+  "rotate-after",
+  "rotate-on-startup",
+  "segment-bytes",
+  "skip-entry",
+  "state-dir",
+  "value-bytes-max",
+] as const satisfies readonly (keyof typeof settingTable)[];
+
+type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
+  ? `${First}${Capitalize<CamelCase<Rest>>}`
+  : Name;
+
+/** The options of `open` that reach the node unchanged. */
+export type SharedOption =
+  | Exclude<CamelCase<(typeof shared)[number]>, "auditLog" | "dataDir" | "kek">
+  | "worker";
+
+const camelCase = (name: string): string => name.replace(/-(.)/g, (_, c) => c.toUpperCase());
+
+const known = new Map<string, Setting>([
+  ...shared.map((name) => [camelCase(name), settingTable[name]] as const),
+  ["worker", { kind: "switch", default: true, help: "" }],
+]);
+
+/** The expected form of a value that does not have it; else null. */
+function expectedOf(setting: Setting, value: unknown): string | null {
+  switch (setting.kind) {
+    case "size":
+    case "count": {
+      const { min, max } = setting;
+      const fits = typeof value === "number" && Number.isInteger(value);
+      const unit = setting.kind === "size" ? "a number of bytes" : "an integer";
+      return fits && value >= min && value <= max ? null : `${unit} from ${min} to ${max}`;
+    }
+    case "switch":
+      return typeof value === "boolean" ? null : "true or false";
+    case "choice":
+      return setting.choices.includes(value as string) ? null : setting.choices.join(" or ");
+    case "text":
+      return typeof value === "string" && value !== "" ? null : "a string that is not empty";
+    case "list": {
+      const fits = Array.isArray(value) && value.every((one) => typeof one === "string");
+      return fits ? null : "an array of strings";
+    }
+  }
+}
+
+function refuse(text: string): never {
+  throw new StrongroomError("CONFIG_INVALID", text);
+}
+
+/**
+ * @param memoryBytes - Memory of the machine or container.
+ * @throws CONFIG_INVALID. The error does not quote the value, which may be a secret.
+ */
+export function checkOpenOptions(options: unknown, memoryBytes: number): void {
+  const given: Record<string, unknown> = typeof options === "object" ? { ...options } : {};
+  if (given.dataDir === undefined) refuse("open needs an object with the option dataDir");
+  if (typeof given.kek === "string") given.kek = [given.kek];
+  for (const [name, value] of Object.entries(given)) {
+    const setting = known.get(name);
+    if (setting === undefined)
+      refuse(`open has no option ${name}; it has ${[...known.keys()].join(", ")}`);
+    const expected = value === undefined ? null : expectedOf(setting, value);
+    if (expected !== null) refuse(`${name} must be ${expected}`);
+  }
+  const { kek = [], cacheBytes = 0 } = given as { kek?: string[]; cacheBytes?: number };
+  if (!kek.every(isKekSpec)) refuse(`kek must be one of ${kekForms}`);
+  const problem = cacheProblem(cacheBytes, memoryBytes);
+  if (problem !== null) refuse(`cacheBytes is too large: ${problem}`);
+}

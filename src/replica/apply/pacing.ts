@@ -1,0 +1,39 @@
+/**
+ * Interrupts a long sequence of log entries, such as the replay at a start. The process can then
+ * answer health checks and signals, and report its progress.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Clock, Scheduler } from "../../base/ports.ts";
+
+export interface PacingDeps {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly stopping: () => boolean;
+  /** Called during a start, before entry `index` of a log that ends at `last` is applied. */
+  readonly replaying: (index: number, last: number) => void;
+}
+
+const turnMs = 50;
+
+export class ReplayPacing {
+  private readonly deps: PacingDeps;
+  private turnEndMs = 0;
+
+  constructor(deps: PacingDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Call it before each entry that is read from the log.
+   * @throws NODE_STOPPING if the node was asked to stop during its start.
+   */
+  async before(index: number, last: number, isStarting: boolean): Promise<void> {
+    const { clock, scheduler, stopping, replaying } = this.deps;
+    if (isStarting) replaying(index, last);
+    if (clock.monotonicMs() < this.turnEndMs) return;
+    await scheduler.yieldNow();
+    if (isStarting && stopping()) throw new StrongroomError("NODE_STOPPING");
+    this.turnEndMs = clock.monotonicMs() + turnMs;
+  }
+}
