@@ -90,6 +90,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     skipEntry: settings["skip-entry"],
     rebuildSidecar: settings["rebuild-sidecar"],
     clusterId: settings["cluster-id"],
+    peerKeyMin: settings["peer-key-min"],
     keepsLeader: settings["keep-leader"],
     continueLog: settings["continue-log"],
     ...(nodeId === undefined ? {} : { nodeId }),

@@ -7,6 +7,8 @@ import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 const groups: ClusterGroups = {
   own: 1,
   firstSlots: "0-99",
+  foundingProblem: null,
+  trust: () => {},
   all: [],
   onChange: () => {},
   publish: () => {},

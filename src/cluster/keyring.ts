@@ -1,74 +1,102 @@
 /**
- * The keyring document that all nodes of a cluster share: `encryption/keys.json` without the data
- * of one node. It contains wrapped keys only, and a MAC. A new node reads it, and proves with its
- * KEK that it belongs to the cluster. Hazard: several new nodes start at once, and each creates
- * keys. The storage accepts one document, and every node takes that one.
+ * Keeps the keyring document of the group up to date while this node leads. New nodes, nodes that
+ * were away and other groups get their keys from it. Hazard: somebody may delete or replace it at
+ * any time. So the leader reads it again regularly, and rewrites it unless it is valid and newer.
  * @module
  */
-import type { KeyringFileDocument, KeyringFileKey } from "../control/document.ts";
-import { decodeKeyringFile, encodeKeyringFile } from "../control/keyring-file.ts";
-import type { MacSource } from "../control/macs.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { activeKey, type KeyringFileDocument } from "../control/document.ts";
+import type { NodeContext } from "../replica/node-context.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
+import { acceptDocument, compareDocuments, encodeDocument, isRefusal } from "./document.ts";
 
-/** Stands for the node id, which the format requires. */
-const ofAllNodes = "cluster";
+/** Pause between two reads of a document that should not have changed. */
+const checkMs = 1000;
+const patienceMs = 5000;
+const pollMs = 20;
 
-/** The document with this node's id, without epochs. */
-export function withoutEpochs(document: KeyringFileDocument, nodeId: string): KeyringFileDocument {
-  const keys = new Map<number, KeyringFileKey>();
-  for (const [id, key] of document.keys) keys.set(id, { ...key, localEpoch: 0 });
-  const clear = document.clear && { ...document.clear, localEpoch: 0 };
-  return { ...document, nodeId, keys, clear };
-}
-
-/** The shared document with the id and the epochs of this node. */
-export function withEpochs(
-  shared: KeyringFileDocument,
-  own: KeyringFileDocument,
-): KeyringFileDocument {
-  const keys = new Map<number, KeyringFileKey>();
-  for (const [id, key] of shared.keys)
-    keys.set(id, { ...key, localEpoch: own.keys.get(id)?.localEpoch ?? 0 });
-  const localEpoch = own.clear?.localEpoch ?? 0;
-  return {
-    ...shared,
-    nodeId: own.nodeId,
-    keys,
-    clear: shared.clear && { ...shared.clear, localEpoch },
-  };
-}
-
-/** The bytes that the cluster shares. */
-export function keyringBytes(document: KeyringFileDocument, macs: MacSource): Buffer {
-  return encodeKeyringFile(withoutEpochs(document, ofAllNodes), macs);
-}
-
-/** Keeps the shared document up to date while this node leads. */
 export class KeyringPublisher {
   private readonly root: ClusterRoot;
-  private readonly macs: MacSource;
-  /** Index of the newest published change. */
-  private published = 0;
+  private readonly node: NodeContext;
+  /** This node's document at the last check, and the time of the next one. */
+  private checked: KeyringFileDocument | null = null;
+  private nextMs = 0;
+  /** The shared document that this node has last written or found correct. */
+  private good: Buffer | null = null;
+  /** A valid shared document that is newer than `checked`. */
+  private newer: Buffer | null = null;
+  /** The document of this node that the shared storage had at the last check. */
+  private shared: KeyringFileDocument | null = null;
   private busy = false;
 
-  constructor(root: ClusterRoot, macs: MacSource) {
+  constructor(root: ClusterRoot, node: NodeContext) {
     this.root = root;
-    this.macs = macs;
+    this.node = node;
   }
 
-  /** Publishes a document that is newer than the shared one. May be called often. */
-  async publish(document: KeyringFileDocument): Promise<void> {
-    if (this.busy || document.appliedIndex <= this.published) return;
+  /** May be called often. @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED, KEK_UNAVAILABLE. */
+  async publish(): Promise<void> {
+    const { keeper, clock } = this.node;
+    const { document } = keeper;
+    if (this.busy || (document === this.checked && clock.monotonicMs() < this.nextMs)) return;
+    if (document !== this.checked) this.newer = null;
     this.busy = true;
+    this.checked = document;
     try {
-      const seen = await this.root.keyring();
-      if (seen === null) return;
-      const older = decodeKeyringFile(seen).document.appliedIndex < document.appliedIndex;
-      const replaced =
-        !older || (await this.root.replaceKeyring(seen, keyringBytes(document, this.macs)));
-      if (replaced) this.published = document.appliedIndex;
+      await this.check(document);
     } finally {
+      this.nextMs = clock.monotonicMs() + checkMs;
       this.busy = false;
+    }
+  }
+
+  /** Resolves once the shared document is that of this node. @throws LOG_UNREACHABLE. */
+  async published(): Promise<void> {
+    const { keeper, clock, scheduler } = this.node;
+    const endMs = clock.monotonicMs() + patienceMs;
+    for (await this.publish(); this.shared !== keeper.document; await this.publish()) {
+      if (clock.monotonicMs() > endMs)
+        throw new StrongroomError("LOG_UNREACHABLE", "etcd does not take the keyring document");
+      await scheduler.delay(pollMs);
+    }
+  }
+
+  private async check(document: KeyringFileDocument): Promise<void> {
+    const { root, node } = this;
+    const wanted = encodeDocument(document, root.place, node);
+    const seen = await root.keyring();
+    if (seen === null) {
+      node.trust?.report(new StrongroomError("CLUSTER_DOCUMENT_REFUSED", "it is missing"));
+      await root.createKeyring(wanted);
+    } else if (!seen.equals(wanted)) {
+      if (await this.isNewer(seen, document)) return;
+      if (!(await root.replaceKeyring(seen, wanted))) return;
+    }
+    this.good = wanted;
+    this.shared = document;
+  }
+
+  private async isNewer(seen: Buffer, own: KeyringFileDocument): Promise<boolean> {
+    if (this.good?.equals(seen) === true) return false;
+    if (this.newer?.equals(seen) === true) return true;
+    const { options, kekSet, primitives, trust } = this.node;
+    const expected = {
+      place: this.root.place,
+      cluster: own.cluster.toString("hex"),
+      floor: activeKey(own, "peer"),
+      encryption: options.encryption,
+    };
+    try {
+      const deps = { keks: kekSet.keks, primitives };
+      const { document, secret } = await acceptDocument(seen, expected, deps);
+      secret.fill(0);
+      if (compareDocuments(document, own) <= 0) return false;
+      this.newer = seen;
+      return true;
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      trust?.report(error);
+      return false;
     }
   }
 }

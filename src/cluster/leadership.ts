@@ -106,6 +106,11 @@ export class Leadership {
     const { replica, encryption } = this;
     await before;
     if (!leads()) return;
+    if (replica.isBehindKeyring) {
+      const { appliedIndex } = replica.node.keeper.document;
+      const detail = `it is at log entry ${appliedIndex}, the log ends at ${this.log.last}`;
+      throw new StrongroomError("SIDECAR_NEWER", detail);
+    }
     const { needed } = replica.storageKeys;
     if (needed !== 0) refuseOldCopy(replica, needed);
     replica.proposer.restart();

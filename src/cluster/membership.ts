@@ -8,6 +8,7 @@ import type { Encryption } from "../control/guards.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog, ClusterRoot, Member } from "../storage/log/cluster-log.ts";
+import { listChanges, readGroupList } from "./group-list.ts";
 import { KeyringPublisher } from "./keyring.ts";
 import { Leadership } from "./leadership.ts";
 import { GroupCalls } from "./slots/group-calls.ts";
@@ -15,6 +16,7 @@ import { SlotMoves } from "./slots/slot-moves.ts";
 import { RemoteSide } from "./slots/wire.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
 import { StorageRegistration } from "./storage-registration.ts";
+import type { ClusterTrust } from "./trust.ts";
 
 const pollMs = 10;
 /** A leader that cannot apply or write for this long lets another node lead. */
@@ -25,6 +27,14 @@ const answerMsMax = 3000;
 const retryMs = 200;
 /** A node that is farther behind would need too long to take over. */
 const behindEntriesMax = 50;
+/** A start waits this long for the documents of the other groups. */
+const meetingMsMax = 2000;
+
+interface MembershipParts {
+  readonly root: ClusterRoot;
+  readonly peers: PeerNetwork;
+  readonly trust: ClusterTrust;
+}
 
 export class Membership {
   readonly leadership: Leadership;
@@ -37,6 +47,11 @@ export class Membership {
   private readonly publisher: KeyringPublisher;
   private readonly peers: PeerNetwork;
   private readonly root: ClusterRoot;
+  private readonly trust: ClusterTrust;
+  /** True once this node has applied the log, and with it the list of groups. */
+  private hasList = false;
+  /** True while a change of that list is under way. */
+  private listing = false;
   /** This node's incarnation when it enrolled last. */
   private enrolled: string;
   private readonly changed: () => void;
@@ -52,7 +67,7 @@ export class Membership {
   constructor(
     replica: Replica,
     log: ClusterLog,
-    { root, peers }: { readonly root: ClusterRoot; readonly peers: PeerNetwork },
+    { root, peers, trust }: MembershipParts,
     encryption: Encryption,
     changed: () => void,
   ) {
@@ -60,6 +75,7 @@ export class Membership {
     this.log = log;
     this.peers = peers;
     this.root = root;
+    this.trust = trust;
     this.enrolled = log.self.incarnation;
     this.changed = changed;
     replica.onRole = changed;
@@ -68,7 +84,8 @@ export class Membership {
     };
     this.leadership = new Leadership(replica, log, encryption);
     this.registration = new StorageRegistration(replica, log, peers);
-    this.publisher = new KeyringPublisher(root, replica.node.macs);
+    this.publisher = new KeyringPublisher(root, replica.node);
+    replica.shareKeyring = () => this.publisher.published();
     const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
     this.groupCalls = new GroupCalls(groups, peers, replica.node.scheduler);
@@ -100,15 +117,50 @@ export class Membership {
     const { applier, node } = this.replica;
     this.checkLog();
     this.enroll();
+    this.shareList();
     void this.spreadLeaders();
     if (this.log.leads) this.checkLeader();
     else if (applier.haltedBy === null) void this.register();
     if (!this.leadership.serves || !node.keeper.exists) return;
     this.slotMoves?.tick();
     node.cluster?.groups?.publish(this.replica.engine.slots.text, this.log.self.incarnation);
-    this.publisher.publish(node.keeper.document).catch((error: Error) => {
+    this.publisher.publish().catch((error: Error) => {
       node.alarm("keyring-not-published", error);
     });
+  }
+
+  /** Call it after `join`. Resolves once this node knows the other groups, or after a while. */
+  async meetGroups(): Promise<void> {
+    const { cluster, scheduler } = this.replica.node;
+    const groups = cluster?.groups;
+    if (groups === undefined) return;
+    this.hasList = true;
+    this.shareList();
+    const meet = async (): Promise<void> => {
+      await groups.refresh();
+      await this.trust.settled();
+      // The first read finds the accepted groups, and the second one their members.
+      await groups.refresh();
+      await groups.refresh();
+    };
+    await Promise.race([meet(), scheduler.delay(meetingMsMax)]);
+  }
+
+  /** Gives the list of groups to `trust`. The leader also enters what it has accepted. */
+  private shareList(): void {
+    const { engine, machine, isBehindKeyring } = this.replica;
+    if (!this.hasList || machine.midEntry || isBehindKeyring) return;
+    const { slots } = engine;
+    this.trust.useList(readGroupList(slots.rows));
+    if (!this.leadership.serves || this.listing) return;
+    const changes = listChanges(slots.rows, this.trust.accepted);
+    if (changes.length === 0) return;
+    this.listing = true;
+    // After a failure the next tick, or the next leader, tries again.
+    const done = (): void => {
+      this.listing = false;
+    };
+    slots.change(changes).then(done, done);
   }
 
   /** An operator may have removed this node while it was silent. */

@@ -80,7 +80,7 @@ export class StorageRegistration {
     // The leader can be an earlier process of this node that the others have not given up yet.
     if (control.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId)
       return false;
-    if (storageKeys.needed === this.replaced) return false;
+    if (storageKeys.needed === this.replaced || this.replica.isBehindKeyring) return false;
     if (again || this.planned?.dek !== storageKeys.needed) this.planned = await this.plan();
     const { dek, epoch } = this.planned;
     try {

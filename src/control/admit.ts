@@ -2,15 +2,19 @@
  * Decides which command entries may be applied, so that each is applied exactly once and in order.
  * The decision uses only the entry's header and the writer registry, so every node decides the
  * same. An entry of a cloned node, a late entry of a dead process, a repeated entry and a batch
- * under a fenced key are no-ops and halt nobody. This code runs once per batch and allocates
- * nothing. docs/formats/log-entry.md.
+ * under a fenced key are no-ops in the log of one node, and halt in a shared log. This code runs
+ * once per batch and allocates nothing. docs/formats/log-entry.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
-import type { EntryHeader, EntryTurn } from "../formats/codec/log-entry.ts";
+import { bootstrapIn, controlOpcodes } from "../formats/codec/control.ts";
+import { type EntryHeader, type EntryTurn, entryHeaderBytes } from "../formats/codec/log-entry.ts";
+import { bornEncrypted, type KeyringFileDocument } from "./document.ts";
 import type { ControlState, Incarnation } from "./state.ts";
+
+const noCluster = new Uint8Array(0);
 
 export type Admission =
   | "apply"
@@ -43,6 +47,34 @@ export function classifyRead(state: ControlState, header: EntryTurn, index: numb
   if (admission === "stale-session")
     throw new StrongroomError("LOG_HISTORY_BROKEN", `entry ${index} has no session`);
   return admission;
+}
+
+/**
+ * Checks an entry of a shared log before it is applied. Anybody may have written that log. An entry
+ * without effect would not be authenticated, so equal positions could hide different histories. An
+ * honest leader writes no such entry, because it sends each control entry alone.
+ * @param document - The node's keyring, which may be ahead of the state.
+ * @throws LOG_ENTRY_FORGED, LOG_HISTORY_BROKEN.
+ */
+export function needHonestEntry(
+  state: ControlState,
+  entry: EntryHeader & { readonly bytes: Buffer; readonly isControl: boolean },
+  index: number,
+  document: KeyringFileDocument,
+): void {
+  needSameHistory(state, entry, index);
+  // Somebody with a log key that was fenced later could have continued an earlier part of the log.
+  if (index === document.appliedIndex && !equalBytes(entry.previous, document.logDigest))
+    throw new StrongroomError("LOG_HISTORY_BROKEN", `entry ${index} is not that of the keyring`);
+  const isBootstrap = entry.isControl && entry.bytes[entryHeaderBytes] === controlOpcodes.bootstrap;
+  if (state.bootstrapped && isBootstrap)
+    throw new StrongroomError("LOG_ENTRY_FORGED", "a second bootstrap");
+  const needsBootstrap = !state.bootstrapped && (isBootstrap || bornEncrypted(document));
+  if (needsBootstrap && !document.cluster.equals(bootstrapIn(entry.bytes)?.cluster ?? noCluster))
+    throw new StrongroomError("LOG_ENTRY_FORGED", "it is not the bootstrap of this database");
+  const admission = entry.isControl ? "apply" : classifyRead(state, entry, index);
+  if (admission !== "apply")
+    throw new StrongroomError("LOG_ENTRY_FORGED", `it would have no effect (${admission})`);
 }
 
 /** Classifies an entry, and changes nothing. */

@@ -53,7 +53,9 @@ export function applyControl(
 ): ControlResult {
   assert(entry.index > 0, "log indexes count from 1");
   const draft = new Draft();
-  return { outcome: applyEntry(state, entry, verifyMac, draft), effects: draft };
+  const outcome = applyEntry(state, entry, verifyMac, draft);
+  if (draft.keyringFile) state.keyringDigest = Buffer.from(entry.header.previous);
+  return { outcome, effects: draft };
 }
 
 function applyEntry(

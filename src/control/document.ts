@@ -3,6 +3,7 @@
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
+import { noLogDigest } from "../formats/codec/log-entry.ts";
 import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import type { KeyState } from "./state.ts";
 
@@ -24,6 +25,8 @@ export interface KeyringFileDocument {
   readonly cluster: Buffer;
   /** The last entry here that changed the keyring; 0 while the bootstrap is pending. */
   readonly appliedIndex: number;
+  /** Digest of the log before that entry. It binds the keys to one history. */
+  readonly logDigest: Uint8Array;
   /** Counts the recoveries of the group's log. It is not part of the replicated state. */
   readonly generation: number;
   readonly featureLevel: number;
@@ -41,6 +44,7 @@ export interface KeyringFileDocument {
 /** The numbers of a document whose first log entry is pending. */
 export const beforeFirstEntry = {
   appliedIndex: 0,
+  logDigest: noLogDigest,
   generation: 0,
   featureLevel: 1,
   storageCutover: 0,

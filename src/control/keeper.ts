@@ -40,6 +40,8 @@ export function readKeyringFile(disk: Disk, dataDir: string): ReadKeyringFile | 
 }
 
 export class KeyringFileKeeper {
+  /** Called when another document has become durable. */
+  onWrite: () => void = () => {};
   private readonly disk: Disk;
   private readonly dataDir: string;
   private readonly macs: MacSource;
@@ -102,6 +104,7 @@ export class KeyringFileKeeper {
     }
     await this.disk.replaceFileAsync(`${this.dataDir}/${keyringFilePath}`, bytes);
     this.kept = document;
+    this.onWrite();
   }
 
   /**

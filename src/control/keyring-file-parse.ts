@@ -65,6 +65,7 @@ export function parseKeyringFile(bytes: Buffer): ReadKeyringFile {
     nodeId: text(root, "node_id", /^[\x20-\x7e]{1,255}$/),
     cluster: Buffer.from(text(root, "cluster_id", /^[0-9a-f]{32}$/), "hex"),
     appliedIndex: index(root, "applied_index"),
+    logDigest: Buffer.from(text(root, "log_digest", /^[0-9a-f]{64}$/), "hex"),
     generation: index(root, "generation"),
     featureLevel: integer(root, "feature_level", 1, 0xffff_ffff),
     storageCutover: index(root, "storage_cutover_index"),
@@ -111,7 +112,7 @@ function parseKey(from: Fields): KeyringFileKey {
 function parseWrap(value: unknown): Wrap {
   const from = fields(value, "wrap");
   const kekId = from.kek;
-  if (typeof kekId !== "string" || kekId === "") bad("kek of a wrap");
+  if (typeof kekId !== "string" || !/^\P{Cc}+$/u.test(kekId)) bad("kek of a wrap");
   if (Buffer.byteLength(kekId) > kekIdBytesMax) bad("kek of a wrap");
   const bytes = Buffer.from(text(from, "data", /^[A-Za-z0-9+/]{2,5464}={0,2}$/), "base64");
   if (bytes.length === 0 || bytes.length > wrapBytesMax) bad("length of a wrap");

@@ -24,8 +24,15 @@ import type { ControlState } from "./state.ts";
 
 const domain = Buffer.from("strongroom/1/sidecar\0", "latin1");
 
-/** The canonical text of a document. */
-export function keyringFileText(document: KeyringFileDocument, mac: KeyringFileMac | null): string {
+/**
+ * The canonical text of a document.
+ * @param place - Only for the document that a cluster shares.
+ */
+export function keyringFileText(
+  document: KeyringFileDocument,
+  mac: KeyringFileMac | null,
+  place: { readonly root: string; readonly group: number } | null = null,
+): string {
   const keys: Record<string, unknown> = {};
   for (const [id, key] of [...document.keys].sort(([one], [other]) => one - other))
     keys[id] = {
@@ -41,9 +48,11 @@ export function keyringFileText(document: KeyringFileDocument, mac: KeyringFileM
   const { clear } = document;
   const text = {
     version: 1,
+    ...(place && { root: place.root, group: place.group }),
     node_id: document.nodeId,
     cluster_id: document.cluster.toString("hex"),
     applied_index: document.appliedIndex,
+    log_digest: Buffer.from(document.logDigest).toString("hex"),
     generation: document.generation,
     feature_level: document.featureLevel,
     storage_envelope_active: document.storageCutover > 0,
@@ -144,6 +153,7 @@ export function documentOf(
     nodeId,
     cluster: state.cluster,
     appliedIndex: state.keyringIndex,
+    logDigest: state.keyringDigest,
     generation: former?.generation ?? 0,
     featureLevel: state.featureLevel,
     storageCutover: state.storageCutover,

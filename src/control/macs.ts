@@ -18,7 +18,7 @@ import type { Primitives } from "../platform/crypto/primitives.ts";
 import { type ControlEntry, halt, type Outcome } from "./outcome.ts";
 
 /** Kinds of MAC keys that are derived from a DEK. */
-export type ControlMacKind = "control" | "sidecar" | "proof";
+export type ControlMacKind = "control" | "sidecar" | "proof" | "document";
 
 export interface MacSource {
   /** HMAC-SHA-256 of `data` under the key derived for `kind`; null if the DEK is not held. */

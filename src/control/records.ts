@@ -99,14 +99,14 @@ function cutoversValue(state: ControlState): Buffer {
 }
 
 /**
- * `version | cluster 16 | keyring index u64 | feature level u32 | clear index key id u32 | events
- * u32 | events dropped u64 | bootstrap index u64 | SHA-256 of the bootstrap 32 (only if that index
- * is not 0)`.
+ * `version | cluster 16 | keyring index u64 | digest 32 | feature level u32 | clear index key id
+ * u32 | events u32 | events dropped u64 | bootstrap index u64 | SHA-256 of the bootstrap 32 (only
+ * if that index is not 0)`.
  */
 function metaValue(state: ControlState): Buffer {
   const writer = new ByteWriter(80).u8(recordVersion);
   writer.bytes(state.cluster ?? Buffer.alloc(clusterBytes)).safe64(state.keyringIndex);
-  writer.u32(state.featureLevel).u32(state.clearIndexKeyId);
+  writer.bytes(state.keyringDigest).u32(state.featureLevel).u32(state.clearIndexKeyId);
   writer.u32(state.history.events.size).safe64(state.history.dropped);
   return writer.safe64(state.bootstrapIndex).bytes(state.bootstrapDigest).finish();
 }

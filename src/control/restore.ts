@@ -177,6 +177,7 @@ function readMeta(state: ControlState, record: ControlRow): void {
     throw new StrongroomError("SIDECAR_FOREIGN", "the store's rows are of another cluster");
   state.cluster = cluster;
   state.keyringIndex = value.safe64();
+  state.keyringDigest = Buffer.from(value.bytes(32));
   state.featureLevel = value.u32();
   state.clearIndexKeyId = value.u32();
   state.history.expected = value.u32();

@@ -100,6 +100,8 @@ export class ControlState {
   bootstrapDigest: Buffer = Buffer.alloc(0);
   /** Index of the last entry that changed data of the keyring file. */
   keyringIndex = 0;
+  /** Digest of the log before that entry. */
+  keyringDigest: Uint8Array = noLogDigest;
   featureLevel = 1;
   /** With encryption off: id of the index key (0 otherwise), and its bytes if known. */
   clearIndexKeyId = 0;

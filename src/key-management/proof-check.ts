@@ -28,6 +28,7 @@ function isProof(value: unknown): value is Proof {
   return (
     typeof proof.mac === "string" &&
     Number.isSafeInteger(proof.macKeyId) &&
+    Array.isArray(proof.unchecked) &&
     Array.isArray(counted) &&
     counted.every((one) => typeof one === "object" && one !== null && Array.isArray(one.files))
   );

@@ -21,6 +21,8 @@ import type { Replica } from "../replica/replica.ts";
 const domain = "strongroom/1/proof\0";
 /** Kind of the MAC key. */
 const macKind = "proof";
+const etcdFiles =
+  "etcd's files and backups keep old wraps of the key. They open it until the KEK is destroyed";
 
 /**
  * Counts the data that is left under a key, and signs the counts.
@@ -48,6 +50,7 @@ export async function proofOf(replica: Replica, keyId: number): Promise<Proof> {
     appliedIndex: replica.machine.appliedIndex,
     timeMs: clock.nowMs(),
     counted,
+    unchecked: replica.cluster === null ? [] : [etcdFiles],
     filesExamined: filesExamined + 1,
     macKeyId: signer.id,
   } as const;
@@ -65,8 +68,8 @@ function proofText(proof: Omit<Proof, "mac">): Buffer {
     return { surface, count, bytes, files: [...files] };
   });
   const facts = { keyId, purpose, state, clean, clusterId, nodeId, appliedIndex, timeMs };
-  const { filesExamined, macKeyId } = proof;
-  const text = JSON.stringify({ ...facts, counted, filesExamined, macKeyId });
+  const { unchecked, filesExamined, macKeyId } = proof;
+  const text = JSON.stringify({ ...facts, counted, unchecked, filesExamined, macKeyId });
   return Buffer.from(domain + text, "utf8");
 }
 

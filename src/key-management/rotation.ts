@@ -90,7 +90,21 @@ export class Rotation {
     const keyId =
       pendingRotation(control, purpose, kekIds) ?? (await this.add(request, purpose, kekIds));
     await needHeld(this.requests.replica, keyId);
+    if (purpose === "peer") return { keyId, ...(await this.activatePeer(request, keyId, active)) };
     return { keyId, ...(await this.activate(request, keyId)) };
+  }
+
+  /**
+   * Nobody writes under a peer key. A node that is away can get it only from the shared storage.
+   */
+  private async activatePeer(request: Buffer, keyId: KeyId, active: KeyRow): Promise<Applied> {
+    const { requests } = this;
+    await requests.replica.shareKeyring();
+    const change = { keyId, purpose: "peer", previous: active.id, registrations: [] } as const;
+    return requests.entry({
+      stamp: requests.stamp(request),
+      make: (stamp) => proposeChange({ kind: "activate", ...change }, stamp),
+    });
   }
 
   private async add(

@@ -59,6 +59,7 @@ export function keyringOf(replica: Replica): KeyringInfo {
     durableIndex: store.durable.appliedIndex,
     keys: keysOf(replica),
     keks: replica.node.kekSet.known(),
+    configuredKekIds: node.kekSet.configuredIds,
     writers: [...control.writers.values()].map((row) => writerOf(replica, row)),
     rewrites: replica.rewrites.all(),
     state: haltedBy !== null ? "halted" : replica.phase === "stopping" ? "stopping" : "serving",

@@ -5,15 +5,24 @@
  * @module
  */
 import { dirname, resolve } from "node:path";
+import type { Alarm } from "../base/alarm.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock, Random } from "../base/ports.ts";
-import { keyringBytes, withEpochs, withoutEpochs } from "../cluster/keyring.ts";
+import {
+  acceptDocument,
+  compareDocuments,
+  encodeDocument,
+  isRefusal,
+  peekDocument,
+  withEpochs,
+  withoutEpochs,
+} from "../cluster/document.ts";
 import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import type { KeyringFileDocument } from "../control/document.ts";
+import { activeKey, type KeyringFileDocument } from "../control/document.ts";
 import { checkFlag, planStart, probeDirectorySync } from "../control/guards.ts";
 import { KeyringFileKeeper, keyringFileFolder, readKeyringFile } from "../control/keeper.ts";
-import { decodeKeyringFile, verifyKeyringFile } from "../control/keyring-file.ts";
+import { verifyKeyringFile } from "../control/keyring-file.ts";
 import { type MacSource, macSource } from "../control/macs.ts";
 import { type FirstKeys, planClearStart, planFirstKeys } from "../control/planning.ts";
 import { checkCluster } from "../control/reconcile.ts";
@@ -47,6 +56,9 @@ export interface KeyMaterialDeps {
   readonly known?: KnownData;
   /** The shared storage of a cluster, with the keys that a new node gets. */
   readonly root?: ClusterRoot;
+  /** See `ClusterGroups`. */
+  readonly foundingProblem?: string | null;
+  readonly alarm?: Alarm;
   /** Only read, perhaps on a read-only disk. The directory must already hold a database. */
   readonly reading?: boolean;
 }
@@ -157,6 +169,7 @@ export async function openKeyMaterial(
       const input = { disk, dataDir, primitives, keks, waiting, encryption, reading, ...ids };
       const document = await rebuildDocument({ ...input, inCluster: root !== undefined }, keystore);
       confirm(document);
+      if (root !== undefined) needPeerKey(options, document);
       const keeper = new KeyringFileKeeper(disk, dataDir, macs, document);
       return { document, keeper, keystore, macs, first: false, rebuilt: true };
     }
@@ -174,7 +187,7 @@ export async function openKeyMaterial(
         verifyKeyringFile(plan.keyringFile, macs),
       );
       confirm(document);
-      if (root !== undefined) await takeNewerKeyring(keeper, { ...deps, root }, keystore);
+      if (root !== undefined) await takeNewerKeyring(options, keeper, { ...deps, root }, keystore);
       return { document: keeper.document, keeper, keystore, macs, first: false, rebuilt: false };
     }
     assert(!reading, "only a first start creates keys");
@@ -224,29 +237,51 @@ async function makeKeys(
   return document;
 }
 
+type MemberDeps = KeyMaterialDeps & { readonly root: ClusterRoot };
+
+/**
+ * Authenticates the document of this node's group. Waits while no KEK can be reached.
+ * @throws as `acceptDocument`.
+ */
+async function accept(
+  bytes: Buffer,
+  known: { readonly cluster: string | null; readonly floor: number },
+  { encryption, peerKeyMin = 0 }: NodeOptions,
+  deps: MemberDeps,
+): Promise<KeyringFileDocument> {
+  const floor = Math.max(known.floor, peerKeyMin);
+  const expected = { ...known, floor, place: deps.root.place, encryption };
+  const accepted = await waitForKek(() => acceptDocument(bytes, expected, deps), deps.waiting);
+  accepted.secret.fill(0);
+  return accepted.document;
+}
+
 /**
  * Takes the keys of the cluster, or creates them as its first node.
- * @throws KEK_* if this node's KEKs do not open the keys; ENCRYPTION_*.
+ * @throws as `acceptDocument`; ENCRYPTION_*; CONFIG_INVALID.
  */
 async function joinKeyring(
   options: NodeOptions,
-  deps: KeyMaterialDeps & { readonly root: ClusterRoot },
+  deps: MemberDeps,
   keystore: Keystore,
 ): Promise<KeyringFileDocument> {
-  const { primitives, root, random } = deps;
+  const { primitives, root, random, foundingProblem = null } = deps;
   const shared = (await root.keyring()) ?? (await root.createKeyring(await newKeyring()));
-  const read = decodeKeyringFile(shared);
-  needCluster(options, read.document);
-  checkFlag(options.encryption, read.document);
-  await unwrapInto(keystore, read.document, deps);
-  const document = verifyKeyringFile(read, macSource(keystore, primitives));
+  // A node that has been told of keys must not suggest to start without encryption.
+  if (!options.peerKeyMin) checkFlag(options.encryption, peekDocument(shared, root.place));
+  const known = { cluster: options.clusterId ?? null, floor: 0 };
+  const document = await accept(shared, known, options, deps);
+  checkFlag(options.encryption, document);
+  await unwrapInto(keystore, document, deps);
   return withoutEpochs(document, options.nodeId ?? newNodeId(random));
 
   async function newKeyring(): Promise<Buffer> {
+    needCluster(options, null);
+    if (foundingProblem !== null) throw new StrongroomError("CONFIG_INVALID", foundingProblem);
     const keys = new Keystore(primitives);
     try {
       const made = await makeKeys(options, deps, keys);
-      return keyringBytes(made, macSource(keys, primitives));
+      return encodeDocument(made, root.place, { keystore: keys, primitives });
     } finally {
       keys.close();
     }
@@ -255,22 +290,73 @@ async function joinKeyring(
 
 /**
  * Takes the keys that the cluster got while this node was off. It needs them to open a snapshot.
- * @throws SIDECAR_FOREIGN, KEK_*.
+ * @throws SIDECAR_FOREIGN, CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
 async function takeNewerKeyring(
+  options: NodeOptions,
   keeper: KeyringFileKeeper,
-  deps: KeyMaterialDeps & { readonly root: ClusterRoot },
+  deps: MemberDeps,
   keystore: Keystore,
 ): Promise<void> {
-  const shared = await deps.root.keyring();
-  if (shared === null) return;
-  const { document } = keeper;
-  const read = decodeKeyringFile(shared);
-  checkCluster(document, read.document.cluster);
-  if (read.document.appliedIndex <= document.appliedIndex) return;
-  await unwrapInto(keystore, read.document, deps);
-  const newer = verifyKeyringFile(read, macSource(keystore, deps.primitives));
-  await keeper.write(withEpochs(newer, document));
+  const own = keeper.document;
+  const shared = await sharedDocument(options, own, deps);
+  if (shared !== null && compareDocuments(shared, own) > 0) {
+    await unwrapInto(keystore, shared, deps);
+    await keeper.write(withEpochs(shared, own));
+  }
+  needPeerKey(options, keeper.document);
+}
+
+/**
+ * The document of the group, for a node that has keys. Such a node does not depend on it.
+ * @returns null, after an alarm, if it is missing or refused.
+ * @throws SIDECAR_FOREIGN if the node was started in another database's group.
+ */
+async function sharedDocument(
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<KeyringFileDocument | null> {
+  const bytes = await deps.root.keyring();
+  const known = { cluster: own.cluster.toString("hex"), floor: activeKey(own, "peer") };
+  try {
+    if (bytes === null) throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", "it is missing");
+    return await accept(bytes, known, options, deps);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    if (bytes !== null && (await isStranger(bytes, options, own, deps)))
+      throw new StrongroomError("SIDECAR_FOREIGN", "etcd has another database for this group");
+    deps.alarm?.("document-refused", error, error.explain());
+    return null;
+  }
+}
+
+/**
+ * True if the group belongs to another database, whose log this node must not disturb: its document
+ * is authentic, or the node was never a member here. Otherwise the document was tampered with.
+ */
+async function isStranger(
+  bytes: Buffer,
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<boolean> {
+  try {
+    if (peekDocument(bytes, deps.root.place).cluster.equals(own.cluster)) return false;
+    if (!(await deps.root.nodes()).some(({ nodeId }) => nodeId === own.nodeId)) return true;
+    await accept(bytes, { cluster: null, floor: 0 }, { ...options, peerKeyMin: 0 }, deps);
+    return true;
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    return false;
+  }
+}
+
+/** @throws CLUSTER_DOCUMENT_REFUSED if the join token says that the node's peer key is old. */
+function needPeerKey({ peerKeyMin = 0 }: NodeOptions, document: KeyringFileDocument): void {
+  if (activeKey(document, "peer") >= peerKeyMin) return;
+  const detail = `the join token or --peer-key-min asks for peer key ${peerKeyMin}`;
+  throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail);
 }
 
 const newNodeId = (random: Random): string => `node-${random.bytes(8).toString("hex")}`;

@@ -105,10 +105,14 @@ function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider):
 }
 
 /** Null for an embedded log. */
-export async function joinLog({ cluster, identity }: NodeContext): Promise<ClusterLog | null> {
-  if (cluster === null) return null;
+export async function joinLog({
+  cluster,
+  identity,
+  trust,
+}: NodeContext): Promise<ClusterLog | null> {
+  if (cluster === null || trust === null) return null;
   const { peerAddress, clientAddress } = cluster;
-  return cluster.root.openLog({ nodeId: identity.id, peerAddress, clientAddress });
+  return cluster.root.openLog({ nodeId: identity.id, peerAddress, clientAddress }, trust.lifeKeys);
 }
 
 function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: GroupPlace) {

@@ -8,9 +8,11 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { continueLog } from "../cluster/continue-log.ts";
 import { Membership } from "../cluster/membership.ts";
 import { PeerService } from "../cluster/peer-service.ts";
+import { snapshotSecretOf } from "../cluster/snapshot/chunks.ts";
 import { fetchSnapshot } from "../cluster/snapshot/fetch.ts";
 import { discardIncoming } from "../cluster/snapshot/receive.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
+import type { ClusterTrust } from "../cluster/trust.ts";
 import { MemberView } from "../cluster/view.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { folders } from "../replica/api/data-directory.ts";
@@ -18,7 +20,6 @@ import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type ClusterLog, liveOthers } from "../storage/log/cluster-log.ts";
 import { type Close, closeAll } from "./checks.ts";
-import { openGroupKey, sharedKeyOf } from "./group-key.ts";
 import { joinLog } from "./open-group.ts";
 
 /** Longest time until the other nodes notice that an earlier process of this node has ended. */
@@ -54,6 +55,7 @@ export class MemberOpening {
   /** Called with each group that continues the log, before it has applied the log's entries. */
   onGroup: (replica: Replica) => void = () => {};
   private readonly system: NodeSystem;
+  private readonly trust: ClusterTrust;
   private readonly closers: Close[];
   /** Number of the closers that belong to the whole life of the node. */
   private readonly kept: number;
@@ -64,11 +66,13 @@ export class MemberOpening {
    */
   private holder: ClusterLog | null = null;
 
-  constructor(system: NodeSystem, closers: Close[]) {
+  constructor(system: NodeSystem, trust: ClusterTrust, closers: Close[]) {
     const { cluster } = system;
     assert(cluster !== null);
     this.system = system;
+    this.trust = trust;
     this.closers = closers;
+    closers.push(() => trust.close());
     closers.push(() => cluster.groups?.close());
     this.view = new MemberView(cluster);
     closers.push(() => cluster.root.close());
@@ -132,7 +136,7 @@ export class MemberOpening {
       await this.connect(replica);
       const mustCopy = copies && liveOthers(log).length > 0;
       if (log.first <= store.durable.appliedIndex + 1 && !mustCopy) return opened;
-      const secret = sharedKeyOf(replica.node);
+      const secret = snapshotSecretOf(replica.node);
       const { disk, primitives, options } = system;
       const { cluster } = replica.node.keeper.document;
       const to = {
@@ -161,11 +165,10 @@ export class MemberOpening {
       return;
     }
     const { node } = replica;
-    const sharedKey = sharedKeyOf(node);
-    this.service = new PeerService(replica, sharedKey, (request) => this.view.onAdmin(request));
-    const keyOf = (group: number): Promise<Buffer> => openGroupKey(node, group);
+    const secret = snapshotSecretOf(node);
+    this.service = new PeerService(replica, secret, (request) => this.view.onAdmin(request));
     const calls = this.service;
-    await node.cluster?.peers.open({ nodeId: node.identity.id, sharedKey, keyOf, calls });
+    await node.cluster?.peers.open({ nodeId: node.identity.id, keys: this.trust, calls });
   }
 
   private async join(replica: Replica): Promise<Membership> {
@@ -174,12 +177,14 @@ export class MemberOpening {
     assert(node.cluster !== null && cluster !== null);
     const { encryption, continueLog: continues } = node.options;
     const { changed } = view;
-    const membership = new Membership(replica, cluster, node.cluster, encryption, changed);
+    const parts = { ...node.cluster, trust: this.trust };
+    const membership = new Membership(replica, cluster, parts, encryption, changed);
     this.closers.push(() => membership.stop());
     if (this.service !== null) this.service.slotMoves = membership.slotMoves;
     if (continues === true) await continueLog(replica, cluster);
     await membership.join();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
+    await membership.meetGroups();
     view.joined(membership);
     return membership;
   }

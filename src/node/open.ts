@@ -10,6 +10,7 @@ import type { AlarmListener } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
+import { ClusterTrust } from "../cluster/trust.ts";
 import { identityOf } from "../control/planning.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { type KekSet, type OpenKek, openKeks } from "../crypto/kek/kek-set.ts";
@@ -132,6 +133,7 @@ interface Opened {
 class Opening {
   private readonly system: NodeSystem;
   private readonly closers: Close[];
+  private trust: ClusterTrust | null = null;
   private served = false;
   /** The node is closing. An opening that is under way then ends. */
   private cancelled = false;
@@ -157,7 +159,11 @@ class Opening {
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
     const { cluster } = system;
-    if (cluster !== null) return this.openMember({ ...own, known, root: cluster.root }, kekSet);
+    if (cluster !== null) {
+      const { root, groups } = cluster;
+      const foundingProblem = groups?.foundingProblem ?? null;
+      return this.openMember({ ...own, known, root, foundingProblem, alarm }, kekSet);
+    }
     return this.openSingle({ ...own, known }, kekSet);
   }
 
@@ -184,7 +190,8 @@ class Opening {
   /** Opens a node of a cluster, which follows or leads. */
   private async openMember(deps: KeyMaterialDeps, kekSet: KekSet): Promise<StrongroomNode> {
     const { closers, system } = this;
-    const opening = new MemberOpening(system, closers);
+    this.trust = new ClusterTrust(system, kekSet);
+    const opening = new MemberOpening(system, this.trust, closers);
     const enter = (): Promise<Joined> =>
       opening.enter(
         async () => {
@@ -216,7 +223,9 @@ class Opening {
       const { keystore, keeper, macs, document } = material;
       closers.push(() => keystore.close());
       const identity = identityOf(document.nodeId);
-      const keys = { identity, kekSet, keystore, keeper, macs, keyTurns: new TurnQueue() };
+      const { trust } = this;
+      trust?.use(material);
+      const keys = { identity, kekSet, keystore, keeper, macs, trust, keyTurns: new TurnQueue() };
       const group = await openGroup({ ...system, ...keys }, keyringGroup(options.dataDir));
       closers.push(() => group.close());
       return { material, group };

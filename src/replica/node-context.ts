@@ -17,7 +17,7 @@ import type { Primitives } from "../platform/crypto/primitives.ts";
 import type { ScriptRuntime } from "../state/lua/runtime.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Observers } from "./api/observers.ts";
-import type { ClusterParts } from "./api/peer-api.ts";
+import type { ClusterParts, NodeTrust } from "./api/peer-api.ts";
 import type { AlarmCounts } from "./counters/alarms.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { NodeSettings } from "./settings.ts";
@@ -63,6 +63,8 @@ export interface NodeContext extends NodeSystem {
   readonly macs: MacSource;
   /** Owns the keyring file. */
   readonly keeper: KeyringFileKeeper;
+  /** Null for a node with an embedded log. */
+  readonly trust: NodeTrust | null;
   /** Runs key operations one at a time, so that each sees the result of the one before. */
   readonly keyTurns: TurnQueue;
 }

@@ -107,6 +107,8 @@ export class Replica implements ApplyObserver {
   reopen: () => Promise<void> = () => Promise.resolve();
   /** Registers a new incarnation of the store of a node that follows. */
   registerStore: () => Promise<void> = () => Promise.resolve();
+  /** Resolves once the shared storage of a cluster has the present keyring. For the leader. */
+  shareKeyring: () => Promise<void> = () => Promise.resolve();
   /** Lower limit for the time of new entries, from the log. */
   clockFloorMs = 0;
   phase: "starting" | "serving" | "stopping" = "starting";
@@ -138,7 +140,7 @@ export class Replica implements ApplyObserver {
     store.compactor.flushDeletions = () => flushDeletions(this);
     const isShared = deps.cluster !== null;
     const observed = { machine, state: control, executor, observer: this, isShared };
-    this.applier = new ApplyLoop({ log, opener: session, ...observed });
+    this.applier = new ApplyLoop({ log, opener: session, keeper: node.keeper, ...observed });
     this.guard = new ClockGuard({
       clock,
       machineMs: () => Math.max(machine.timeMs, this.clockFloorMs),
@@ -266,12 +268,20 @@ export class Replica implements ApplyObserver {
     return storageKeys.mayWrite || this.awaitsRegistration;
   }
 
+  /**
+   * True while the node has keys from a later entry than it has applied. Only that entry proves the
+   * history before it, so the node must neither lead nor write its store.
+   */
+  get isBehindKeyring(): boolean {
+    return this.machine.appliedIndex < this.node.keeper.document.appliedIndex;
+  }
+
   /** Without a leader, or with an old key, this node must read on before it can register. */
   private get awaitsRegistration(): boolean {
     const { cluster } = this;
     const leader = cluster?.leader ?? null;
     const isOther = leader?.alive === true && leader.incarnation !== cluster?.self.incarnation;
-    return isOther && !this.knowsOldKey;
+    return isOther && !this.knowsOldKey && !this.isBehindKeyring;
   }
 
   private async untilRoom(): Promise<void> {

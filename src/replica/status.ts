@@ -19,7 +19,7 @@ import type { Proposer } from "./propose/proposer.ts";
 
 /** The parts of a group that the status needs. */
 export interface StatusSource {
-  readonly node: Pick<NodeContext, "keeper" | "primitives" | "keystore" | "kekSet">;
+  readonly node: Pick<NodeContext, "keeper" | "primitives" | "keystore" | "kekSet" | "trust">;
   readonly executor: { readonly waiting: boolean };
   readonly machine: StateMachine;
   readonly applier: ApplyLoop;
@@ -98,6 +98,8 @@ function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
     leader: log.leader?.nodeId ?? null,
     incapable: incapacityOf(group),
     kekIds: node.kekSet.keks.map(({ id }) => id),
+    configuredKekIds: node.kekSet.configuredIds,
+    peerKeyFloors: node.trust?.floors ?? {},
     heldKeys: node.keystore.list().map(({ keyId }) => keyId),
   };
 }

@@ -7,6 +7,7 @@ import { formatSlots } from "../../src/base/slots.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
+import type { LifeKeys } from "../../src/storage/log/cluster-log.ts";
 import { type EtcdGroups, openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog, type TestLog } from "../support/etcd-log.ts";
@@ -24,16 +25,27 @@ afterAll(async () => {
   await etcd.stop();
 });
 
+const anyLife: LifeKeys = {
+  sign: () => ({ keyId: 1, tag: Buffer.alloc(32) }),
+  isValid: () => true,
+  report: () => {},
+};
+
 async function open(group: number, count: number): Promise<EtcdGroups> {
   const servers = { connect: (url: string) => new GrpcConnection(url), endpoints: etcd.endpoints };
   const groups = await openEtcdGroups({ servers, root, clock, scheduler, group, count });
+  // Every life is accepted. hostile.test.ts has the real keys.
+  groups.trust({ lifeKeysOf: () => anyLife, listed: [] });
   opened.push(groups);
   return groups;
 }
 
 /** Opens the log of a group, and leads it. */
 async function lead(group: number): Promise<TestLog> {
-  const found = await openTestLog(etcd, `node-${group}`, { root: `${root}/${group}` });
+  const found = await openTestLog(etcd, `node-${group}`, {
+    root: `${root}/${group}`,
+    lifeKeys: anyLife,
+  });
   for await (const _ of found.log.follow(found.log.first));
   return found;
 }
@@ -42,10 +54,14 @@ const seen = ({ all }: EtcdGroups): unknown =>
   all.map(({ group, slots, leader }) => [group, formatSlots(slots), leader?.nodeId]);
 
 test("groups: all nodes see the slots and the leader of each group", async () => {
-  const [zero, one] = [await open(0, 2), await open(1, 5)];
-  // The first node has decided how many groups share the slots.
+  const [zero, one] = [await open(0, 2), await open(1, 2)];
   expect([zero.firstSlots, one.firstSlots]).toEqual(["0-8191", "8192-16383"]);
-  expect((await open(2, 2)).firstSlots).toBe("none");
+  // The number in etcd gives slots only to a node whose setting confirms it.
+  expect(await open(2, 3)).toMatchObject({ firstSlots: "none", foundingProblem: null });
+  expect(await open(1, 5)).toMatchObject({
+    firstSlots: "none",
+    foundingProblem: expect.stringContaining("--groups is 5"),
+  });
   expect(zero.all).toEqual([]);
 
   const logs = [await lead(0), await lead(1)] as const;

@@ -29,7 +29,7 @@ logSuite(
   "etcd",
   {
     open: async () => {
-      const log = await root.openLog(self);
+      const log = await root.openLog(self, null);
       for await (const _ of log.follow(log.first));
       return log;
     },

@@ -53,6 +53,40 @@ export const peerErrors = {
     kept: "the node has not joined, and has created no keys",
     todo: "check the data directory, and get a new token with `strongroom cluster token`",
   },
+  CLUSTER_DOCUMENT_REFUSED: {
+    retryable: false,
+    what: "the keyring document of a group in etcd is missing, not authentic or out of date",
+    kept: "the node has taken no key from it, and no data was changed",
+    todo:
+      "check --etcd-root and --group, and find out who can write to etcd; the leader of that " +
+      "group rewrites the document within seconds, so start a refused node again",
+  },
+  CLUSTER_LIFE_REFUSED: {
+    retryable: false,
+    what: "a process in etcd claims to be a node of the group, but has no current peer key",
+    kept: "it gets no data, and no client is sent to it",
+    todo: "if it is a node of yours, restart it; otherwise find out who can write to etcd",
+  },
+  CLUSTER_CLOCK_AHEAD: {
+    retryable: false,
+    what: "a process in etcd reports a clock that is more than five minutes ahead of this node's",
+    kept: "this node follows it by at most five minutes, so keys can expire that much too early",
+    todo: "check the clocks of all nodes; if they are right, find out who can write to etcd",
+  },
+  LOCKOUT_REFUSED: {
+    retryable: false,
+    what: "the leaked KEK could still open new keys, or a node could not be asked about it",
+    kept: "nothing was changed",
+    todo:
+      "add another KEK and run `strongroom keys rewrap --remove ID --yes`; then take the leaked " +
+      "KEK out of the configuration of every node, reload or restart them, and repeat the command",
+  },
+  LOCKOUT_INCOMPLETE: {
+    retryable: true,
+    what: "some nodes have not learned the new peer keys",
+    kept: "all data is safe, but these nodes may still accept the old keys",
+    todo: "resolve the problems that `strongroom cluster doctor` names, and repeat the command",
+  },
   CLUSTER_GROUPS_FAILED: {
     retryable: false,
     what: "the command has failed in some groups of the cluster",

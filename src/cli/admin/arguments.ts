@@ -22,10 +22,10 @@ export function keyIdOf(text: string, smallest: 0 | 1 = 1): number {
   return id;
 }
 
-/** @throws CONFIG_INVALID if the text is not "storage" or "log". */
-export function purposeOf(text: string): "storage" | "log" {
-  if (text === "storage" || text === "log") return text;
-  throw new StrongroomError("CONFIG_INVALID", "the purpose must be storage or log");
+/** @throws CONFIG_INVALID if the text is not "storage", "log" or "peer". */
+export function purposeOf(text: string): "storage" | "log" | "peer" {
+  if (text === "storage" || text === "log" || text === "peer") return text;
+  throw new StrongroomError("CONFIG_INVALID", "the purpose must be storage, log or peer");
 }
 
 const rate = { kind: "size", min: 0, max: 2 ** 40, default: undefined, help: "" } as const;

@@ -4,11 +4,14 @@
  * the id for the user.
  * @module
  */
+import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../../base/errors.ts";
 import type { CliContext } from "../context.ts";
 import type { Options } from "./target.ts";
 
 const attemptsMax = 3;
+/** Between two attempts. The nodes need it to connect again after a rotation of the peer key. */
+const pauseMs = 700;
 /**
  * After these errors it is unknown whether the change happened. It is safe to repeat the request
  * with the same id.
@@ -38,7 +41,10 @@ export async function change<T>(
       return await call(requestId);
     } catch (error) {
       if (!(error instanceof StrongroomError) || !ambiguous.has(error.code)) throw error;
-      if (attempt < attemptsMax) continue;
+      if (attempt < attemptsMax) {
+        await delay(pauseMs);
+        continue;
+      }
       const detail = `repeat the command with --request-id ${requestId}`;
       throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", detail, { cause: error });
     }

@@ -6,6 +6,8 @@ import { renderMembers } from "./status.ts";
 
 function member(nodeId: string, changes: Partial<ClusterMember> = {}): ClusterMember {
   return {
+    configuredKekIds: [],
+    peerKeyFloors: {},
     nodeId,
     incarnation: nodeId,
     clientAddress: `${nodeId}:6380`,

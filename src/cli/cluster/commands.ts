@@ -14,7 +14,7 @@ import { addSlots } from "./slots.ts";
 import { renderMembers } from "./status.ts";
 
 /** The nodes of all groups. Only a group itself knows its stopped nodes. */
-async function allMembers(context: CliContext, options: Options): Promise<ClusterMember[]> {
+export async function allMembers(context: CliContext, options: Options): Promise<ClusterMember[]> {
   const { members } = await (await clientOf(context, options)).getCluster();
   const own = members.find(({ self }) => self)?.group;
   const stopped = members

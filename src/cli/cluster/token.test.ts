@@ -5,6 +5,7 @@ import { joinToken, settingsInToken } from "./token.ts";
 const settings = {
   clusterId: "ab",
   group: "1",
+  peerKeyMin: "5001",
   etcdRoot: "/r",
   etcd: ["http://a:1", "http://b:1"],
 };

@@ -5,6 +5,7 @@
 import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
 import { addKeysHistory } from "./history.ts";
+import { addKeysLockout } from "./lockout.ts";
 import { addKeysProof } from "./proof.ts";
 import { addKeysResync } from "./resync.ts";
 import { addKeysFence, addKeysRetire } from "./retire.ts";
@@ -24,6 +25,7 @@ export function addKeys(program: Command, context: CliContext, end: (well: boole
   addKeysHistory(keys, context);
   addKeysRotate(keys, context);
   addKeysRewrap(keys, context, end);
+  addKeysLockout(keys, context);
   addKeysRewrite(keys, context, end);
   addKeysFence(keys, context);
   addKeysRetire(keys, context);

@@ -38,6 +38,7 @@ export function renderProof(view: Proof): string[] {
     view.clean
       ? "CLEAN: no data is encrypted under the key"
       : "NOT CLEAN: data is still encrypted under the key",
+    ...view.unchecked.map((place) => `not checked: ${place}`),
     `signed with log key ${view.macKeyId}: ${view.mac}`,
   ];
 }

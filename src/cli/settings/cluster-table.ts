@@ -42,6 +42,13 @@ export const clusterSettings = {
     default: undefined,
     help: "join only the group with this id, as in `keys status`, and never create a new one",
   },
+  "peer-key-min": {
+    kind: "count",
+    min: 0,
+    max: 0xffff_ffff,
+    default: 0,
+    help: "refuse to run with a peer key below this id; a join token sets it",
+  },
   "keep-leader": {
     kind: "switch",
     default: false,

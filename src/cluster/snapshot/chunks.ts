@@ -8,7 +8,9 @@
  */
 import { ByteReader, ByteWriter, putSafe64 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { activeKey } from "../../control/document.ts";
 import type { AeadKey, Primitives } from "../../platform/crypto/primitives.ts";
+import type { NodeContext } from "../../replica/node-context.ts";
 
 const magic = Buffer.from("STRMSNAP", "latin1");
 const version = 1;
@@ -51,6 +53,14 @@ export function decodeHeader(bytes: Buffer): SnapshotHeader {
   const salt = Buffer.from(reader.bytes(snapshotSaltBytes));
   reader.finish();
   return { cluster, group, index, logDigest, salt };
+}
+
+/**
+ * The secret of all streams of a group. It comes from the index key, which never changes, so a
+ * transfer does not depend on a rotation. The peer key decides who gets a stream.
+ */
+export function snapshotSecretOf({ keeper: { document }, keystore }: NodeContext): Buffer {
+  return keystore.macKey(document.clear?.keyId ?? activeKey(document, "index"), "snapshot");
 }
 
 /** Encrypts or decrypts the chunks of one stream, in order. */

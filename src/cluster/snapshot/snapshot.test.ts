@@ -120,6 +120,7 @@ test("snapshot: the log keeps the next entries while the node opens its new stor
     for (const { node } of nodes) await node.checkpoint();
   };
   const slow = {
+    place: root.place,
     keyring: () => root.keyring(),
     createKeyring: (document: Uint8Array) => root.createKeyring(document),
     replaceKeyring: (seen: Uint8Array, next: Uint8Array) => root.replaceKeyring(seen, next),

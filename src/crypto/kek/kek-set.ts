@@ -129,6 +129,11 @@ export class KekSet {
     this.broken = failed;
   }
 
+  /** Ids of all KEKs in the configuration, as far as they were opened once. */
+  get configuredIds(): string[] {
+    return [...this.specs].filter(([, spec]) => this.named.has(spec)).map(([id]) => id);
+  }
+
   of(kekId: string): KekProvider | null {
     return this.keks.find(({ id }) => id === kekId) ?? null;
   }

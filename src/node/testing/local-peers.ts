@@ -22,15 +22,22 @@ export class LocalPeers {
         const found = cut ? undefined : nodes.get(member.peerAddress);
         if (found === undefined) return silent;
         const own = nodes.get(peerAddress);
-        const isKnown = found !== own && own?.sharedKey.equals(found.sharedKey) === true;
-        if (group === undefined && !isKnown) throw new StrongroomError("PEER_REFUSED");
-        return found.calls;
+        const isKnown = found !== own && own !== undefined && mayCall(own, found);
+        return group === undefined && !isKnown ? silent : found.calls;
       },
       async close(): Promise<void> {
         nodes.delete(peerAddress);
       },
     };
   }
+}
+
+/** True if `to` accepts the key with which `from` connects. */
+function mayCall(from: LocalPeer, to: LocalPeer): boolean {
+  const keys = from.keys.keysOf();
+  if (keys === null) return false;
+  const accepted = to.keys.keysOf()?.secrets.get(keys.active);
+  return accepted !== undefined && keys.secrets.get(keys.active)?.equals(accepted) === true;
 }
 
 const refuse = async (): Promise<never> => {

@@ -24,6 +24,8 @@ export interface NodeOptions {
   readonly skipEntry?: number | undefined;
   /** Refuse any other database than the one with this id, and never create one. 32 hex digits. */
   readonly clusterId?: string | undefined;
+  /** Refuse to run in a cluster with a peer key below this id. Default 0. */
+  readonly peerKeyMin?: number | undefined;
   /** Do not hand over to spread the leaders of the groups over the machines. */
   readonly keepsLeader?: boolean;
   /** Name of this node. Default: generated once and kept in the data directory. */
@@ -94,6 +96,10 @@ export interface ClusterStatus {
   readonly leader: string | null;
   /** Ids of the KEKs that the node has opened. */
   readonly kekIds: readonly string[];
+  /** Ids of the KEKs that its next start would open. */
+  readonly configuredKekIds: readonly string[];
+  /** The lowest peer key that the node accepts, by group. */
+  readonly peerKeyFloors: Readonly<Record<number, number>>;
   /** Ids of the keys that the node has unwrapped. */
   readonly heldKeys: readonly number[];
   /** The reason why the node could not encrypt its data; null if it could. */

@@ -80,6 +80,8 @@ export interface KeyringInfo {
   readonly durableIndex: number;
   readonly keys: readonly KeyInfo[];
   readonly keks: readonly KekInfo[];
+  /** Ids of the KEKs that the next start would open. `keks` lacks those that were removed. */
+  readonly configuredKekIds: readonly string[];
   readonly writers: readonly WriterInfo[];
   readonly rewrites: readonly RewriteInfo[];
   readonly state: "serving" | "halted" | "stopping";
@@ -136,6 +138,8 @@ export interface Proof {
   readonly appliedIndex: number;
   readonly timeMs: number;
   readonly counted: readonly ProofCount[];
+  /** Places outside the node that can hold wraps of the key, and that it cannot examine. */
+  readonly unchecked: readonly string[];
   readonly filesExamined: number;
   /** Id of the log DEK that signs the proof, and HMAC-SHA-256 over the other fields. */
   readonly macKeyId: number;
@@ -177,7 +181,7 @@ export interface KeyOperations {
    */
   rotate(
     request: RequestId,
-    purpose: "storage" | "log",
+    purpose: Exclude<KeyPurpose, "index">,
     ifActive: number,
     without?: readonly string[],
   ): Promise<Applied & { readonly keyId: number }>;

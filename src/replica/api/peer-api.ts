@@ -6,10 +6,17 @@
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
+import type { StrongroomError } from "../../base/errors.ts";
 import type { SlotState, SlotTable } from "../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
-import type { ClusterLog, ClusterRoot, KnownNode, Member } from "../../storage/log/cluster-log.ts";
+import type {
+  ClusterLog,
+  ClusterRoot,
+  KnownNode,
+  LifeKeys,
+  Member,
+} from "../../storage/log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
 
 /** Complete files from an interrupted snapshot: their digests as hex digits, by name. */
@@ -52,20 +59,42 @@ export interface PeerCalls {
   keys(operation: string, args: readonly unknown[]): Promise<unknown>;
 }
 
+/** The peer keys of one group. Their bytes are valid only until the next change. */
+export interface GroupKeys {
+  /** Id of the key for new connections. */
+  readonly active: number;
+  /** 32 bytes by key id: the active key, and later ones that a rotation has added. */
+  readonly secrets: ReadonlyMap<number, Buffer>;
+}
+
+export interface PeerKeys {
+  /**
+   * @param group - Default: that of this node.
+   * @returns null if this node has accepted no keyring document of the group.
+   */
+  keysOf(group?: number): GroupKeys | null;
+  /** Reads the keyring document of a group again soon, because its keys may have changed. */
+  reread(group?: number): void;
+  /** Calls `run` after keys may have changed. Connections under dropped keys must end then. */
+  onChange(run: () => void): void;
+}
+
+/** Knows which records of the shared storage this node can trust (`cluster/trust.ts`). */
+export interface NodeTrust extends PeerKeys {
+  /** The lowest peer key that this node accepts, by group: its own, and those in its list. */
+  readonly floors: Readonly<Record<number, number>>;
+  /** For the log of this node's group. */
+  readonly lifeKeys: LifeKeys;
+  /** Raises an alarm about a record of the shared storage. May be called often. */
+  report(problem: StrongroomError): void;
+}
+
 /** This node, for the connections. */
 export interface LocalPeer {
   /** Others connect to this id, and are refused if the address belongs to another node by now. */
   readonly nodeId: string;
-  /**
-   * 32 bytes that only the members of the cluster know. They never change, also when keys are
-   * rotated. Both sides of a connection must prove that they know them.
-   */
-  readonly sharedKey: Buffer;
-  /**
-   * The key that the nodes of another group share. Any node can open it with its KEK.
-   * @throws KEK_*, LOG_UNREACHABLE; PEER_UNREACHABLE if the group has no keys yet.
-   */
-  keyOf(group: number): Promise<Buffer>;
+  /** Both sides of a connection must prove that they know a key of the called node's group. */
+  readonly keys: PeerKeys;
   /** Answers the calls of other nodes. */
   readonly calls: PeerCalls;
 }

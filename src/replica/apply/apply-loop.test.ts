@@ -4,6 +4,7 @@
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { planClearStart } from "../../control/planning.ts";
 import { Cluster, sessionOf } from "../../control/testing/cluster.ts";
 import { entryHeaderBytes, logDigestOf, writeEntryHeader } from "../../formats/codec/log-entry.ts";
 import { RespWriter } from "../../resp/writer.ts";
@@ -79,6 +80,7 @@ function member(shared: SharedLog, isShared = false) {
   const applier = new ApplyLoop({
     log,
     isShared,
+    keeper: { document: planClearStart({ bytes: Buffer.alloc }, "node") },
     machine,
     state,
     executor: { effectsPending: false, skipIn: () => null } as unknown as ApplyLoopDeps["executor"],

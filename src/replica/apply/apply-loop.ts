@@ -14,8 +14,10 @@ import {
   advance,
   advancePassed,
   classifyRead,
+  needHonestEntry,
   needSameHistory,
 } from "../../control/admit.ts";
+import type { KeyringFileKeeper } from "../../control/keeper.ts";
 import type { ControlState } from "../../control/state.ts";
 import type { Skip } from "../../formats/codec/key-change.ts";
 import { entryHeaderBytes, entryHeaderIn, opcode } from "../../formats/codec/log-entry.ts";
@@ -50,6 +52,7 @@ export interface ApplyLoopDeps {
   readonly log: ReplicatedLog;
   /** True if other nodes append, too. Then nobody can skip an entry. */
   readonly isShared: boolean;
+  readonly keeper: Pick<KeyringFileKeeper, "document">;
   readonly machine: StateMachine;
   readonly state: ControlState;
   readonly executor: ControlExecutor;
@@ -183,6 +186,7 @@ export class ApplyLoop implements Applier {
     const { state, opener, observer } = this.deps;
     const logged = new LoggedEntry(entry, state.deps.sha256, opener);
     if (logged.isControl) await this.recording;
+    if (this.deps.isShared) needHonestEntry(state, logged, index, this.deps.keeper.document);
     const own = this.proposer.take(logged);
     if (own === null) {
       // Another node has taken the place of this node's next entry.

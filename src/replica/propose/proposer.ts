@@ -6,9 +6,9 @@
  * @module
  */
 import { assert } from "../../base/assert.ts";
+import { equalBytes } from "../../base/bytes.ts";
 import type { Admission } from "../../control/admit.ts";
 import type { Watch } from "../../formats/codec/batch.ts";
-import type { EntryTurn } from "../../formats/codec/log-entry.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { AppendDone } from "../../storage/log/log.ts";
 import type { Client, QueuedCommand } from "../api/engine-api.ts";
@@ -275,11 +275,12 @@ export class Proposer {
 
   /**
    * Returns the batch of an entry that the log delivers, if this process proposed it and does not
-   * know its outcome yet. The caller applies it as after `committed`.
+   * know its outcome yet. The caller applies it as after `committed`. Somebody else can copy
+   * session and sequence number, so only the digest identifies the entry.
    */
-  take({ session, seq }: EntryTurn): PendingBatch | null {
+  take({ digest }: { readonly digest: Uint8Array }): PendingBatch | null {
     const batch = this.sent[0];
-    if (batch === undefined || batch.session !== session || batch.seq !== seq) return null;
+    if (batch === undefined || !equalBytes(batch.digest, digest)) return null;
     this.sent.shift();
     this.removeBytes(batch);
     return batch;

@@ -38,6 +38,13 @@ function ownGroup({ groups }: ClusterMembership): { group: number; slots: string
   return { group: groups?.own ?? 0, slots };
 }
 
+/** All groups of the cluster, also those whose records in etcd are missing or refused. */
+export function groupNumbers({ cluster }: AdminBackend): number[] {
+  const groups = cluster?.groups ?? null;
+  if (groups === null) return [];
+  return [...new Set([groups.own, ...groups.all.map(({ group }) => group)])].sort((a, b) => a - b);
+}
+
 /** The members of all groups that run, or that died moments ago. */
 function membersOf(cluster: ClusterMembership): FoundMember[] {
   const own = ownGroup(cluster);
@@ -82,6 +89,8 @@ export async function clusterMembers(backend: AdminBackend): Promise<MemberInit[
       state: status?.state ?? "unreachable",
       appliedIndex: BigInt(status?.appliedIndex ?? 0),
       problem: status === null ? "" : problemOf(status),
+      configuredKekIds: [...(status?.cluster?.configuredKekIds ?? [])],
+      peerKeyFloors: status?.cluster?.peerKeyFloors ?? {},
     };
   });
   const { group, slots } = ownGroup(cluster);

@@ -22,7 +22,7 @@ import {
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
 import type { AdminBackend } from "./backend.ts";
-import { clusterMembers, removeNode } from "./cluster.ts";
+import { clusterMembers, groupNumbers, removeNode } from "./cluster.ts";
 import { toMessage } from "./convert.ts";
 import { wireError } from "./errors.ts";
 import { OtherGroups } from "./groups.ts";
@@ -61,9 +61,9 @@ function count(name: string, value: bigint): number {
   throw invalid(`${name} is too large`);
 }
 
-function purposeOf(text: string): "storage" | "log" {
-  if (text === "storage" || text === "log") return text;
-  throw invalid("purpose must be storage or log");
+function purposeOf(text: string): "storage" | "log" | "peer" {
+  if (text === "storage" || text === "log" || text === "peer") return text;
+  throw invalid("purpose must be storage, log or peer");
 }
 
 function statusMessage(status: NodeStatus): MessageInitShape<typeof NodeStatusSchema> {
@@ -178,7 +178,7 @@ function reading({ backend, probe, etcd }: HandlerDeps): Reading {
     getStatus: answering(async () => ({
       node: statusMessage(await backend.status()),
       keyring: toMessage(KeyringSchema, keys.keyring()),
-      groups: backend.cluster?.groups?.all.map(({ group }) => group) ?? [],
+      groups: groupNumbers(backend),
     })),
     getCluster: answering(async () => ({ members: await clusterMembers(backend), ...etcd })),
     getSlots: answering(async () => ({ groups: await slotGroups(backend) })),

@@ -84,7 +84,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   }
 
   connect(member: Member): Promise<PeerLink> {
-    return this.peers.remote(member).connected();
+    return this.peers.linkTo(undefined, member);
   }
 
   ended(relay: OutgoingRelay): void {

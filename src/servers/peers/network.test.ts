@@ -3,14 +3,15 @@
  * @module
  */
 
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, connect as connectPlain, createServer, type Socket } from "node:net";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { afterEach, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { pause } from "../../platform/testing/wait.ts";
-import type { PeerCalls } from "../../replica/api/peer-api.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
+import type { GroupKeys, PeerCalls, PeerKeys } from "../../replica/api/peer-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { aheadBytesMax } from "./calls.ts";
 import { PeerConnections } from "./network.ts";
@@ -48,13 +49,63 @@ function member(nodeId: string, port: number): Member {
   return { incarnation: "0".repeat(32), nodeId, peerAddress: address, ...rest };
 }
 
+/** The same keys for all groups. */
+class TestKeys implements PeerKeys {
+  private keys: GroupKeys;
+  private changed = (): void => {};
+
+  constructor(first: Buffer) {
+    this.keys = { active: 1, secrets: new Map([[1, first]]) };
+  }
+  set(active: number, secrets: Record<number, Buffer>): void {
+    const entries = Object.entries(secrets).map(([id, secret]) => [Number(id), secret] as const);
+    this.keys = { active, secrets: new Map(entries) };
+    this.changed();
+  }
+  keysOf(): GroupKeys {
+    return this.keys;
+  }
+  reread(): void {}
+  onChange(run: () => void): void {
+    this.changed = run;
+  }
+}
+
 async function node(nodeId: string, port: number, sharedKey = key, answers = calls) {
   const network = new PeerConnections({ host, port });
   opened.push(network);
-  const keyOf = async (): Promise<Buffer> => sharedKey;
-  await network.open({ nodeId, sharedKey, keyOf, calls: answers });
-  return network;
+  const keys = new TestKeys(sharedKey);
+  await network.open({ nodeId, keys, calls: answers });
+  return Object.assign(network, { keys });
 }
+
+test("a rotation ends the connections under the old key, and only those", async () => {
+  const [a, b, thief] = [await node("a", 22210), await node("b", 22211), await node("t", 22212)];
+  const next = Buffer.alloc(32, 8);
+  const to = member("b", 22211);
+  const stolen = await thief.linkTo(undefined, to);
+  b.keys.set(1, { 1: key, 2: next });
+  a.keys.set(2, { 2: next });
+  const kept = await a.linkTo(undefined, to);
+  expect(await thief.to(to).durable()).toBe(7);
+  b.keys.set(2, { 2: next });
+  await until(() => stolen.lost);
+  await expect(thief.to(to).durable()).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
+  expect(await a.to(to).durable()).toBe(7);
+  expect(kept.lost).toBe(false);
+  a.keys.set(3, { 3: Buffer.alloc(32, 9) });
+  expect(kept.lost).toBe(true);
+});
+
+test("a TLS session under an old key cannot be resumed", async () => {
+  const b = await node("b", 22211);
+  const first = connectTls({ ...new PeerTls(key).client, host, port: 22211 });
+  const [session] = await once(first, "session");
+  first.destroy();
+  b.keys.set(2, { 2: Buffer.alloc(32, 8) });
+  const again = connectTls({ session, host, port: 22211, rejectUnauthorized: false });
+  await expect(once(again, "secureConnect")).rejects.toThrow();
+});
 
 test("calls return replies, and errors with their code and detail", async () => {
   const a = await node("a", 22210);
@@ -208,8 +259,8 @@ test("a lost connection ends its calls, and the next call opens another one", as
 test("a connection that is being closed takes no new calls with it", async () => {
   const a = await node("a", 22210);
   await node("b", 22211);
-  const remote = a.remote(member("b", 22211));
-  const link = await remote.connected();
+  const connected = () => a.linkTo(undefined, member("b", 22211));
+  const link = await connected();
   link.end(new StrongroomError("PEER_UNREACHABLE"));
   const closed = new Promise((resolve) => {
     link.open(2, Buffer.alloc(0), { message: () => {}, closed: resolve });

@@ -1,6 +1,7 @@
 /**
  * The connections of this node to all other nodes of its cluster, in both directions. They open
- * once the node has its keys. Parts of the process add the services that they offer.
+ * once the node has its keys. Parts of the process add the services that they offer. Hazard: an old
+ * peer key may have leaked. So each connection ends when the node drops the key of its handshake.
  * @module
  */
 import { createServer, type Server, type TLSSocket } from "node:tls";
@@ -14,7 +15,7 @@ import { type LinkServer, PeerLink } from "./link.ts";
 import { RemoteNode } from "./remote.ts";
 import type { Service } from "./services.ts";
 import type { PeerStream, StreamEvents } from "./stream.ts";
-import { PeerTls } from "./tls.ts";
+import { PeerTls, serverOptions } from "./tls.ts";
 
 /** Connections from other nodes, including those of strangers before their handshake fails. */
 const connectionsMax = 1024;
@@ -26,16 +27,19 @@ export interface PeerOptions {
 }
 
 const noKeys = (): StrongroomError => new StrongroomError("PEER_UNREACHABLE", "no keys yet");
+const keyReplaced = (): StrongroomError =>
+  new StrongroomError("PEER_UNREACHABLE", "the peer key was replaced");
 
 export class PeerConnections implements PeerNetwork {
   private readonly options: PeerOptions;
   private readonly services = new Map<number, Service>();
-  /** By node id and address. */
-  private readonly remotes = new Map<string, RemoteNode>();
-  private readonly accepted = new Set<PeerLink>();
-  private local: { readonly tls: PeerTls; readonly peer: LocalPeer } | null = null;
-  /** For the nodes of other groups. */
-  private readonly groupTls = new Map<number, Promise<PeerTls>>();
+  /** By group, node id and address. */
+  private readonly remotes = new Map<string, { group: number | undefined; node: RemoteNode }>();
+  /** With the name of the key of each handshake. */
+  private readonly accepted = new Map<PeerLink, string>();
+  private readonly handshakes = new WeakMap<TLSSocket, string>();
+  private local: LocalPeer | null = null;
+  private readonly derived = new WeakMap<Buffer, PeerTls>();
   private listener: Server | null = null;
 
   constructor(options: PeerOptions) {
@@ -49,12 +53,17 @@ export class PeerConnections implements PeerNetwork {
 
   /** @throws SERVER_LISTEN_FAILED. */
   async open(peer: LocalPeer): Promise<void> {
-    const { nodeId, sharedKey, calls } = peer;
+    const { nodeId, keys, calls } = peer;
     const { host, port } = this.options;
-    const tls = new PeerTls(sharedKey);
-    this.local = { tls, peer };
+    this.local = peer;
+    keys.onChange(() => this.dropOldLinks());
     for (const [number, service] of callServices(calls)) this.serve(number, service);
-    const listener = createServer(tls.server, (socket) => this.accept(socket, nodeId));
+    const options = serverOptions((socket, identity) => {
+      const tls = this.ownKey(identity);
+      if (tls !== null) this.handshakes.set(socket, identity);
+      return tls;
+    });
+    const listener = createServer(options, (socket) => this.accept(socket, nodeId));
     listener.maxConnections = connectionsMax;
     listener.on("tlsClientError", (_, socket) => socket.destroy());
     await new Promise<void>((resolve, reject) => {
@@ -68,6 +77,35 @@ export class PeerConnections implements PeerNetwork {
     this.listener = listener;
   }
 
+  private tlsOf(secret: Buffer): PeerTls {
+    const tls = this.derived.get(secret) ?? new PeerTls(secret);
+    this.derived.set(secret, tls);
+    return tls;
+  }
+
+  /** The key of this node's group with this name; null if other nodes may not use such a key. */
+  private ownKey(identity: string): PeerTls | null {
+    const secrets = [...(this.local?.keys.keysOf()?.secrets.values() ?? [])];
+    return secrets.map((one) => this.tlsOf(one)).find((tls) => tls.identity === identity) ?? null;
+  }
+
+  /** The key for new connections to the nodes of a group; null if this node has none. */
+  private activeKey(group: number | undefined): PeerTls | null {
+    const keys = this.local?.keys.keysOf(group);
+    const secret = keys?.secrets.get(keys.active);
+    return secret === undefined ? null : this.tlsOf(secret);
+  }
+
+  private dropOldLinks(): void {
+    for (const [link, identity] of this.accepted)
+      if (this.ownKey(identity) === null) link.end(keyReplaced());
+    for (const [name, { group, node }] of this.remotes) {
+      if (this.activeKey(group)?.identity === node.tls.identity) continue;
+      this.remotes.delete(name);
+      node.close(keyReplaced());
+    }
+  }
+
   private accept(socket: TLSSocket, self: string): void {
     socket.setNoDelay(true);
     const server: LinkServer = {
@@ -75,7 +113,9 @@ export class PeerConnections implements PeerNetwork {
       open: (number, request, stream) => this.begin(number, request, stream),
     };
     const link = new PeerLink(socket, server, () => this.accepted.delete(link));
-    this.accepted.add(link);
+    const identity = this.handshakes.get(socket) ?? "";
+    this.accepted.set(link, identity);
+    if (this.ownKey(identity) === null) link.end(keyReplaced());
     // A handshake can end after `close`, which waits for all connections.
     if (this.listener === null) link.end(new StrongroomError("NODE_STOPPING"));
   }
@@ -88,39 +128,29 @@ export class PeerConnections implements PeerNetwork {
   }
 
   to(member: Member, group?: number): PeerCalls {
-    return new RemoteCalls(() =>
-      group === undefined ? this.remote(member).connected() : this.linkTo(group, member),
-    );
-  }
-
-  /** The connection to another node of this group, which may not be open yet. */
-  remote(member: Member): RemoteNode {
-    if (this.local === null) throw noKeys();
-    return this.remoteWith(this.local.tls, member);
-  }
-
-  private remoteWith(tls: PeerTls, { nodeId, peerAddress }: Member): RemoteNode {
-    const name = `${nodeId} ${peerAddress}`;
-    const known = this.remotes.get(name);
-    if (known !== undefined) return known;
-    const self = this.local?.peer.nodeId ?? "";
-    const remote = new RemoteNode(tls, self, { nodeId, ...splitAddress(peerAddress) });
-    this.remotes.set(name, remote);
-    return remote;
+    return new RemoteCalls(() => this.linkTo(group, member));
   }
 
   /**
-   * Connects to a node of another group.
-   * @throws PEER_UNREACHABLE; KEK_*, LOG_UNREACHABLE if this node cannot open the group's key.
+   * Connects to another node, unless there is a connection.
+   * @param group - Undefined: that of this node.
+   * @throws PEER_UNREACHABLE.
    */
-  async linkTo(group: number, member: Member): Promise<PeerLink> {
-    if (this.local === null) throw noKeys();
-    const { peer } = this.local;
-    const opening = this.groupTls.get(group) ?? peer.keyOf(group).then((key) => new PeerTls(key));
-    this.groupTls.set(group, opening);
-    // The next call tries again.
-    opening.catch(() => this.groupTls.delete(group));
-    return this.remoteWith(await opening, member).connected();
+  async linkTo(group: number | undefined, { nodeId, peerAddress }: Member): Promise<PeerLink> {
+    const tls = this.activeKey(group);
+    if (tls === null || this.local === null) throw noKeys();
+    const name = `${group} ${nodeId} ${peerAddress}`;
+    const node =
+      this.remotes.get(name)?.node ??
+      new RemoteNode(tls, this.local.nodeId, { nodeId, ...splitAddress(peerAddress) });
+    this.remotes.set(name, { group, node });
+    try {
+      return await node.connected();
+    } catch (error) {
+      // The other node may have replaced the key.
+      this.local.keys.reread(group);
+      throw error;
+    }
   }
 
   async close(): Promise<void> {
@@ -130,8 +160,8 @@ export class PeerConnections implements PeerNetwork {
       if (listener === null) resolve();
       else listener.close(() => resolve());
     });
-    for (const remote of this.remotes.values()) remote.close();
-    for (const link of this.accepted) link.end(new StrongroomError("NODE_STOPPING"));
+    for (const { node } of this.remotes.values()) node.close(new StrongroomError("NODE_STOPPING"));
+    for (const link of this.accepted.keys()) link.end(new StrongroomError("NODE_STOPPING"));
     await closed;
   }
 }

@@ -18,11 +18,11 @@ export interface RemoteAddress {
 
 export class RemoteNode {
   private link: PeerLink | null = null;
-  private readonly tls: PeerTls;
+  readonly tls: PeerTls;
   private readonly self: string;
   private readonly address: RemoteAddress;
   private opening: Promise<PeerLink> | null = null;
-  private closed = false;
+  private closedBy: StrongroomError | null = null;
 
   /** @param self - Id of this node. */
   constructor(tls: PeerTls, self: string, address: RemoteAddress) {
@@ -46,15 +46,16 @@ export class RemoteNode {
     socket.setNoDelay(true);
     await secured(socket, `${host}:${port}`);
     const link = new PeerLink(socket, null, () => {});
-    if (this.closed) link.end(new StrongroomError("NODE_STOPPING"));
+    if (this.closedBy !== null) link.end(this.closedBy);
     link.send(frameTypes.greeting, 0, encodeGreeting(this.self, nodeId));
     this.link = link;
     return link;
   }
 
-  close(): void {
-    this.closed = true;
-    this.link?.end(new StrongroomError("NODE_STOPPING"));
+  /** @param reason - The error of all present and later requests. */
+  close(reason: StrongroomError): void {
+    this.closedBy = reason;
+    this.link?.end(reason);
   }
 }
 

@@ -9,8 +9,8 @@
  * key can be reflected to its sender; the greeting prevents it (see `greeting.ts`).
  * @module
  */
-import { createHmac } from "node:crypto";
-import type { ConnectionOptions, TlsOptions } from "node:tls";
+import { constants, createHmac } from "node:crypto";
+import type { ConnectionOptions, TLSSocket, TlsOptions } from "node:tls";
 
 /** Node accepts external keys in TLS 1.3 only with a cipher that uses SHA-256. */
 const version = {
@@ -22,10 +22,10 @@ const version = {
 export const handshakeMsMax = 3000;
 
 export class PeerTls {
-  private readonly psk: Buffer;
-  private readonly identity: string;
+  readonly psk: Buffer;
+  readonly identity: string;
 
-  /** @param sharedKey - 32 bytes that all members know. */
+  /** @param sharedKey - 32 bytes that all members know. The object keeps only derived keys. */
   constructor(sharedKey: Buffer) {
     const derive = (use: string): Buffer =>
       createHmac("sha256", sharedKey).update(`strongroom/1/peer/${use}`).digest();
@@ -39,10 +39,20 @@ export class PeerTls {
     const checkServerIdentity = (): Error => new Error("it does not know the key of the cluster");
     return { ...version, pskCallback: () => ({ psk, identity }), checkServerIdentity };
   }
+}
 
-  get server(): TlsOptions {
-    const pskCallback = (_: unknown, identity: string): Buffer | null =>
-      identity === this.identity ? this.psk : null;
-    return { ...version, pskCallback, handshakeTimeout: handshakeMsMax };
-  }
+/**
+ * The options of a listener. It issues no usable session tickets, because a resumed session would
+ * outlast its key.
+ * @param find - Returns the current key with this name; null if there is none.
+ */
+export function serverOptions(
+  find: (socket: TLSSocket, identity: string) => PeerTls | null,
+): TlsOptions {
+  return {
+    ...version,
+    pskCallback: (socket, identity) => find(socket, identity)?.psk ?? null,
+    secureOptions: constants.SSL_OP_NO_TICKET,
+    handshakeTimeout: handshakeMsMax,
+  };
 }

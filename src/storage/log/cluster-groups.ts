@@ -4,7 +4,7 @@
  * knows for certain which slots the group owns.
  * @module
  */
-import type { Member } from "./cluster-log.ts";
+import type { LifeKeys, Member } from "./cluster-log.ts";
 
 export interface GroupSummary {
   readonly group: number;
@@ -15,6 +15,14 @@ export interface GroupSummary {
   readonly leader: Member | null;
 }
 
+/** Decides which groups exist. Anybody who can write the shared storage can invent one. */
+export interface GroupTrust {
+  /** Null while the group's keyring document is not accepted. */
+  lifeKeysOf(group: number): LifeKeys | null;
+  /** The groups that belong to the cluster, even if the shared storage hides them. */
+  readonly listed: readonly number[];
+}
+
 export interface ClusterGroups {
   /** Number of this node's group. */
   readonly own: number;
@@ -23,7 +31,11 @@ export interface ClusterGroups {
    * changes. Null: the cluster began with this group alone, which owns all slots.
    */
   readonly firstSlots: string | null;
-  /** All groups that had a leader at some time, in order. With this one. */
+  /** Null if this node may create its group. Otherwise the reason, which concerns `firstSlots`. */
+  readonly foundingProblem: string | null;
+  /** Until this call, `all` is empty. */
+  trust(trust: GroupTrust): void;
+  /** All trusted groups that had a leader at some time, in order. With this one. */
   readonly all: readonly GroupSummary[];
   /** Calls `run` after each change of a leader, of a member or of the owner of a slot. */
   onChange(run: () => void): void;

@@ -4,9 +4,10 @@
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
+import type { StrongroomError } from "../../base/errors.ts";
 import type { ReplicatedLog } from "./log.ts";
 
-/** A running process of a node, as all nodes see it. */
+/** A running process of a node, as all nodes see it. It has proved that it has the peer key. */
 export interface Member {
   /** Random id of this run of the process: 32 hexadecimal digits. */
   readonly incarnation: string;
@@ -106,8 +107,31 @@ export interface LocalMember {
   readonly clientAddress: string;
 }
 
+export interface LifeMac {
+  /** The peer key. */
+  readonly keyId: number;
+  readonly tag: Buffer;
+}
+
+/** Authenticates the records with which the members of a group show that they run. */
+export interface LifeKeys {
+  sign(text: Buffer): LifeMac;
+  /** False also for a MAC under a key that was replaced, or that this node does not know yet. */
+  isValid(text: Buffer, mac: LifeMac): boolean;
+  /** Tells the operator about a suspicious record. May be called often. */
+  report(problem: StrongroomError): void;
+}
+
+/** Where a group is in the shared storage. Its keyring document is valid only there. */
+export interface DocumentPlace {
+  /** Name of the cluster, such as `/strongroom`. */
+  readonly root: string;
+  readonly group: number;
+}
+
 /** The shared storage of a cluster: the document with the wrapped keys, and a log per group. */
 export interface ClusterRoot {
+  readonly place: DocumentPlace;
   /** The keyring document; null in a new cluster. The caller verifies it. */
   keyring(): Promise<Buffer | null>;
   /**
@@ -124,8 +148,12 @@ export interface ClusterRoot {
   enroll(node: KnownNode): Promise<void>;
   /** For a node whose data is gone. If it comes back, it enrolls again. */
   forget(nodeId: string): Promise<void>;
-  /** Joins a group. The node does not lead before it calls `follow`. */
-  openLog(self: LocalMember): Promise<ClusterLog>;
+  /**
+   * Joins a group. The node does not lead before it calls `follow`.
+   * @param keys - Null for a node without keys. Nodes with keys do not take it for a member. It
+   *   takes everybody for one, so it must give no address to a client.
+   */
+  openLog(self: LocalMember, keys: LifeKeys | null): Promise<ClusterLog>;
   /** Close the logs first. */
   close(): Promise<void>;
 }

@@ -135,7 +135,7 @@ async function run(): Promise<void> {
   const limits = { partBytesMax, keptMs: 0 };
   const options = { servers, root, clock, random, scheduler, durable, limits };
   const self = { nodeId, peerAddress: "", clientAddress: "" };
-  const opened = await openEtcdRoot(options).openLog(self);
+  const opened = await openEtcdRoot(options).openLog(self, null);
   log = opened;
   setInterval(() => {
     state.flush();

@@ -168,6 +168,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
       appliedIndex: this.index,
       durableIndex: 4,
       keys: this.keyInfos,
+      configuredKekIds: [],
       keks: [
         {
           id: "file:00112233",
@@ -291,6 +292,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
           files: this.clean ? [] : ["7", "9"],
         },
       ],
+      unchecked: [],
       filesExamined: 12,
       macKeyId: 2,
       mac: "ab".repeat(32),

@@ -5,7 +5,7 @@
  * @module
  */
 import type { LogIndex } from "../../../base/brand.ts";
-import { type ErrorCode, StrongroomError } from "../../../base/errors.ts";
+import { type ErrorCode, isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import type { Scheduler } from "../../../base/ports.ts";
 import type { Signal } from "../../../base/signal.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
@@ -14,8 +14,10 @@ import type { EtcdChannel } from "./client/channel.ts";
 import type { KeyValue } from "./client/responses.ts";
 import { decodeValue } from "./format/entry-value.ts";
 import { type GroupKeys, indexIn } from "./format/keys.ts";
+import type { EtcdLogLimits } from "./format/limits.ts";
 import { readParts } from "./format/parts.ts";
 import { type Continuity, compareWithLog, type Held } from "./group/position.ts";
+import { readGroup } from "./group/read.ts";
 import type { LogTail } from "./group/tail.ts";
 import type { EtcdLeader } from "./leader/lead.ts";
 
@@ -28,6 +30,7 @@ export interface FollowerDeps {
   readonly changed: Signal;
   readonly closed: () => boolean;
   readonly validMs: number;
+  readonly limits: Pick<EtcdLogLimits, "entryBytesMax">;
 }
 
 const timeoutMs = 3000;
@@ -173,20 +176,36 @@ export class Follower {
     const { channel, keys, tail } = this.deps;
     this.needOpen();
     const get = { kind: "get", ...keys.entriesFrom(from, to + 1), limit } as const;
-    const { ranges } = await this.retry(() => channel.transact({ success: [get] }, timeoutMs));
+    const { ranges } = await this.retry(() => readGroup(channel, keys, [get], timeoutMs));
     const found = ranges[0]?.found ?? [];
     if (from < tail.first || found.length === 0)
       throw new StrongroomError("LOG_TRUNCATED", `entry ${from}`);
     return found;
   }
 
+  /**
+   * A value that no leader has written becomes an empty entry. The caller cannot apply it and halts
+   * at its index, where an operator can discard it.
+   * @throws LOG_TRUNCATED, LOG_CLOSED.
+   */
   private async deliver(index: number, revision: number, value: Buffer): Promise<Delivered> {
-    const { channel, keys } = this.deps;
+    try {
+      return { index, revision, entry: await this.entryIn(index, value) };
+    } catch (error) {
+      if (!isStrongroomError(error) || error.code.startsWith("LOG_")) throw error;
+      return { index, revision, entry: Buffer.alloc(0) };
+    }
+  }
+
+  private async entryIn(index: number, value: Buffer): Promise<Buffer> {
+    const { channel, keys, limits } = this.deps;
     const content = decodeValue(value);
-    if (Buffer.isBuffer(content)) return { index, revision, entry: content };
+    if (Buffer.isBuffer(content)) return content;
+    if (content.bytes > limits.entryBytesMax)
+      throw new StrongroomError("FORMAT_RANGE", `an entry of ${content.bytes} bytes`);
     const entry = await this.retry(() => readParts(channel, keys, index, content));
     if (entry === null) throw new StrongroomError("LOG_TRUNCATED", `entry ${index}`);
-    return { index, revision, entry };
+    return entry;
   }
 
   /** Repeats a read until etcd answers. */

@@ -1,15 +1,16 @@
 /**
  * Reads the leaders, members and slots of all groups from etcd, a few times per second. The groups
  * themselves write their lives and leaders (`format/keys.ts`); the leader of each group also writes
- * the slots that the group owns. docs/formats/etcd.md.
+ * the slots that the group owns. Hazard: anybody may have written these keys. So only groups with
+ * an accepted keyring document count, and the leader corrects its slots. docs/formats/etcd.md.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
+import { isStrongroomError } from "../../../base/errors.ts";
 import type { Clock, Scheduler } from "../../../base/ports.ts";
 import { Signal } from "../../../base/signal.ts";
 import { parseSlots, shareOfSlots, slotCount } from "../../../base/slots.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
-import type { ClusterGroups, GroupSummary } from "../cluster-groups.ts";
+import type { ClusterGroups, GroupSummary, GroupTrust } from "../cluster-groups.ts";
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
 import { transactPatiently } from "./client/patience.ts";
 import type { Operation } from "./client/requests.ts";
@@ -35,22 +36,22 @@ const pauseMs = 400;
 const lonePauseMs = 2000;
 /** Fewer than etcd takes in one transaction by default. */
 const operationsMax = 100;
+/** More than the longest text of a set of slots. */
+const slotsBytesMax = 6 * slotCount;
 
-/** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED; CONFIG_INVALID for another number of groups. */
+/** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
 export async function openEtcdGroups(options: EtcdGroupsOptions): Promise<EtcdGroups> {
   const channel = new EtcdChannel(options.servers);
   try {
     const count = await firstCount(channel, options);
-    const groups = new EtcdGroups(channel, options, count);
-    await groups.refresh();
-    return groups;
+    return new EtcdGroups(channel, options, count);
   } catch (error) {
     channel.close();
     throw error;
   }
 }
 
-/** The number of groups with which the cluster began. The first node decides it for all. */
+/** The number of groups with which the cluster began, as its first node has written it; or 0. */
 async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Promise<number> {
   const key = new ClusterKeys(options.root).count;
   const value = Buffer.from(String(options.count));
@@ -61,23 +62,35 @@ async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Pro
     failure: [get],
   });
   const found = ranges.at(-1)?.found[0]?.value.toString() ?? "";
-  if (!/^\d{1,5}$/.test(found)) throw new StrongroomError("FORMAT_RANGE", "the number of groups");
-  return Number(found);
+  return /^\d{1,5}$/.test(found) ? Number(found) : 0;
+}
+
+/**
+ * The slots of a new group. The number in etcd is not authentic, and a wrong one would give the
+ * slots of one group to another. So it counts only if the node's setting confirms it.
+ */
+function firstSlotsOf({ group, count }: EtcdGroupsOptions, found: number): string | null {
+  const confirmed = found === count ? count : 1;
+  return confirmed === 1 && group === 0 ? null : shareOfSlots(group, confirmed);
 }
 
 export class EtcdGroups implements ClusterGroups {
   readonly own: number;
   readonly firstSlots: string | null;
+  readonly foundingProblem: string | null;
   all: readonly GroupSummary[] = [];
+  private trusted: GroupTrust | null = null;
   private readonly options: EtcdGroupsOptions;
   private readonly keys: ClusterKeys;
   private readonly channel: EtcdChannel;
   private readonly views = new Map<number, GroupView>();
   private readonly listeners: (() => void)[] = [];
   private readonly due: Signal;
-  /** The slots of each group, and the revisions that wrote them. */
+  /** The slots of each trusted group, and the revisions that wrote them. */
   private slots: ReadonlyMap<number, Uint8Array> = new Map();
   private version = "";
+  /** Number of groups that have published slots, trusted or not. */
+  private claimed = 0;
   private published: { readonly slots: string; readonly incarnation: string } | null = null;
   private reading: Promise<void> = Promise.resolve();
   /** A read that has not begun yet. */
@@ -92,20 +105,22 @@ export class EtcdGroups implements ClusterGroups {
     this.channel = channel;
     this.options = options;
     this.own = group;
-    this.firstSlots = count === 1 && group === 0 ? null : shareOfSlots(group, count);
+    this.firstSlots = firstSlotsOf(options, count);
+    const isSure = count === options.count || (count > 0 && group >= count);
+    const began = `--groups is ${options.count}, but etcd has ${count} in ${root}/groups`;
+    this.foundingProblem = isSure ? null : `${began}: use the same number for all nodes`;
     this.keys = new ClusterKeys(root);
     this.due = new Signal(scheduler);
-    this.views.set(group, this.newView());
     void this.repeat();
   }
 
-  private newView(): GroupView {
-    return new GroupView(this.options.clock, { incarnation: "" });
+  trust(trust: GroupTrust): void {
+    this.trusted = trust;
   }
 
   private async repeat(): Promise<void> {
     while (!this.closed) {
-      await this.due.wait(this.views.size === 1 ? lonePauseMs : pauseMs);
+      await this.due.wait(this.claimed <= 1 ? lonePauseMs : pauseMs);
       await this.refresh();
     }
   }
@@ -121,7 +136,8 @@ export class EtcdGroups implements ClusterGroups {
 
   /** A failed read changes nothing. Leaders that cannot be read count as silent after a while. */
   private async read(): Promise<void> {
-    if (this.closed) return;
+    const { trusted } = this;
+    if (this.closed || trusted === null) return;
     try {
       const groups = [...this.views.keys()].sort((one, other) => one - other);
       const success: Operation[] = [{ kind: "get", ...this.keys.slots }];
@@ -135,36 +151,54 @@ export class EtcdGroups implements ClusterGroups {
         const { ranges } = await this.channel.transact({ success: part }, timeoutMs);
         found.push(...ranges.map((range) => [...range.found]));
       }
-      this.load(groups, found as [KeyValue[], ...KeyValue[][]]);
+      this.load(trusted, groups, found as [KeyValue[], ...KeyValue[][]]);
     } catch (error) {
-      if (!(error instanceof GrpcError) && !isStrongroomError(error, "FORMAT_RANGE")) throw error;
+      if (!(error instanceof GrpcError)) throw error;
     }
     this.report();
   }
 
   /** @param found - The slots of all groups, then the leader and the lives of each group. */
   private load(
+    trusted: GroupTrust,
     groups: readonly number[],
-    [owners, ...states]: readonly [KeyValue[], ...KeyValue[][]],
+    [written, ...states]: readonly [KeyValue[], ...KeyValue[][]],
   ): void {
     groups.forEach((group, n) => {
       const [leader] = states[2 * n];
-      const lives = states[2 * n + 1];
+      const keys = this.keys.group(group);
+      const lives = states[2 * n + 1].filter(({ key }) => !keys.isStray(key));
       this.views.get(group)?.load({ leader, lives, lost: undefined, synced: [] });
     });
-    const version = owners.map(({ modRevision }) => modRevision).join();
+    const claims = new Map<number, KeyValue>();
+    for (const claim of written) {
+      const group = this.keys.groupIn(claim.key);
+      if (group !== null) claims.set(group, claim);
+    }
+    if (claims.get(this.own)?.value.toString() !== this.published?.slots) this.published = null;
+    const named = [...new Set([...claims.keys(), ...trusted.listed])].sort((a, b) => a - b);
+    this.claimed = named.length;
+    this.updateViews(trusted, named);
+    const owners = [...claims].filter(([group]) => this.views.has(group));
+    const version = owners.map(([group, { modRevision }]) => `${group} ${modRevision}`).join();
     if (version !== this.version) this.slots = slotsOf(owners);
     this.version = version;
-    const { slots } = this;
-    for (const group of slots.keys())
-      if (!this.views.has(group)) {
-        this.views.set(group, this.newView());
+    this.all = named
+      .filter((group) => this.views.has(group) || trusted.listed.includes(group))
+      .map((group) => summaryOf(group, this.slots, this.views.get(group)));
+  }
+
+  /** Keeps a view of each named group whose lives this node can authenticate. */
+  private updateViews(trusted: GroupTrust, named: readonly number[]): void {
+    for (const group of this.views.keys()) if (!named.includes(group)) this.views.delete(group);
+    for (const group of named) {
+      const keys = trusted.lifeKeysOf(group);
+      if (keys === null) this.views.delete(group);
+      else if (!this.views.has(group)) {
+        this.views.set(group, new GroupView(this.options.clock, { incarnation: "" }, keys));
         void this.refresh();
       }
-    this.all = [...this.views.keys()]
-      .filter((group) => slots.has(group))
-      .sort((one, other) => one - other)
-      .map((group) => summaryOf(group, slots, this.views.get(group) as GroupView));
+    }
   }
 
   private report(): void {
@@ -223,33 +257,43 @@ export class EtcdGroups implements ClusterGroups {
 
 /**
  * The slots of each group. During a move, two groups may have published the same slot. The newer
- * one counts, because the new owner publishes last. @throws FORMAT_RANGE for foreign values.
+ * one counts, because the new owner publishes last.
  */
-function slotsOf(owners: readonly KeyValue[]): Map<number, Uint8Array> {
+function slotsOf(owners: readonly (readonly [number, KeyValue])[]): Map<number, Uint8Array> {
   const slots = new Map<number, Uint8Array>();
-  const newestFirst = [...owners].sort((one, other) => other.modRevision - one.modRevision);
+  const newestFirst = owners.toSorted(([, one], [, other]) => other.modRevision - one.modRevision);
   const taken = new Uint8Array(slotCount);
-  for (const { key, value } of newestFirst) {
-    const table = parseSlots(value.toString());
+  for (const [group, { value }] of newestFirst) {
+    const table = slotsIn(value);
     table.forEach((owned, slot) => {
       if (owned === 0) return;
       table[slot] = taken[slot] === 0 ? 1 : 0;
       taken[slot] = 1;
     });
-    const group = ClusterKeys.groupIn(key);
-    if (!Number.isSafeInteger(group)) throw new StrongroomError("FORMAT_RANGE", "a group");
     slots.set(group, table);
   }
   return slots;
 }
 
+/** A value that no leader has written names no slots. */
+function slotsIn(value: Buffer): Uint8Array {
+  try {
+    return value.length > slotsBytesMax ? noSlots() : parseSlots(value.toString());
+  } catch (error) {
+    if (!isStrongroomError(error, "FORMAT_RANGE")) throw error;
+    return noSlots();
+  }
+}
+
+const noSlots = (): Uint8Array => new Uint8Array(slotCount);
+
 function summaryOf(
   group: number,
   slots: ReadonlyMap<number, Uint8Array>,
-  view: GroupView,
+  view: GroupView | undefined,
 ): GroupSummary {
-  const { members } = view;
-  const { incarnation } = view.leader;
-  const leader = members.find((one) => one.alive && one.incarnation === incarnation) ?? null;
-  return { group, slots: slots.get(group) as Uint8Array, members, leader };
+  const members = view?.members ?? [];
+  const named = view?.leader.incarnation;
+  const leader = members.find((one) => one.alive && one.incarnation === named) ?? null;
+  return { group, slots: slots.get(group) ?? noSlots(), members, leader };
 }

@@ -8,7 +8,7 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
 import { Signal } from "../../../base/signal.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
-import type { ClusterLog, LocalMember, Member } from "../cluster-log.ts";
+import type { ClusterLog, LifeKeys, LocalMember, Member } from "../cluster-log.ts";
 import type { AppendDone, LogEntry } from "../log.ts";
 import { EtcdChannel, type EtcdServers, isFull } from "./client/channel.ts";
 import { Follower } from "./follow.ts";
@@ -32,6 +32,8 @@ export interface EtcdLogOptions {
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly limits: EtcdLogLimits;
+  /** See `ClusterRoot.openLog`. */
+  readonly lifeKeys: LifeKeys | null;
   /** Asks another node for the index up to which its store is durable. */
   readonly durable: (member: Member) => Promise<LogIndex>;
 }
@@ -72,7 +74,7 @@ export class EtcdLog implements ClusterLog {
   private closing: Promise<void> | null = null;
 
   constructor(options: EtcdLogOptions, keys: GroupKeys, local: LocalMember) {
-    const { servers, clock, random, scheduler, limits } = options;
+    const { servers, clock, random, scheduler, limits, lifeKeys } = options;
     const { validMs, storesMin, quotaBytes } = limits;
     const first = random.bytes(1).readUInt8();
     const [append, control, watch] = [0, 1, 2].map(() => new EtcdChannel(servers, first)) as [
@@ -84,8 +86,8 @@ export class EtcdLog implements ClusterLog {
     const { tail } = this;
     const closed = (): boolean => this.stopped;
     const ports = { clock, random, scheduler, keys, tail, changed, validMs, closed, limits };
-    const heartbeat = new Heartbeat({ ...ports, channel: control, self: local });
-    const view = new GroupView(clock, heartbeat);
+    const heartbeat = new Heartbeat({ ...ports, channel: control, self: local, lifeKeys });
+    const view = new GroupView(clock, heartbeat, lifeKeys);
     const channels = { append, control, watch };
     const leaderChanged = (): void => {
       this.leadership.check();

@@ -5,7 +5,14 @@
 import type { LogIndex } from "../../../base/brand.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
-import type { ClusterRoot, KnownNode, LocalMember, Member } from "../cluster-log.ts";
+import type {
+  ClusterRoot,
+  DocumentPlace,
+  KnownNode,
+  LifeKeys,
+  LocalMember,
+  Member,
+} from "../cluster-log.ts";
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
 import { transactPatiently } from "./client/patience.ts";
 import type { EtcdTransaction, Operation } from "./client/requests.ts";
@@ -26,17 +33,25 @@ export interface EtcdRootOptions {
   readonly durable?: (member: Member) => Promise<LogIndex>;
 }
 
+const printable = /^[\x20-\x7e]{1,255}$/;
+
 export function openEtcdRoot(options: EtcdRootOptions): EtcdRoot {
   return new EtcdRoot(options);
 }
 
 export class EtcdRoot implements ClusterRoot {
+  readonly place: DocumentPlace;
   private readonly options: EtcdRootOptions;
   private readonly keys: GroupKeys;
   private readonly channel: EtcdChannel;
 
   constructor(options: EtcdRootOptions) {
     this.options = options;
+    const slash = options.root.lastIndexOf("/");
+    this.place = {
+      root: options.root.slice(0, slash),
+      group: Number(options.root.slice(slash + 1)),
+    };
     this.keys = new GroupKeys(options.root);
     this.channel = new EtcdChannel(options.servers);
   }
@@ -48,11 +63,12 @@ export class EtcdRoot implements ClusterRoot {
 
   async createKeyring(document: Uint8Array): Promise<Buffer> {
     const key = this.keys.keyring;
-    await this.transact({
+    const result = await this.transact({
       compare: [{ key, revision: "created", is: "equal", to: 0 }],
       success: [{ kind: "put", key, value: document }],
+      failure: [this.get],
     });
-    return (await this.keyring()) as Buffer;
+    return valueIn(result) ?? Buffer.from(document);
   }
 
   async replaceKeyring(seen: Uint8Array, document: Uint8Array): Promise<boolean> {
@@ -69,10 +85,14 @@ export class EtcdRoot implements ClusterRoot {
   async nodes(): Promise<KnownNode[]> {
     const { ranges } = await this.transact({ success: [{ kind: "get", ...this.keys.nodes }] });
     const found = ranges[0]?.found ?? [];
-    return found.map(({ key, value }) => ({
-      nodeId: key.toString("utf8", this.keys.nodes.key.length),
-      clientAddress: value.toString(),
+    const nodes = found.map(({ key, value }) => ({
+      nodeId: key.toString("latin1", this.keys.nodes.key.length),
+      clientAddress: value.toString("latin1"),
     }));
+    // Anybody may have written these texts, and they reach the terminal of an operator.
+    return nodes
+      .filter(({ nodeId }) => printable.test(nodeId))
+      .map((node) => (printable.test(node.clientAddress) ? node : { ...node, clientAddress: "?" }));
   }
 
   async enroll({ nodeId, clientAddress }: KnownNode): Promise<void> {
@@ -92,12 +112,12 @@ export class EtcdRoot implements ClusterRoot {
     return transactPatiently(this.channel, this.options, transaction);
   }
 
-  async openLog(self: LocalMember): Promise<EtcdLog> {
+  async openLog(self: LocalMember, lifeKeys: LifeKeys | null): Promise<EtcdLog> {
     const { options, keys } = this;
     const limits = { ...etcdLogDefaults, ...options.limits };
     const durable =
       options.durable ?? (() => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
-    const log = new EtcdLog({ ...options, limits, durable }, keys, self);
+    const log = new EtcdLog({ ...options, limits, durable, lifeKeys }, keys, self);
     await log.open();
     return log;
   }

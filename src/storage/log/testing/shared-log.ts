@@ -109,6 +109,7 @@ export class SharedGroup {
 }
 
 export class SharedRoot implements ClusterRoot {
+  readonly place = { root: "/test", group: 0 };
   private readonly storage: SharedStorage;
   private readonly nowMs: () => number;
 

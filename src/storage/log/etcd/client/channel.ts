@@ -141,7 +141,13 @@ export class EtcdChannel {
   /** @throws GrpcError. */
   async transact(transaction: EtcdTransaction, timeoutMs: number): Promise<TransactionResult> {
     const answer = await this.call(method.transaction, encodeTransaction(transaction), timeoutMs);
-    return decodeAnswer(answer, decodeTransaction);
+    const result = decodeAnswer(answer, decodeTransaction);
+    const executed = result.succeeded ? transaction.success : (transaction.failure ?? []);
+    const reads = executed.filter(({ kind }) => kind === "get").length;
+    const { ranges } = result;
+    if (ranges.length !== reads || ranges.some(({ more, found }) => more && found.length === 0))
+      throw new GrpcError(grpcStatus.unavailable, "the answer does not fit the transaction");
+    return result;
   }
 
   /**

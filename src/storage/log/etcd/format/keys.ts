@@ -7,6 +7,9 @@ import type { Delete, EtcdKeyRange } from "../client/requests.ts";
 
 const indexDigits = 16;
 const partDigits = 8;
+/** An index is above 0 and below 2^52. */
+const indexName = /^000(?!0{13})[0-9a-f]{13}$/;
+const incarnationName = /^[0-9a-f]{32}$/;
 
 /** The keys that all groups of a cluster share. */
 export class ClusterKeys {
@@ -27,9 +30,10 @@ export class ClusterKeys {
     return Buffer.from(`${this.slots.key}${group}`);
   }
 
-  /** The group that a key of `slots` names. */
-  static groupIn(key: Buffer): number {
-    return Number(nameIn(key));
+  /** The group that a key of `slots` names; null if no node writes such a key. */
+  groupIn(key: Buffer): number | null {
+    const name = key.toString("latin1", this.slots.key.length);
+    return /^(0|[1-9]\d{0,2})$/.test(name) ? Number(name) : null;
   }
 
   group(group: number): GroupKeys {
@@ -64,6 +68,16 @@ export class GroupKeys {
     this.parts = `${root}/parts/`;
     this.watched = { key: this.entries.key, end: Buffer.from(this.parts) };
     this.watchedByLeader = { key: this.synced.key, end: this.watched.end };
+  }
+
+  /** True for a key among the entries, lives or positions whose name no node would write. */
+  isStray(key: Buffer): boolean {
+    for (const range of [this.entries, this.lives, this.synced]) {
+      if (!isIn(key, range)) continue;
+      const name = range === this.entries ? indexName : incarnationName;
+      return !name.test(key.toString("latin1", range.key.length));
+    }
+    return false;
   }
 
   node(nodeId: string): Buffer {

@@ -46,7 +46,7 @@ export async function writeParts(
 }
 
 /**
- * @returns null if the parts were deleted.
+ * @returns null if the entry was deleted.
  * @throws GrpcError; FILE_FRAME_DAMAGED.
  */
 export async function readParts(
@@ -56,11 +56,17 @@ export async function readParts(
   list: PartList,
 ): Promise<Buffer | null> {
   const parts: Buffer[] = [];
-  for (let number = 0; number < list.count; number++) {
+  for (let number = 0, bytes = 0; number < list.count && bytes < list.bytes; number++) {
     const key = keys.part(index, list.term, number);
-    const { ranges } = await channel.transact({ success: [{ kind: "get", key }] }, timeoutMs);
-    const part = ranges[0]?.found[0];
-    if (part === undefined) return null;
+    const success = [
+      { kind: "get", key },
+      { kind: "get", key: keys.entry(index), keysOnly: true },
+    ] as const;
+    const { ranges } = await channel.transact({ success }, timeoutMs);
+    const [part, entry] = ranges.map(({ found }) => found.at(0));
+    if (entry === undefined) return null;
+    if (part === undefined) break;
+    bytes += part.value.length;
     parts.push(part.value);
   }
   return joinParts(list, parts);

@@ -29,7 +29,7 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
   let revision = 0;
   const transact = async ({ success }: EtcdTransaction): Promise<TransactionResult> => {
     const [put] = success;
-    if (put?.kind === "put") clockMs = decodeLife(put.value as Buffer)?.clockMs ?? 0;
+    if (put?.kind === "put") clockMs = decodeLife(put.value as Buffer).clockMs;
     return { succeeded: true, revision: ++revision, ranges: [] };
   };
   let ids = 0;
@@ -39,6 +39,7 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
     clock: time.clock,
     random: { bytes: (length) => Buffer.alloc(length, ++ids) },
     self: { nodeId: "A", peerAddress: "", clientAddress: "" },
+    lifeKeys: null,
     validMs,
   });
   return { heartbeat, published: () => clockMs };

@@ -7,7 +7,7 @@
  */
 import type { LogIndex } from "../../../../base/brand.ts";
 import type { Clock, Random } from "../../../../base/ports.ts";
-import type { LocalMember } from "../../cluster-log.ts";
+import type { LifeKeys, LocalMember } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { type Operation, type RevisionComparison, writtenAt } from "../client/requests.ts";
 import type { GroupKeys } from "../format/keys.ts";
@@ -19,6 +19,7 @@ export interface HeartbeatDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly self: LocalMember;
+  readonly lifeKeys: LifeKeys | null;
   readonly validMs: number;
 }
 
@@ -122,14 +123,15 @@ export class Heartbeat {
    * `sent` to `renewed` if it succeeds.
    */
   prepare(): { sent: SentRenewal; put: Operation } {
-    const { clock, keys, self, validMs } = this.deps;
+    const { clock, keys, self, lifeKeys, validMs } = this.deps;
     const wallMs = clock.nowMs();
     const monotonicMs = clock.monotonicMs();
     const { clockMs } = this;
     this.base = { clockMs, monotonicMs };
     const sent = { monotonicMs, wallMs, clockMs };
-    const value = encodeLife({ ...self, validMs, clockMs });
-    return { sent, put: { kind: "put", key: keys.life(this.incarnation), value } };
+    const key = keys.life(this.incarnation);
+    const value = encodeLife(key, { ...self, validMs, clockMs }, lifeKeys);
+    return { sent, put: { kind: "put", key, value } };
   }
 
   renewed(sent: SentRenewal, revision: number): void {

@@ -17,6 +17,7 @@ import {
   type WatchEvent,
 } from "../client/responses.ts";
 import { type GroupKeys, indexIn, isIn, nameIn } from "../format/keys.ts";
+import { readGroup } from "./read.ts";
 import type { LogTail } from "./tail.ts";
 import type { GroupView } from "./view.ts";
 
@@ -117,21 +118,23 @@ export class Observer {
         { kind: "get", key: keys.entry(last), keysOnly: true },
         { kind: "get", ...keys.entriesFrom(from), limit: pageKeys, keysOnly: true },
       ];
-      const result = await channels.control.transact({ success: operations }, timeoutMs);
+      const result = await readGroup(channels.control, keys, operations, timeoutMs);
       const [oldest, , end] = result.ranges.slice(4) as [RangeResult, RangeResult, RangeResult];
       if (!end.more) {
         // An append was acknowledged in the meantime.
         if (tail.last !== last && !tail.owned) return this.read();
-        this.load(result);
-        return result.revision;
+        return this.loaded(result);
       }
       // This node is far behind. The number of entries tells where the log ends.
-      const first = indexIn(oldest.found[0].key);
-      from = Math.max(first, first + oldest.count - gapMax);
+      const first = indexIn((oldest.found[0] ?? end.found[0]).key);
+      const nearEnd = Math.max(first, first + oldest.count - gapMax);
+      // Somebody has put more than a page of entries behind a gap. The next leader deletes them.
+      if (nearEnd === from) return this.loaded(result);
+      from = nearEnd;
     }
   }
 
-  private load({ ranges }: TransactionResult): void {
+  private loaded({ ranges, revision }: TransactionResult): number {
     const { view, tail, changed, leaderChanged } = this.deps;
     const [leader, lost, lives, synced, oldest, last, end] = ranges.map(({ found }) => found) as [
       KeyValue[],
@@ -151,6 +154,7 @@ export class Observer {
     view.load({ leader: leader[0], lost: lost[0], lives, synced });
     leaderChanged();
     changed.notify();
+    return revision;
   }
 
   private watch(revision: number): void {
@@ -192,6 +196,7 @@ export class Observer {
   private apply({ deleted, entry }: WatchEvent): boolean {
     const { keys, view, tail, leaderChanged } = this.deps;
     const { key, value, modRevision } = entry;
+    if (keys.isStray(key)) return true;
     if (isIn(key, keys.entries)) {
       const index = indexIn(key);
       if (!deleted) return tail.added({ index, revision: modRevision, value });
@@ -204,7 +209,7 @@ export class Observer {
       if (deleted) view.synced.delete(nameIn(key));
       else view.syncedChanged(entry);
     } else if (key.equals(keys.leader)) {
-      view.leaderChanged(entry);
+      view.leaderChanged(deleted ? undefined : entry);
       tail.termBegan(modRevision);
       leaderChanged();
     } else if (key.equals(keys.lost)) view.lost = !deleted;

@@ -6,6 +6,7 @@
 import type { EtcdChannel } from "../client/channel.ts";
 import type { RangeResult } from "../client/responses.ts";
 import { type GroupKeys, indexIn } from "../format/keys.ts";
+import { readGroup } from "./read.ts";
 
 /** The newest entry that the caller has taken over, with all before it. */
 export interface Held {
@@ -31,7 +32,7 @@ export async function compareWithLog(
 ): Promise<{ continuity: Continuity; revision: number }> {
   const range = keys.entriesFrom(Math.max(1, held.index));
   const get = { kind: "get", ...range, limit: 1, keysOnly: true } as const;
-  const { ranges } = await channel.transact({ success: [get] }, timeoutMs);
+  const { ranges } = await readGroup(channel, keys, [get], timeoutMs);
   return classify(held, ranges[0]);
 }
 

@@ -1,25 +1,36 @@
 /**
  * Remembers the leader and the members of the group, as this node has seen them in etcd. The
  * silence of a member begins when this node last saw a change of the member's key. This node
- * measures it on its own monotonic clock.
+ * measures it on its own monotonic clock. Hazard: anybody may have written these keys. Only a
+ * life with a valid MAC is a member. Takeovers use all lives, so that they never wait for a key.
  * @module
  */
 import type { LogIndex } from "../../../../base/brand.ts";
+import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock } from "../../../../base/ports.ts";
-import type { Member } from "../../cluster-log.ts";
+import type { LifeKeys, Member } from "../../cluster-log.ts";
 import type { KeyValue } from "../client/responses.ts";
 import { nameIn } from "../format/keys.ts";
-import { decodeLife, type LifeRecord } from "../format/life.ts";
+import { decodeLife, isAuthenticLife, type LifeRecord } from "../format/life.ts";
 
 export interface SeenLife extends LifeRecord {
   readonly createRevision: number;
   readonly modRevision: number;
   /** When this node saw the last change, on its monotonic clock. */
   readonly seenMs: number;
+  /** True if the life belongs to a holder of the peer key. */
+  readonly isMember: boolean;
+  /** `seenMs` of its last value with a valid MAC, or else of its first value. */
+  readonly provedMs: number;
 }
 
 /** A life is silent after this many times the period for which a renewal is valid. */
 export const silenceFactor = 1.1;
+
+/** No life raises the clock of this node further above its wall clock. */
+export const clockAheadMsMax = 300_000;
+/** The nodes learn of a new peer key at different times. A member has this long, plus `validMs`. */
+const rotationMs = 3000;
 
 export class GroupView {
   /** The `leader` key. Its revision is the term. The incarnation is empty if nobody leads. */
@@ -30,12 +41,14 @@ export class GroupView {
   readonly lives = new Map<string, SeenLife>();
   /** Index up to which the store of an incarnation is durable. */
   readonly synced = new Map<string, number>();
-  /** No clock of another leader was above this, in milliseconds since 1970. */
-  newestClockMs = 0;
+  private clockMs = 0;
+  private readonly keys: LifeKeys | null;
   private readonly clock: Clock;
   private readonly self: { readonly incarnation: string };
 
-  constructor(clock: Clock, self: { readonly incarnation: string }) {
+  /** @param keys - Null: every readable life is a member. */
+  constructor(clock: Clock, self: { readonly incarnation: string }, keys: LifeKeys | null) {
+    this.keys = keys;
     this.clock = clock;
     this.self = self;
   }
@@ -56,24 +69,49 @@ export class GroupView {
     for (const entry of found.synced) this.syncedChanged(entry);
   }
 
-  leaderChanged(entry: KeyValue): void {
+  leaderChanged(entry: KeyValue | undefined): void {
     this.leader = leaderIn(entry);
   }
 
-  lifeChanged(entry: KeyValue): void {
-    const incarnation = nameIn(entry.key);
-    if (this.lives.get(incarnation)?.modRevision === entry.modRevision) return;
-    const record = decodeLife(entry.value);
-    if (record === null) return;
-    const { createRevision, modRevision } = entry;
-    const seenMs = this.clock.monotonicMs();
-    this.lives.set(incarnation, { ...record, createRevision, modRevision, seenMs });
-    if (incarnation !== this.self.incarnation)
-      this.newestClockMs = Math.max(this.newestClockMs, record.clockMs + record.validMs);
+  lifeChanged({ key, value, createRevision, modRevision }: KeyValue): void {
+    const incarnation = nameIn(key);
+    const before = this.lives.get(incarnation);
+    const isKnown = before?.modRevision === modRevision;
+    // This node may have got the key of a known life in the meantime.
+    if (isKnown && before.isMember) return;
+    const record = decodeLife(value);
+    const seenMs = isKnown ? before.seenMs : this.clock.monotonicMs();
+    const { keys } = this;
+    const isProved = keys === null ? record.nodeId !== "" : isAuthenticLife(key, value, keys);
+    const provedMs = isProved ? seenMs : (before?.provedMs ?? seenMs);
+    const mayRotate = seenMs - provedMs < rotationMs + (before ?? record).validMs;
+    const stays = !isProved && mayRotate && before?.isMember === true;
+    const seen = { createRevision, modRevision, seenMs, provedMs, isMember: isProved || stays };
+    // Nothing that a client or an operator sees comes from a value without a valid MAC.
+    this.lives.set(incarnation, { ...(stays ? before : record), ...seen });
+    if (!isProved && !mayRotate && record.empty !== true)
+      keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `life ${incarnation}`));
+    if (incarnation !== this.self.incarnation) this.noteClock(incarnation, record);
   }
 
-  syncedChanged(entry: KeyValue): void {
-    this.synced.set(nameIn(entry.key), Number(entry.value.toString()));
+  private noteClock(incarnation: string, { clockMs, validMs }: LifeRecord): void {
+    const mostMs = this.clock.nowMs() + clockAheadMsMax;
+    if (clockMs > mostMs)
+      this.keys?.report(new StrongroomError("CLUSTER_CLOCK_AHEAD", `life ${incarnation}`));
+    this.clockMs = Math.max(this.clockMs, Math.min(clockMs + validMs, mostMs));
+  }
+
+  /**
+   * No clock of another leader was above this, in milliseconds since 1970, unless it was more than
+   * `clockAheadMsMax` ahead of this node's.
+   */
+  get newestClockMs(): number {
+    return Math.min(this.clockMs, this.clock.nowMs() + clockAheadMsMax);
+  }
+
+  syncedChanged({ key, value }: KeyValue): void {
+    const text = value.toString("latin1");
+    this.synced.set(nameIn(key), /^\d{1,15}$/.test(text) ? Number(text) : 0);
   }
 
   isAlive(life: SeenLife): boolean {
@@ -82,7 +120,7 @@ export class GroupView {
 
   member(incarnation: string): Member | null {
     const life = this.lives.get(incarnation);
-    if (life === undefined) return null;
+    if (life?.isMember !== true) return null;
     const { nodeId, peerAddress, clientAddress } = life;
     const synced = (this.synced.get(incarnation) ?? 0) as LogIndex;
     const alive = this.isAlive(life);
@@ -90,11 +128,12 @@ export class GroupView {
   }
 
   get members(): Member[] {
-    return [...this.lives.keys()].map((incarnation) => this.member(incarnation) as Member);
+    return [...this.lives.keys()].flatMap((incarnation) => this.member(incarnation) ?? []);
   }
 }
 
 function leaderIn(entry: KeyValue | undefined): { incarnation: string; revision: number } {
   if (entry === undefined) return { incarnation: "", revision: 0 };
-  return { incarnation: entry.value.toString(), revision: entry.modRevision };
+  const value = entry.value.toString("latin1");
+  return { incarnation: /^>?[0-9a-f]{32}$/.test(value) ? value : "", revision: entry.modRevision };
 }

@@ -17,6 +17,7 @@ const keys = new GroupKeys("/test");
 /** Supports what appends need. A range compares as empty. */
 class FakeEtcd {
   readonly revisions = new Map<string, number>([[keys.leader.toString(), 1]]);
+  private readonly values = new Map<string, Uint8Array>();
   private revision = 1;
   /** Called after a transaction was executed. */
   executed: (transaction: EtcdTransaction) => void = () => {};
@@ -37,10 +38,14 @@ class FakeEtcd {
 
   private run(operation: Operation) {
     const { key } = operation;
-    if (operation.kind === "put") this.revisions.set(key.toString(), ++this.revision);
+    if (operation.kind === "put") {
+      this.revisions.set(key.toString(), ++this.revision);
+      this.values.set(key.toString(), operation.value);
+    }
     if (operation.kind !== "get") return [];
     const modRevision = this.revisionOf(key);
-    const found = modRevision === 0 ? [] : [{ key, modRevision } as KeyValue];
+    const value = this.values.get(key.toString());
+    const found = modRevision === 0 ? [] : [{ key, value, modRevision } as KeyValue];
     return [{ found, more: false, count: found.length }];
   }
 }

@@ -43,6 +43,8 @@ interface PendingEntry {
   /** The value of the key; the entry itself if it is written in parts. */
   readonly value: Buffer;
   readonly inParts: boolean;
+  /** The value that an attempt may have put under the key; null before the first one. */
+  written: Buffer | null;
   readonly done: AppendDone;
   readonly error: StrongroomError | null;
   sent: boolean;
@@ -71,7 +73,7 @@ export class Appender {
     const { leadership, tail, limits } = this.deps;
     const error = this.refusal(entry.length);
     if (error !== null) {
-      this.queue.push({ ...refused, done, error });
+      this.queue.push({ ...refused, written: null, done, error });
       void this.deps.scheduler.yieldNow().then(() => this.acknowledge());
       return;
     }
@@ -80,7 +82,8 @@ export class Appender {
     this.lastIndex = index;
     const inParts = entry.length > limits.partBytesMax;
     const value = inParts ? Buffer.from(entry) : this.buffers.valueOf(entry);
-    const pending = { index, value, inParts, done, error, sent: false, revision: 0 };
+    const written = inParts ? null : value;
+    const pending = { index, value, inParts, written, done, error, sent: false, revision: 0 };
     this.queue.push(pending);
     this.pending.set(index, pending);
     this.pendingBytes += value.length;
@@ -121,7 +124,7 @@ export class Appender {
       try {
         const result = await this.write(entry, term);
         if (leadership.term !== term) return;
-        entry.revision = revisionOf(result, term);
+        entry.revision = revisionOf(result, term, entry);
         if (entry.revision > 0) {
           this.acknowledge();
           return;
@@ -142,7 +145,7 @@ export class Appender {
     const key = keys.entry(index);
     const failure = [
       { kind: "get", key: keys.leader, keysOnly: true },
-      { kind: "get", key, keysOnly: true },
+      { kind: "get", key },
     ] as const;
     if (entry.inParts) {
       const place = { channel, keys, index, term, partBytesMax: limits.partBytesMax };
@@ -152,6 +155,7 @@ export class Appender {
         const read = await channel.transact({ success: failure }, timeoutMs);
         return { ...read, succeeded: false };
       }
+      entry.written = list;
       value = list;
     }
     const success = [{ kind: "put", key, value }] as const;
@@ -170,7 +174,8 @@ export class Appender {
 
   /**
    * Another node leads, or has truncated entries that were not acknowledged to this one, or the log
-   * was restored. In each case this node must read the log before it does anything else.
+   * was restored, or somebody else has written the entry's key. In each case this node must read
+   * the log before it does anything else.
    */
   private async standDown(result: TransactionResult, term: number): Promise<void> {
     const { leadership } = this.deps;
@@ -223,9 +228,13 @@ export class Appender {
   }
 }
 
-/** The revision that wrote the entry, maybe in an earlier attempt; 0 if it was refused. */
-function revisionOf({ succeeded, revision, ranges }: TransactionResult, term: number): number {
-  if (succeeded) return revision;
-  const [leader, entry] = ranges.map(({ found }) => found[0]?.modRevision ?? 0);
-  return leader === term ? (entry ?? 0) : 0;
+/**
+ * The revision that wrote the entry, maybe in an earlier attempt; 0 if it was refused. Somebody
+ * else may have written the key, so only the value shows that it is this entry.
+ */
+function revisionOf(result: TransactionResult, term: number, { written }: PendingEntry): number {
+  if (result.succeeded) return result.revision;
+  const [leader, entry] = result.ranges.map(({ found }) => found.at(0));
+  if (leader?.modRevision !== term || entry === undefined) return 0;
+  return written?.equals(entry.value) === true ? entry.modRevision : 0;
 }

@@ -133,7 +133,7 @@ export class EtcdLeader {
     const own = heartbeat.incarnation;
     const value = Buffer.from(own);
     const success: Operation[] = [put, { kind: "put", key: keys.leader, value }];
-    if (incarnation !== "" && incarnation !== own) {
+    if (incarnation !== "" && incarnation !== own && !incarnation.startsWith(successorMark)) {
       compare.push(writtenAt(keys.life(incarnation), life?.modRevision ?? 0));
       success.push(...keys.lifeDeletion(incarnation));
     }
@@ -156,11 +156,10 @@ export class EtcdLeader {
     const { view, tail, heartbeat, observer } = this.deps;
     await observer.refresh();
     if (view.leader.revision !== term) return false;
-    if (!(await this.continues(held))) {
+    if (!(await this.continues(held)) || (tail.hasGap && !(await this.deleteBehindGap(term)))) {
       await this.empty(term);
       return false;
     }
-    if (tail.hasGap) await this.deleteBehindGap(term);
     heartbeat.raiseClock(view.newestClockMs);
     // The other nodes must know the clock before this node uses it.
     while (heartbeat.ceilingMs < heartbeat.floorMs + this.deps.validMs)
@@ -173,21 +172,20 @@ export class EtcdLeader {
   /**
    * Deletes entries that were never acknowledged. Nothing may be appended before this is confirmed:
    * a late copy of the deletion must find only entries of the new term, or none.
+   * @returns false if the term has ended, or somebody else has written an entry in it.
    */
-  private async deleteBehindGap(term: number): Promise<void> {
+  private async deleteBehindGap(term: number): Promise<boolean> {
     const { channel, keys, tail } = this.deps;
     const range = keys.entriesFrom(tail.last + 1);
-    const { succeeded, ranges } = await channel.transact(
+    const { succeeded } = await channel.transact(
       {
         compare: [this.isTerm(term), { ...range, revision: "modified", is: "less", to: term }],
         success: [{ kind: "delete", ...range }],
-        failure: [{ kind: "get", key: keys.leader }],
       },
       timeoutMs,
     );
-    const leader = ranges[0]?.found[0];
-    assert(succeeded || leader?.modRevision !== term, "an entry of a term that has not begun");
     if (succeeded) tail.termBegan(term);
+    return succeeded;
   }
 
   /** Begins to lead, after the caller has received every entry of the log. */

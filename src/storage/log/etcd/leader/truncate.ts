@@ -70,6 +70,7 @@ export class Truncator {
     const { view, heartbeat, self } = this.deps;
     const newest = new Map<string, { createRevision: number; synced: number }>();
     for (const [incarnation, life] of view.lives) {
+      if (!life.isMember) continue;
       const other = newest.get(life.nodeId);
       if (other !== undefined && other.createRevision > life.createRevision) continue;
       const synced = view.isAlive(life) ? (view.synced.get(incarnation) ?? 0) : -1;

@@ -1,0 +1,231 @@
+/**
+ * `keys lockout` ends the access of somebody who has a leaked KEK, and an old copy of the data with
+ * the keys that it wraps. It replaces the peer, log and storage keys of all groups.
+ *
+ * The order matters. The first new peer keys end the connections of the thief. Then the old log
+ * keys are fenced. The join tokens name a second set of new peer keys, so every keyring document
+ * that such a token accepts is from a log in which all of this has happened.
+ * docs/operations/keks.md.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { type Command, Option } from "commander";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { KeyInfo } from "../../replica/api/key-api.ts";
+import type { AdminClient, ClusterMember } from "../../servers/admin/client.ts";
+import { print } from "../admin/print.ts";
+import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { allMembers } from "../cluster/commands.ts";
+import { tokenOf } from "../cluster/token.ts";
+import type { CliContext } from "../context.ts";
+
+const pauseMs = 200;
+/** Each step is tried for about 30 seconds. */
+const attemptsMax = 150;
+
+interface Group {
+  readonly group: number;
+  readonly client: AdminClient;
+}
+
+/** Repeats a step while the nodes connect again under a new peer key. */
+async function patiently<T>(step: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await step();
+    } catch (error) {
+      const passing = ["PEER_UNREACHABLE", "CLUSTER_NO_LEADER", "ADMIN_OUTCOME_UNKNOWN"] as const;
+      const again = isStrongroomError(error, "LOCKOUT_INCOMPLETE", ...passing);
+      if (!again || attempt === attemptsMax) throw error;
+      await delay(pauseMs);
+    }
+  }
+}
+
+/** @param given - The id of a KEK, or a spec as for `--kek`. @throws KEK_* for a local spec. */
+async function kekIdOf(given: string): Promise<string> {
+  // Loaded only here, so that the other commands start faster.
+  const { openKek } = await import("../../crypto/kek/open.ts");
+  try {
+    const kek = await openKek(given);
+    kek.close();
+    return kek.id;
+  } catch (error) {
+    if (!isStrongroomError(error) || /^(file|env):/.test(given)) throw error;
+    return given;
+  }
+}
+
+class Lockout {
+  private readonly context: CliContext;
+  private readonly options: Options;
+  private readonly groups: readonly Group[];
+  private readonly inCluster: boolean;
+
+  private constructor(context: CliContext, options: Options, groups: Group[], inCluster: boolean) {
+    this.context = context;
+    this.options = options;
+    this.groups = groups;
+    this.inCluster = inCluster;
+  }
+
+  static async open(context: CliContext, options: Options): Promise<Lockout> {
+    const own = await clientOf(context, options);
+    const numbers = (await own.getStatus()).groups;
+    const groups: Group[] = numbers.length === 0 ? [{ group: 0, client: own }] : [];
+    for (const group of numbers)
+      groups.push({ group, client: await clientOf(context, { ...options, group }) });
+    return new Lockout(context, options, groups, numbers.length > 0);
+  }
+
+  private members(): Promise<ClusterMember[]> {
+    if (!this.inCluster) return Promise.resolve([]);
+    return patiently(() => allMembers(this.context, this.options));
+  }
+
+  private say(group: number, text: string): void {
+    this.context.err(this.groups.length > 1 ? `group ${group}: ${text}` : text);
+  }
+
+  /** @throws LOCKOUT_REFUSED while the KEK is configured or wraps a key. */
+  async needUnused(kekId: string): Promise<void> {
+    const refuse = (detail: string): never => {
+      throw new StrongroomError("LOCKOUT_REFUSED", detail);
+    };
+    const left = new Set<string>();
+    let wasUsed = false;
+    for (const { group, client } of this.groups) {
+      const { keyring } = await client.status();
+      const wrapped = keyring.keys.find(({ kekIds }) => kekIds.includes(kekId));
+      if (wrapped !== undefined) refuse(`${kekId} wraps key ${wrapped.id} of group ${group}`);
+      if (keyring.configuredKekIds.includes(kekId))
+        refuse(`${kekId} is configured at node ${keyring.nodeId}`);
+      for (const id of keyring.keys.flatMap(({ kekIds }) => kekIds)) left.add(id);
+      const { events } = await client.getKeyHistory();
+      wasUsed ||= events.some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
+    }
+    for (const { nodeId, alive, state, configuredKekIds } of await this.members()) {
+      if (alive && state === "unreachable") refuse(`node ${nodeId} does not answer`);
+      if (configuredKekIds.includes(kekId)) refuse(`${kekId} is configured at node ${nodeId}`);
+    }
+    if (wasUsed) return;
+    if (!kekId.includes(":"))
+      throw new StrongroomError("CONFIG_INVALID", "--leaked: give the id of a KEK, or file:PATH");
+    // A mistyped id passes all checks above.
+    this.context.err(
+      `Warning: the history of the keys does not name ${kekId}. Make sure that the leaked KEK is ` +
+        `none of those that wrap the new keys: ${[...left].join(", ")}`,
+    );
+  }
+
+  /** Sends one change, with the same request id in each attempt. */
+  private change<T>(call: (requestId: string) => Promise<T>): Promise<T> {
+    const requestId = this.context.random.bytes(16).toString("hex");
+    return patiently(() => call(requestId));
+  }
+
+  /** Fences the keys that `which` selects among those that are neither active nor fenced. */
+  async fence(which: (key: KeyInfo) => boolean): Promise<void> {
+    for (const { group, client } of this.groups) {
+      const { keyring } = await patiently(() => client.status());
+      for (const key of keyring.keys) {
+        if (key.state !== "decrypt-only" || !which(key)) continue;
+        await this.change((requestId) => client.fenceKey({ keyId: key.id, requestId }));
+        this.say(group, `${key.purpose} key ${key.id} is fenced`);
+      }
+    }
+  }
+
+  /** @returns the new key of each group. */
+  async rotate(purpose: "storage" | "log" | "peer"): Promise<Map<number, number>> {
+    const keys = new Map<number, number>();
+    for (const { group, client } of this.groups) {
+      const { keyId } = await this.change((requestId) => client.rotateKey({ purpose, requestId }));
+      this.say(group, `the active ${purpose} key is ${keyId}`);
+      keys.set(group, keyId);
+    }
+    return keys;
+  }
+
+  /** Resolves once no node that runs accepts an older peer key. @throws LOCKOUT_INCOMPLETE. */
+  async rotatePeerKeys(): Promise<void> {
+    const floors = [...(await this.rotate("peer"))];
+    if (!this.inCluster) return;
+    await patiently(async () => {
+      const running = (await this.members()).filter(({ alive }) => alive);
+      for (const [group, keyId] of floors) {
+        if (!running.some((member) => member.group === group && member.leads))
+          throw new StrongroomError("LOCKOUT_INCOMPLETE", `group ${group} has no leader`);
+        const late = running.find(({ peerKeyFloors }) => (peerKeyFloors[group] ?? 0) < keyId);
+        if (late === undefined) continue;
+        const detail = `node ${late.nodeId} lacks peer key ${keyId} of group ${group}`;
+        throw new StrongroomError("LOCKOUT_INCOMPLETE", detail);
+      }
+    });
+  }
+
+  async result(): Promise<Result> {
+    const tokens = [];
+    for (const { group, client } of this.inCluster ? this.groups : [])
+      tokens.push({ group, token: await patiently(() => tokenOf(client)) });
+    const away = (await this.members()).filter(({ alive }) => !alive).map(({ nodeId }) => nodeId);
+    return { tokens, away };
+  }
+}
+
+interface Result {
+  readonly tokens: readonly { readonly group: number; readonly token: string }[];
+  /** Ids of the nodes that did not run. */
+  readonly away: readonly string[];
+}
+
+function render({ tokens, away }: Result): string[] {
+  const lines = ["The leaked KEK opens none of the active peer, log and storage keys."];
+  if (tokens.length > 0)
+    lines.push(
+      "",
+      "Start every empty node, and every node that did not run, with `cluster join` and the new",
+      "token of its group. Take the leaked KEK out of its configuration first.",
+      ...tokens.map(({ group, token }) => `  group ${group}: ${token}`),
+      ...away.map((nodeId) => `  node ${nodeId} did not run`),
+    );
+  return [
+    ...lines,
+    "",
+    "Next, run `keys rewrite` and `keys retire` for the old storage keys, and destroy the leaked",
+    "KEK. Check the ACL users and functions, and change the passwords.",
+  ];
+}
+
+async function lockOut(context: CliContext, options: Options): Promise<void> {
+  const kekId = await kekIdOf(String(options.leaked));
+  const lockout = await Lockout.open(context, options);
+  await lockout.needUnused(kekId);
+  // A rotation would continue with a key that an interrupted one has added, perhaps before the
+  // leak.
+  await lockout.fence(({ activatedIndex }) => activatedIndex === 0);
+  await lockout.rotatePeerKeys();
+  await lockout.rotate("log");
+  await lockout.fence(({ purpose }) => purpose === "log");
+  await lockout.rotate("storage");
+  await lockout.rotatePeerKeys();
+  print(context, options, await lockout.result(), render);
+}
+
+export function addKeysLockout(keys: Command, context: CliContext): void {
+  addTarget(keys.command("lockout"))
+    .summary("replace all keys that a leaked KEK has opened")
+    .description(
+      "Rotates the peer, log and storage keys of all groups, fences the old log keys, and prints " +
+        "new join tokens. Refused while the leaked KEK wraps a key or is configured at a node: " +
+        "run `keys rewrap --remove` first. It is safe to repeat.",
+    )
+    .requiredOption("--leaked <kek>", "id of the KEK, as `keys status` showed it, or its spec")
+    // The other commands that fence a key ask for it.
+    .addOption(new Option("--yes").hideHelp())
+    .addHelpText(
+      "after",
+      "\nExample:\n  $ strongroom keys lockout --leaked local:3f9c1a7be2d04c55 --data-dir rooms",
+    )
+    .action((options: Options) => lockOut(context, options));
+}

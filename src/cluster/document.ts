@@ -1,0 +1,177 @@
+/**
+ * The keyring document of a group: the keyring file without the data of one node, as the shared
+ * storage holds it. It names its place, and has a MAC under the active peer key. Hazard: whoever
+ * can write the storage can put anything there, also an older document or that of another
+ * database. So every reader uses `acceptDocument`. docs/formats/etcd.md.
+ * @module
+ */
+import type { KeyId } from "../base/brand.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import {
+  activeKey,
+  type KeyringFileDocument,
+  type KeyringFileKey,
+  type ReadKeyringFile,
+} from "../control/document.ts";
+import type { Encryption } from "../control/guards.ts";
+import { keyringFileText } from "../control/keyring-file.ts";
+import { parseKeyringFile } from "../control/keyring-file-parse.ts";
+import { macSource, sameTag } from "../control/macs.ts";
+import { Keystore } from "../crypto/keystore.ts";
+import type { Primitives } from "../platform/crypto/primitives.ts";
+import type { DocumentPlace } from "../storage/log/cluster-log.ts";
+
+/** Stands for the node id, which the format requires. */
+const ofAllNodes = "cluster";
+const domain = "strongroom/1/document\0";
+
+/** The document with this node's id, without epochs. */
+export function withoutEpochs(document: KeyringFileDocument, nodeId: string): KeyringFileDocument {
+  const keys = new Map<number, KeyringFileKey>();
+  for (const [id, key] of document.keys) keys.set(id, { ...key, localEpoch: 0 });
+  const clear = document.clear && { ...document.clear, localEpoch: 0 };
+  return { ...document, nodeId, keys, clear };
+}
+
+/** The shared document with the id and the epochs of this node. */
+export function withEpochs(
+  shared: KeyringFileDocument,
+  own: KeyringFileDocument,
+): KeyringFileDocument {
+  const keys = new Map<number, KeyringFileKey>();
+  for (const [id, key] of shared.keys)
+    keys.set(id, { ...key, localEpoch: own.keys.get(id)?.localEpoch ?? 0 });
+  const localEpoch = own.clear?.localEpoch ?? 0;
+  return {
+    ...shared,
+    nodeId: own.nodeId,
+    keys,
+    clear: shared.clear && { ...shared.clear, localEpoch },
+  };
+}
+
+/** Positive if `one` is newer: by peer key, then by generation, then by log index. */
+export function compareDocuments(one: KeyringFileDocument, other: KeyringFileDocument): number {
+  return (
+    activeKey(one, "peer") - activeKey(other, "peer") ||
+    one.generation - other.generation ||
+    one.appliedIndex - other.appliedIndex
+  );
+}
+
+/** The key that authenticates links and lives. Without encryption it is the public index key. */
+export function peerKeyIdOf(document: KeyringFileDocument): number {
+  return document.clear?.keyId ?? activeKey(document, "peer");
+}
+
+/** Derives the 32 bytes that the nodes use. @throws CRYPTO_KEY_UNKNOWN. */
+export function peerSecretOf(keystore: Keystore, keyId: number): Buffer {
+  return keystore.macKey(keyId, "peers");
+}
+
+export interface DocumentKeys {
+  readonly keystore: Keystore;
+  readonly primitives: Primitives;
+}
+
+/**
+ * Returns the bytes that the group shares.
+ * @throws CRYPTO_KEY_UNKNOWN if the keystore lacks the active peer key.
+ */
+export function encodeDocument(
+  own: KeyringFileDocument,
+  place: DocumentPlace,
+  { keystore, primitives }: DocumentKeys,
+): Buffer {
+  const document = withoutEpochs(own, ofAllNodes);
+  if (document.clear !== null) return Buffer.from(keyringFileText(document, null, place));
+  const keyId = activeKey(document, "peer") as KeyId;
+  const text = Buffer.from(domain + keyringFileText(document, { keyId, hmac: "" }, place));
+  const tag = macSource(keystore, primitives).hmac(keyId, "document", text);
+  if (tag === null) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `peer key ${keyId}`);
+  return Buffer.from(keyringFileText(document, { keyId, hmac: tag.toString("hex") }, place));
+}
+
+function refuse(detail: string): never {
+  throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail);
+}
+
+/**
+ * Reads a document without authenticating it. Use the result only to explain a refusal.
+ * @throws CLUSTER_DOCUMENT_REFUSED unless it is well-formed and names this place.
+ */
+export function peekDocument(bytes: Buffer, place: DocumentPlace): KeyringFileDocument {
+  let read: ReadKeyringFile;
+  try {
+    read = parseKeyringFile(bytes);
+  } catch (error) {
+    if (!isStrongroomError(error)) throw error;
+    refuse("it is not a keyring document of this version");
+  }
+  const { document, mac } = read;
+  if ((document.clear === null) !== document.keys.size > 0)
+    refuse("it must have either wrapped keys or an unencrypted index key");
+  if (!Buffer.from(keyringFileText(document, mac, place)).equals(bytes))
+    refuse(`it was edited, or is not that of group ${place.group} under ${place.root}`);
+  return document;
+}
+
+/** What a node knows about a group before it reads the group's document. */
+export interface ExpectedDocument {
+  readonly place: DocumentPlace;
+  /** Cluster id as hex digits; null if the node knows none. */
+  readonly cluster: string | null;
+  /** The highest active peer key that the node knows of; 0 if it knows no keys of the group. */
+  readonly floor: number;
+  readonly encryption: Encryption;
+}
+
+export interface AcceptedDocument {
+  readonly document: KeyringFileDocument;
+  /** Derived from the key `peerKeyIdOf(document)`. The receiver zeroes it. */
+  readonly secret: Buffer;
+}
+
+export interface AcceptDeps {
+  readonly keks: readonly Kek[];
+  readonly primitives: Primitives;
+}
+
+/**
+ * Decides whether a document from the shared storage can be trusted. It unwraps only the active
+ * peer key. A wrap is bound to cluster id, purpose and key id, so only somebody with a configured
+ * KEK can present a key under another id.
+ * @throws CLUSTER_DOCUMENT_REFUSED, CLUSTER_OTHER; KEK_* and KEY_WRAP_DAMAGED if the KEKs do not
+ *   open the peer key. Only a retryable error leaves the decision open.
+ */
+export async function acceptDocument(
+  bytes: Buffer,
+  { place, cluster, floor, encryption }: ExpectedDocument,
+  { keks, primitives }: AcceptDeps,
+): Promise<AcceptedDocument> {
+  const document = peekDocument(bytes, place);
+  const { clear } = document;
+  const found = document.cluster.toString("hex");
+  if (clear !== null && (encryption === "on" || floor > 0)) refuse("it has no MAC");
+  if (cluster !== null && cluster !== found)
+    throw new StrongroomError("CLUSTER_OTHER", `expected ${cluster}, found ${found}`);
+  const keyId = peerKeyIdOf(document);
+  if (keyId < floor) refuse(`its peer key ${keyId} was replaced by key ${floor}`);
+  const keystore = new Keystore(primitives);
+  try {
+    if (clear !== null) keystore.add(keyId, "index", clear.raw);
+    const wrapped = wrappedKeys(document.keys).filter((key) => key.keyId === keyId);
+    moveToKeystore(await unwrapAll(wrapped, document.cluster, keks), keystore);
+    if (!sameTag(encodeDocument(document, place, { keystore, primitives }), bytes))
+      refuse("its MAC is not valid");
+    return { document, secret: peerSecretOf(keystore, keyId) };
+  } finally {
+    keystore.close();
+  }
+}
+
+/** True if `acceptDocument` has refused the document for good. */
+export function isRefusal(error: unknown): error is StrongroomError {
+  return isStrongroomError(error) && !error.retryable && error.code !== "NODE_STOPPING";
+}

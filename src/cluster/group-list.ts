@@ -1,0 +1,42 @@
+/**
+ * The list of the other groups, which each group replicates in its own log. It records whom the
+ * group has accepted, so that the shared storage can neither exchange a group nor bring back an old
+ * peer key. The list is part of the rows of the slots (`StoredRows`):
+ *
+ *   group:NUMBER   "cluster floor": the cluster id, and the highest active peer key so far
+ * @module
+ */
+import type { RowChange } from "../state/keyspace/stored-rows.ts";
+
+export interface ListedGroup {
+  /** 32 hex digits. It never changes. */
+  readonly cluster: string;
+  /** 0 while the group has no keys. It never falls. */
+  readonly floor: number;
+}
+
+/** By number. */
+export type GroupList = ReadonlyMap<number, ListedGroup>;
+
+const prefix = "group:";
+
+export function readGroupList(rows: ReadonlyMap<string, string>): GroupList {
+  const list = new Map<number, ListedGroup>();
+  for (const [name, text] of rows) {
+    if (!name.startsWith(prefix)) continue;
+    const [cluster = "", floor] = text.split(" ");
+    list.set(Number(name.slice(prefix.length)), { cluster, floor: Number(floor) });
+  }
+  return list;
+}
+
+/** The changes that add the accepted groups to the list, and raise their floors. */
+export function listChanges(rows: ReadonlyMap<string, string>, accepted: GroupList): RowChange[] {
+  const list = readGroupList(rows);
+  return [...accepted].flatMap(([group, { cluster, floor }]) => {
+    const listed = list.get(group);
+    if (listed !== undefined && (listed.cluster !== cluster || listed.floor >= floor)) return [];
+    const name = prefix + group;
+    return [{ name, from: rows.get(name) ?? "", to: `${cluster} ${floor}` }];
+  });
+}

@@ -1,0 +1,277 @@
+/**
+ * The peer keys that a node trusts: those of its own group, and those of each other group whose
+ * document it has accepted. They authenticate the links between nodes and the lives in the shared
+ * storage. This object lasts as long as the process, also while the node replaces its state.
+ *
+ * Hazard: an old peer key may have leaked. So a key is dropped as soon as a higher one is known to
+ * be active, and no other group is accepted before the node has its list of groups.
+ * docs/decisions/0102-untrusted-etcd.md.
+ * @module
+ */
+import { assert } from "../base/assert.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { TurnQueue } from "../base/turn-queue.ts";
+import { activeKey, type KeyringFileDocument } from "../control/document.ts";
+import { sameTag } from "../control/macs.ts";
+import type { KekSet } from "../crypto/kek/kek-set.ts";
+import type { ClusterParts, GroupKeys, NodeTrust } from "../replica/api/peer-api.ts";
+import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
+import type { GroupTrust } from "../storage/log/cluster-groups.ts";
+import type { LifeKeys, LifeMac } from "../storage/log/cluster-log.ts";
+import {
+  type AcceptedDocument,
+  acceptDocument,
+  type ExpectedDocument,
+  isRefusal,
+  peerKeyIdOf,
+  peerSecretOf,
+} from "./document.ts";
+import type { GroupList, ListedGroup } from "./group-list.ts";
+
+/** Shortest time between two reads of one group's document. */
+const rereadMs = 250;
+/** The same after a refusal, which may have cost a call to a KEK service. */
+const refusedRereadMs = 1000;
+/** Shortest time between two alarms with one code, because an attacker can cause any number. */
+const alarmPauseMs = 10_000;
+const lifeDomain = Buffer.from("strongroom/1/life\0");
+
+interface TrustedGroup extends GroupKeys, ListedGroup {
+  readonly generation: number;
+}
+
+/** The reads of one group's document. */
+interface Reading {
+  /** Infinity while a read is under way. */
+  nextMs: number;
+  /** The last document that was accepted or refused. */
+  judged: Buffer | null;
+}
+
+export class ClusterTrust implements NodeTrust, GroupTrust {
+  readonly lifeKeys: LifeKeys;
+  private readonly system: NodeSystem;
+  private readonly parts: ClusterParts;
+  private readonly kekSet: KekSet;
+  private readonly own: number;
+  private readonly groups = new Map<number, TrustedGroup>();
+  /** Null until the node has applied the log. */
+  private list: GroupList | null = null;
+  private readonly readings = new Map<number, Reading>();
+  private readonly turns = new TurnQueue();
+  private readonly alarmedMs = new Map<string, number>();
+  private readonly listeners: (() => void)[] = [];
+  private closed = false;
+
+  constructor(system: NodeSystem, kekSet: KekSet) {
+    assert(system.cluster !== null);
+    this.system = system;
+    this.parts = system.cluster;
+    this.kekSet = kekSet;
+    this.own = this.parts.root.place.group;
+    this.lifeKeys = this.lifeKeysFor(this.own);
+    this.parts.groups?.trust(this);
+  }
+
+  /** Takes the keys of the own group from the keyring file, now and after each of its changes. */
+  use({ keeper, keystore }: Pick<NodeContext, "keeper" | "keystore">): void {
+    const update = (): void => {
+      const { document } = keeper;
+      const active = peerKeyIdOf(document);
+      const known = this.groups.get(this.own);
+      // While the node replays the log, it may know a later document than its file.
+      if (known !== undefined && active < known.active && document.generation <= known.generation)
+        return;
+      const ids = [active, ...addedPeerKeys(document)];
+      this.put(this.own, document, new Map(ids.map((id) => [id, peerSecretOf(keystore, id)])));
+    };
+    keeper.onWrite = update;
+    update();
+  }
+
+  private put(group: number, document: KeyringFileDocument, secrets: GroupKeys["secrets"]): void {
+    this.replace(group, {
+      cluster: document.cluster.toString("hex"),
+      floor: activeKey(document, "peer"),
+      generation: document.generation,
+      active: peerKeyIdOf(document),
+      secrets,
+    });
+  }
+
+  private replace(group: number, next: TrustedGroup | null): void {
+    for (const secret of this.groups.get(group)?.secrets.values() ?? []) secret.fill(0);
+    if (next === null) this.groups.delete(group);
+    else this.groups.set(group, next);
+    for (const run of this.listeners) run();
+  }
+
+  keysOf(group = this.own): GroupKeys | null {
+    return this.groups.get(group) ?? null;
+  }
+
+  onChange(run: () => void): void {
+    this.listeners.push(run);
+  }
+
+  /** Takes the replicated list, and drops the groups that contradict it. */
+  useList(list: GroupList): void {
+    this.list = list;
+    for (const [group, { cluster, floor }] of this.accepted) {
+      const listed = list.get(group);
+      if (listed === undefined || (listed.cluster === cluster && listed.floor <= floor)) continue;
+      this.replace(group, null);
+      this.readings.delete(group);
+    }
+  }
+
+  /** The other groups whose documents this node has accepted. */
+  get accepted(): GroupList {
+    return new Map([...this.groups].filter(([group]) => group !== this.own));
+  }
+
+  get listed(): readonly number[] {
+    return [...(this.list?.keys() ?? [])];
+  }
+
+  get floors(): Readonly<Record<number, number>> {
+    const listed = [...(this.list ?? [])].map(([group, { floor }]) => [group, floor]);
+    return Object.fromEntries([...listed, [this.own, this.groups.get(this.own)?.floor ?? 0]]);
+  }
+
+  lifeKeysOf(group: number): LifeKeys | null {
+    if (this.groups.has(group)) return this.lifeKeysFor(group);
+    this.reread(group);
+    return null;
+  }
+
+  private lifeKeysFor(group: number): LifeKeys {
+    return {
+      sign: (text) => {
+        const keys = this.groups.get(group);
+        assert(keys !== undefined, "a life without keys");
+        return { keyId: keys.active, tag: this.tagOf(keys.secrets.get(keys.active), text) };
+      },
+      isValid: (text, mac) => this.isValid(group, text, mac),
+      report: (problem) => {
+        if (group === this.own) this.report(problem);
+      },
+    };
+  }
+
+  private tagOf(secret: Buffer | undefined, text: Buffer): Buffer {
+    assert(secret !== undefined);
+    const key = this.system.primitives.mac(secret);
+    const input = Buffer.concat([lifeDomain, text]);
+    const tag = Buffer.alloc(32);
+    key.sign(input, 0, input.length, tag, 0, tag.length);
+    key.dispose();
+    return tag;
+  }
+
+  private isValid(group: number, text: Buffer, { keyId, tag }: LifeMac): boolean {
+    const keys = this.groups.get(group);
+    if (keys === undefined) return false;
+    // Another node may know of a rotation before this one.
+    if (keyId > keys.active) this.reread(group);
+    const secret = keys.secrets.get(keyId);
+    return secret !== undefined && sameTag(this.tagOf(secret, text), tag);
+  }
+
+  /** One read runs at a time. */
+  reread(group = this.own): void {
+    const { clock } = this.system;
+    const reading = this.readings.get(group) ?? { nextMs: 0, judged: null };
+    if (clock.monotonicMs() < reading.nextMs || (group !== this.own && this.list === null)) return;
+    this.readings.set(group, reading);
+    reading.nextMs = Number.POSITIVE_INFINITY;
+    void this.turns.run(async () => {
+      const isNew = await this.read(group, reading).catch((error: Error) => {
+        if (!isStrongroomError(error)) throw error;
+        // Other alarms report an etcd that does not answer.
+        if (!this.closed && !error.code.startsWith("LOG_")) this.report(error, group);
+        return null;
+      });
+      reading.nextMs = clock.monotonicMs() + (isNew === null ? refusedRereadMs : rereadMs);
+      if (isNew === true) void this.parts.groups?.refresh();
+    });
+  }
+
+  /** @returns true if the node has a new key now. @throws as `acceptDocument`; LOG_UNREACHABLE. */
+  private async read(group: number, reading: Reading): Promise<boolean> {
+    if (this.closed) return false;
+    const { root, groups } = this.parts;
+    const bytes = await (group === this.own ? root.keyring() : groups?.keyring(group));
+    if (bytes == null || reading.judged?.equals(bytes) === true) return false;
+    const deps = { keks: this.kekSet.keks, primitives: this.system.primitives };
+    try {
+      const accepted = await acceptDocument(bytes, this.expected(group), deps);
+      reading.judged = bytes;
+      return this.take(group, accepted);
+    } catch (error) {
+      // The operator may still add the KEK of that group.
+      if (isRefusal(error) && !error.code.startsWith("KEK_")) reading.judged = bytes;
+      throw error;
+    }
+  }
+
+  private expected(group: number): ExpectedDocument {
+    const [listed, known] = [this.list?.get(group), this.groups.get(group)];
+    return {
+      place: { root: this.parts.root.place.root, group },
+      cluster: listed?.cluster ?? known?.cluster ?? null,
+      floor: Math.max(listed?.floor ?? 0, known?.floor ?? 0),
+      encryption: this.system.options.encryption,
+    };
+  }
+
+  /** @throws CLUSTER_DOCUMENT_REFUSED. */
+  private take(group: number, { document, secret }: AcceptedDocument): boolean {
+    const active = peerKeyIdOf(document);
+    const cluster = document.cluster.toString("hex");
+    // Somebody with an old peer key of one group could otherwise present it as a new group.
+    const twin = [...this.groups, ...(this.list ?? [])].find(
+      ([number, one]) => number !== group && one.cluster === cluster,
+    );
+    const known = this.groups.get(group);
+    const isNew = active > (known?.active ?? 0) && active >= this.expected(group).floor;
+    if (twin === undefined && isNew && !this.closed) {
+      this.put(group, document, new Map([[active, secret]]));
+      return true;
+    }
+    secret.fill(0);
+    if (twin === undefined) return false;
+    throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", `it has the keys of group ${twin[0]}`);
+  }
+
+  /** Resolves when the documents that were due have been read. */
+  settled(): Promise<void> {
+    return this.turns.run(async () => {});
+  }
+
+  report(problem: StrongroomError, group = this.own): void {
+    const { clock, alarm } = this.system;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < (this.alarmedMs.get(problem.code) ?? -Infinity) + alarmPauseMs) return;
+    this.alarmedMs.set(problem.code, nowMs);
+    const detail = `group ${group}: ${problem.explain()}`;
+    if (problem.code === "CLUSTER_CLOCK_AHEAD") alarm("clock", problem, detail);
+    else if (problem.code === "CLUSTER_LIFE_REFUSED") alarm("life-refused", problem, detail);
+    else alarm("document-refused", problem, detail);
+  }
+
+  /** Zeroes all keys. Close logs and links first. */
+  close(): void {
+    this.closed = true;
+    for (const { secrets } of this.groups.values())
+      for (const secret of secrets.values()) secret.fill(0);
+  }
+}
+
+/** The peer keys that a rotation has added, but not activated yet. */
+function addedPeerKeys(document: KeyringFileDocument): number[] {
+  const active = activeKey(document, "peer");
+  return [...document.keys]
+    .filter(([id, key]) => key.purpose === "peer" && id > active && key.state === "decrypt-only")
+    .map(([id]) => id);
+}
