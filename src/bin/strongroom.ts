@@ -81,7 +81,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     cacheBytes: settings["cache-bytes"],
     compress: settings.compress,
     valueBytesMax: settings["value-bytes-max"],
-    luaFuelMax: settings["lua-fuel-max"],
+    workBudget: settings["work-budget"],
     clock: settings.clock,
     rotateAfter: settings["rotate-after"],
     rotateOnStartup: settings["rotate-on-startup"],

@@ -11,9 +11,10 @@ import type { Reply } from "../resp/reply.ts";
 import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
 import type { Args } from "../state/commands/args.ts";
 import { type CommandContext, type CommandSpec, isWrite } from "../state/commands/command.ts";
-import { changesNothing } from "../state/commands/dispatch.ts";
+import { changesNothing, payForArguments } from "../state/commands/dispatch.ts";
 import { loggedArgs } from "../state/commands/scripting/limits.ts";
 import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
+import { get } from "../state/commands/strings/get.ts";
 import type { Modified } from "../state/keyspace/api.ts";
 import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
 import type { ScriptRuntime } from "../state/lua/runtime.ts";
@@ -49,7 +50,9 @@ import {
 import { WritePreloader } from "./prepare/preload.ts";
 import type { Proposer } from "./propose/proposer.ts";
 import type { ExpiryCycle } from "./read/active-expiry.ts";
+import type { NodeKeyCatalog } from "./read/key-catalog.ts";
 import type { MemoryLoader } from "./read/memory-loader.ts";
+import { ReadBudget } from "./read/read-budget.ts";
 import { ReadCommands } from "./read/read-commands.ts";
 import type { RecordLoader } from "./read/record-loader.ts";
 import { runUnreplicated } from "./reply/batch-replies.ts";
@@ -67,6 +70,9 @@ const proposedBytesMax = 32 << 20;
 /** Measures one read in 256: measuring would cost as much as a short read itself. */
 const sampleMask = 255;
 
+/** Work of reads and rehearsals after which other clients get their turn: about 0.1 seconds. */
+const turnUnitsMax = 20_000_000;
+
 /** Share of the limit up to which the set may grow within a command, and for pending writes. */
 const keptShare = 5 / 4;
 
@@ -77,12 +83,13 @@ interface EngineDeps extends AdmissionDeps {
   readonly flusher: Flusher;
   readonly log: ReplicatedLog;
   readonly source: RecordLoader;
+  readonly catalog: Pick<NodeKeyCatalog, "indexRecords">;
   readonly memoryLoader: MemoryLoader;
   readonly expiry: ExpiryCycle;
   readonly clock: Clock;
   /** Runs a function at the end of this tick of the event loop. */
   readonly defer: (run: () => void) => void;
-  readonly settings: EngineSettings;
+  readonly settings: EngineSettings & { readonly workBudget: number };
   /** See `ClusterGroups.firstSlots`. */
   readonly firstSlots: string | null;
   readonly valueBytesMax: number;
@@ -122,8 +129,14 @@ export class GroupEngine implements Engine {
   private residentMax = 0;
   private clockMs = 0;
   private readonly turnOver = (): void => {
-    this.clockMs = 0;
+    this.clockMs = this.turnUnits = this.loader.turnUnits = 0;
   };
+  /** Work of the reads in this tick of the event loop. */
+  private turnUnits = 0;
+  private readonly readBudget = new ReadBudget();
+  /** Number of the transaction whose reads run now, below 0; 0: none. */
+  private transaction = 0;
+  private transactions = 0;
   /** True if a connection waits for `ready`. */
   private awaited = false;
   /** Counts at the last CONFIG RESETSTAT. */
@@ -151,12 +164,14 @@ export class GroupEngine implements Engine {
     this.databaseCount = databases.databaseCount;
     this.permissions = new ScriptPermissions(databases);
     const { scripts, proposer } = deps;
-    const fuel = (): number => this.luaFuel;
-    const inner = new ReadCommands(scripts, this.permissions, this.contexts, fuel);
+    const inner = new ReadCommands(scripts, this.permissions, this.contexts);
     for (let n = 0; n < databases.databaseCount; n++)
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
     this.loader = new WritePreloader(databases, this.contexts, proposer, waiting.queue, scripts);
-    this.loader.rehearsal.changes.bytesMax = commandChangeFor(deps.valueBytesMax);
+    this.loader.limits = {
+      settings: deps.settings,
+      bytesMax: commandChangeFor(deps.valueBytesMax),
+    };
   }
 
   /**
@@ -207,16 +222,22 @@ export class GroupEngine implements Engine {
 
   private beginScripts(user: string | null): void {
     this.loader.user = user;
-    const { machine, memoryLoader } = this.deps;
+    const { machine, memoryLoader, catalog } = this.deps;
+    // A rehearsal may run between the commands of an entry. Each script of it sets this again.
+    machine.databases.scriptCatalog.indexRecords = catalog.indexRecords;
     if (machine.databases.resident.holds !== "all") memoryLoader.step();
   }
 
   private loggedScript(spec: CommandSpec, args: Args, user: string | null): Args {
-    return loggedArgs(spec, args, { fuel: this.luaFuel, user });
+    return loggedArgs(spec, args, { indexRecords: this.deps.catalog.indexRecords, user });
   }
 
-  private get luaFuel(): number {
-    return Number(this.settings.get("lua-fuel-max"));
+  get isTurnLong(): boolean {
+    return this.turnUnits + this.loader.turnUnits > turnUnitsMax;
+  }
+
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => setImmediate(resolve));
   }
 
   /**
@@ -243,17 +264,20 @@ export class GroupEngine implements Engine {
     client: Client | null = null,
     user: string | null = null,
   ): void {
-    const { applier } = this.deps;
+    const { applier, machine } = this.deps;
     if (applier.haltedBy !== null) throw halted(applier.haltedBy);
     this.permissions.begin(user, client);
     this.setReadTime();
-    const { databases } = this.deps.machine;
+    const { databases } = machine;
     databases.beginCommand(true);
     databases.accesses.noting = spec.touches !== false;
     const begin = (this.readCount++ & sampleMask) === 0 ? this.deps.clock.monotonicMs() : 0;
     const mark = reply.mark ?? 0;
+    const group = machine.midEntry ? machine.appliedIndex + 1 : this.transaction;
     try {
-      spec.run(this.contexts[db], spec.parse(args), reply);
+      // The size of one value bounds a single GET.
+      if (group === 0 && spec === get) spec.run(this.contexts[db], args, reply);
+      else this.readWithin(group, spec, db, args, reply);
     } catch (error) {
       // The client would take the error for an element of an incomplete reply.
       reply.retract?.(mark);
@@ -263,6 +287,23 @@ export class GroupEngine implements Engine {
     }
     if (begin !== 0) this.reads.add(this.deps.clock.monotonicMs() - begin, 1);
     this.trim();
+  }
+
+  /** Runs a read within a budget. */
+  private readWithin(group: number, spec: CommandSpec, db: number, args: Args, reply: Reply): void {
+    const { resident } = this.deps.machine.databases;
+    const outer = resident.budget;
+    const units = spec.isOwn ? Number.POSITIVE_INFINITY : this.deps.settings.workBudget;
+    const budget = this.readBudget.begin(units, group);
+    const { used } = budget;
+    resident.budget = budget;
+    try {
+      payForArguments(budget, spec, args);
+      spec.run(this.contexts[db], spec.parse(args), reply);
+    } finally {
+      resident.budget = outer;
+      this.turnUnits += budget.used - used;
+    }
   }
 
   prefetch(
@@ -370,11 +411,13 @@ export class GroupEngine implements Engine {
     if ((watches as readonly Token[]).every((watch) => this.holds(watch))) {
       client.reply.array(commands.length);
       this.keyEvents.held = true;
+      this.transaction = -++this.transactions;
       for (const command of commands) {
         this.stopwatch.startInner(client, command.spec, command.args);
         runUnreplicated(command, client.reply, this, client);
         this.stopwatch.stop();
       }
+      this.transaction = 0;
       this.keyEvents.held = false;
       this.keyEvents.deliver(null);
     } else client.reply.nilArray();

@@ -157,6 +157,7 @@ export class Replica implements ApplyObserver {
       flusher: this.flusher,
       defer: (run) => void setImmediate(run),
       probe,
+      settings,
     });
     const bytesMax = (): number => this.flusher.residentMax;
     this.memoryLoader = new MemoryLoader({ databases, store, source, bytesMax });
@@ -223,6 +224,7 @@ export class Replica implements ApplyObserver {
       role: this.role,
       log: this.log,
       source,
+      catalog: this.catalog,
       memoryLoader: this.memoryLoader,
       expiry: this.expiry,
       clock: this.guard.steady,

@@ -2,7 +2,7 @@
  * CONFIG parameters that belong to the node.
  * @module
  */
-import { fuelMax } from "../state/lua/engine.ts";
+import { budgetMax } from "../state/keyspace/budget.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { EngineSettings } from "./api/engine-api.ts";
 import { cacheProblem } from "./api/memory-budget.ts";
@@ -12,9 +12,7 @@ const cacheBytesMin = 4 << 20;
 /** Keeps the overhead of headers and commits small, and saves memory. */
 const flushBytesDefault = 16 << 20;
 const flushIntervalMsDefault = 2000;
-/** About one second of a processor core. */
-const luaFuelDefault = 200_000_000;
-const luaFuelMin = 100_000;
+const budgetMin = 100_000;
 
 /** @param segmentBytes - A run larger than a segment gets a segment of its own size. */
 export function flushLimitsOf(options: NodeOptions, segmentBytes: number): FlushLimits {
@@ -27,10 +25,9 @@ export function flushLimitsOf(options: NodeOptions, segmentBytes: number): Flush
 }
 
 export class NodeSettings implements EngineSettings {
-  readonly names = ["cache-bytes", "clock", "lua-fuel-max"] as const;
+  readonly names = ["cache-bytes", "clock", "work-budget"] as const;
   cacheBytes: number;
-  /** Fuel of a script: one unit for each call and each pass of a loop. */
-  private luaFuel: number;
+  workBudget: number;
   clock: "guarded" | "trusted";
 
   private readonly memoryBytes: number;
@@ -40,18 +37,18 @@ export class NodeSettings implements EngineSettings {
     this.memoryBytes = memoryBytes;
     this.cacheBytes = options.cacheBytes;
     this.clock = options.clock ?? "guarded";
-    this.luaFuel = options.luaFuelMax ?? luaFuelDefault;
+    this.workBudget = options.workBudget ?? budgetMax;
   }
 
   get(name: string): string | null {
     if (name === "cache-bytes") return String(this.cacheBytes);
-    if (name === "lua-fuel-max") return String(this.luaFuel);
+    if (name === "work-budget") return String(this.workBudget);
     return name === "clock" ? this.clock : null;
   }
 
   set(name: string, value: string): string | null {
     if (name === "clock") return this.setClock(value.toLowerCase());
-    if (name === "lua-fuel-max") return this.setFuel(value);
+    if (name === "work-budget") return this.setBudget(value);
     if (name !== "cache-bytes") return "Unknown option";
     if (!/^\d{1,15}$/.test(value) || Number(value) < cacheBytesMin)
       return `argument must be a number of bytes, at least ${cacheBytesMin}`;
@@ -61,10 +58,10 @@ export class NodeSettings implements EngineSettings {
     return null;
   }
 
-  private setFuel(value: string): string | null {
-    if (!/^\d{1,10}$/.test(value) || Number(value) < luaFuelMin || Number(value) > fuelMax)
-      return `argument must be between ${luaFuelMin} and ${fuelMax} inclusive`;
-    this.luaFuel = Number(value);
+  private setBudget(value: string): string | null {
+    if (!/^\d{1,10}$/.test(value) || Number(value) < budgetMin || Number(value) > budgetMax)
+      return `argument must be between ${budgetMin} and ${budgetMax} inclusive`;
+    this.workBudget = Number(value);
     return null;
   }
 

@@ -30,7 +30,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
   "src/state/keyspace": [
     ["collections.ts", "deletions.ts", "errors.ts"],
     ["pages", "streams"],
-    ["encoding-limits.ts", "stored-rows.ts"],
+    ["budget.ts", "encoding-limits.ts", "stored-rows.ts"],
     ["api.ts"],
     ["resident"],
     ["removal.ts"],

@@ -45,7 +45,7 @@ export const nodeErrors = {
     retryable: false,
     what: "the script ran too long",
     kept: "its changes up to this moment remain, as after any other error of a script",
-    todo: "split the work into several calls, or raise `--lua-fuel-max`, also with CONFIG SET",
+    todo: "split the work into several calls",
   },
   SCRIPT_TOO_DEEP: {
     retryable: false,
@@ -113,6 +113,18 @@ export const nodeErrors = {
     kept: "the entry was not applied, and no data was changed",
     todo: "start the Strongroom version that wrote the log",
   },
+  REQUEST_TOO_LONG: {
+    retryable: false,
+    what: "the command, or its transaction or script, needs more work than `work-budget` allows",
+    kept: "this command was not executed",
+    todo: "split the work into smaller commands or transactions, and use simpler patterns",
+  },
+  ENTRY_TOO_LONG: {
+    retryable: true,
+    what: "the requests that arrived just before this one have used the work budget",
+    kept: "this request was not executed",
+    todo: "send it again",
+  },
   ENTRY_CHANGES_TOO_MUCH: {
     retryable: true,
     what: "the commands that were sent together change too many bytes of large values",
@@ -121,7 +133,7 @@ export const nodeErrors = {
   },
   COMMAND_CHANGES_TOO_MUCH: {
     retryable: false,
-    what: "the command would change too much of a large collection at once",
+    what: "the command or transaction would change too much data at once",
     kept: "it was not executed",
     todo: "add, copy or remove at most 10,000 elements at a time; DEL and RENAME work at any size",
   },

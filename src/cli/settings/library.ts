@@ -22,7 +22,6 @@ const shared = [
   "flush-interval-ms",
   "kek",
   "log-file-bytes",
-  "lua-fuel-max",
   "node-id",
   "rebuild-sidecar",
   "rotate-after",
@@ -31,6 +30,7 @@ const shared = [
   "skip-entry",
   "state-dir",
   "value-bytes-max",
+  "work-budget",
 ] as const satisfies readonly (keyof typeof settingTable)[];
 
 type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`

@@ -233,12 +233,12 @@ export const settingTable = {
     default: 512 * mebibyte,
     help: "maximum size of a string value (proto-max-bulk-len in Redis)",
   },
-  "lua-fuel-max": {
+  "work-budget": {
     kind: "count",
     min: 100_000,
     max: 2 ** 31 - 1,
-    default: 200_000_000,
-    help: "units of work after which a script ends with an error; the default is about a second",
+    default: 2 ** 31 - 1,
+    help: "units of work of one command, transaction or script; the default is about ten seconds",
   },
   clock: {
     kind: "choice",

@@ -30,10 +30,20 @@ const headHex = ["010203040506", "0708", "00000003"].join("");
 const samples: BatchItem[] = [set, transaction, expired];
 
 test("batch: codes and bytes are as documented", () => {
-  expect([transactionCode, expireCode, commandCodeMin, batchHeaderBytes]).toEqual([1, 2, 256, 12]);
+  expect([transactionCode, expireCode, commandCodeMin, batchHeaderBytes]).toEqual([1, 2, 256, 16]);
   const whole = writeBatch(hlc, samples);
-  expect(whole.toString("hex")).toBe([headHex, setHex, transactionHex, expiredHex].join(""));
+  expect(whole.toString("hex")).toBe(
+    [headHex, "7fffffff", setHex, transactionHex, expiredHex].join(""),
+  );
   expect(readBatch(whole)).toEqual({ ...hlc, items: samples });
+});
+
+test("batch: a budget of 0 or above 2^31 - 1 is refused", () => {
+  for (const budget of [0, 2 ** 31]) {
+    const bytes = writeBatch(hlc, samples);
+    bytes.writeUInt32BE(budget, 12);
+    expect(() => readBatch(bytes)).toThrow(expect.objectContaining({ code: "FORMAT_RANGE" }));
+  }
 });
 
 test("batch: every truncation and every trailing byte is refused", () => {
@@ -105,9 +115,9 @@ test("batch: random batches survive a round trip, with any headroom and tailroom
 });
 
 test("batch: the encoder keeps headroom and tailroom free, and can move to a larger buffer", () => {
-  const small = Buffer.alloc(40, 0xee);
+  const small = Buffer.alloc(44, 0xee);
   const writer = new BatchEncoder(small, 10, 8);
-  expect(writer.at).toBe(22);
+  expect(writer.at).toBe(26);
   expect(writer.fits(10)).toBe(true);
   expect(writer.fits(11)).toBe(false);
   writer.head(0x0201, 1);
@@ -116,11 +126,11 @@ test("batch: the encoder keeps headroom and tailroom free, and can move to a lar
   const larger = Buffer.alloc(400, 0xee);
   writer.moveTo(larger);
   expect(writer.fits(300)).toBe(true);
-  writer.seal(1, 2);
+  writer.seal(1, 2, 3);
   expect(larger.subarray(0, 10)).toEqual(Buffer.alloc(10, 0xee));
   const batch = readBatch(larger.subarray(10, writer.at));
   expect(batch).toEqual({ ms: 1, logical: 2, items: [{ code: 0x0201, database: 1, args: [] }] });
-  expect(() => new BatchEncoder(Buffer.alloc(29), 10, 8)).toThrow("invariant");
+  expect(() => new BatchEncoder(Buffer.alloc(33), 10, 8)).toThrow("invariant");
 });
 
 /** Returns the keys and databases that `keysAhead` finds at the start of a batch. */

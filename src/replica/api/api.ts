@@ -32,8 +32,8 @@ export interface NodeOptions {
   readonly nodeId?: string;
   /** Largest value in bytes (proto-max-bulk-len). Default 512 MiB. */
   readonly valueBytesMax: number;
-  /** Units of work after which a script ends, 100,000 to 2^31 - 1. Default 200,000,000. */
-  readonly luaFuelMax?: number;
+  /** Units of work of one command, transaction or script: 100,000 to 2^31 - 1, the default. */
+  readonly workBudget?: number;
   /**
    * `guarded` (default): the node refuses writes while its clock is hours away from the last
    * commit.

@@ -329,6 +329,12 @@ export interface CommandEngine {
 
   /** Backpressure: clients submit no further writes until `ready`. Check it after each write. */
   readonly busy: boolean;
+  /**
+   * True if commands have worked for long since the event loop last turned. A client with more
+   * commands then waits for `nextTurn`, so that others are served in between.
+   */
+  readonly isTurnLong: boolean;
+  nextTurn(): Promise<void>;
   /** Reports events to the observer, also those of later engines. @returns the way to detach it. */
   attach(observer: EngineObserver): () => void;
 

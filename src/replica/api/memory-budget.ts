@@ -3,7 +3,6 @@
  * of its container, so the defaults must fit, and a cache that cannot fit is refused.
  * @module
  */
-import { commandChangeMax } from "../../state/keyspace/types/copy.ts";
 
 const mebibyte = 1 << 20;
 
@@ -19,6 +18,7 @@ const valueBytesMax = 512 * mebibyte;
 /** A value takes several times its size while it is received, logged and flushed. */
 const valueShare = 1 / 16;
 const commandChangeMin = 64 * mebibyte;
+const commandChangeMax = 512 * mebibyte;
 
 function within(bytes: number, min: number, max: number): number {
   return Math.floor(Math.min(Math.max(bytes, min), max) / mebibyte) * mebibyte;

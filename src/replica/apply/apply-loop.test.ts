@@ -96,7 +96,14 @@ function member(shared: SharedLog, isShared = false) {
   });
   const rest = { machine, flusher: { backpressure: false }, probe, clock };
   const defer = (run: () => void): void => void turns.push(run);
-  const proposer = new Proposer({ log, sealer, applier, defer, ...rest });
+  const proposer = new Proposer({
+    settings: { workBudget: 2 ** 31 - 1 },
+    log,
+    sealer,
+    applier,
+    defer,
+    ...rest,
+  });
   const timer = new CommandTimer({ probe, clock });
   const events = { held: false, deliver: () => {}, publish: () => {}, scriptCalled: () => {} };
   const blocked = new BlockedClients(proposer);

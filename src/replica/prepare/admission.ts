@@ -3,9 +3,11 @@
  * of other refused commands.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Args } from "../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
+import { OverBudget } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { QueuedCommand } from "../api/engine-api.ts";
 import type { DiskSpace } from "../flush/disk-space.ts";
@@ -41,6 +43,7 @@ export function readError(error: unknown): unknown {
 
 /** The error reply for a write that was not proposed. */
 export function commandErrorOf(error: unknown, prefix: string): unknown {
+  if (error instanceof OverBudget) return new CommandError(prefix + error.explanation);
   if (!(error instanceof StrongroomError)) return error;
   if (error.code !== "STORE_RECORD_DAMAGED") return new CommandError(prefix + error.explain());
   return new CommandError(

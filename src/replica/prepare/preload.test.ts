@@ -75,7 +75,15 @@ function contents({ keyspace }: ResidentSubject): string[] {
 }
 
 const changeEstimate = new ChangeEstimate();
-const noSwaps = { swapping: 0, writes: 0, written: 0, changeEstimate, swaps() {}, keeps() {} };
+const noSwaps = {
+  swapping: 0,
+  writes: 0,
+  written: 0,
+  changeEstimate,
+  swaps() {},
+  expect() {},
+  keeps() {},
+};
 
 class Replicas {
   readonly choices: Choices;
@@ -253,7 +261,7 @@ test("preload: without a working interpreter, no script reaches the log", () => 
   }, sha1Hex);
   const permissions = new ScriptPermissions(keyspace);
   const contexts: CommandContext[] = [];
-  const inner = new ReadCommands(scripts, permissions, contexts, () => 1);
+  const inner = new ReadCommands(scripts, permissions, contexts);
   contexts.push({ keyspace, db: keyspace.database(0), inner });
   const needed = new WritePreloader(
     keyspace,

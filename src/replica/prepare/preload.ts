@@ -6,10 +6,12 @@
  *
  * A collection with pages loads those that the write will need: the write runs once without
  * changing anything. The random members of SPOP are the exception, because they are not known yet.
- * The same run estimates how many pages the write changes. It is not necessary for a collection of
- * moderate size whose pages are all in memory.
+ * The same run estimates the work and the changes of the whole request, and refuses a request that
+ * a limit could stop halfway. It is not necessary for a collection of moderate size whose pages are
+ * all in memory, nor for a transaction that uses few bytes.
  * @module
  */
+
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Watch } from "../../formats/codec/batch.ts";
 import type { Args } from "../../state/commands/args.ts";
@@ -19,8 +21,11 @@ import {
   isWrite,
   type KeyPreload,
 } from "../../state/commands/command.ts";
+import { payForArguments } from "../../state/commands/dispatch.ts";
+import { transactionRefused } from "../../state/commands/errors.ts";
 import { swapdb } from "../../state/commands/server/swapdb.ts";
 import type { Database } from "../../state/keyspace/api.ts";
+import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { RehearsalKeyspace } from "../../state/keyspace/rehearsal/database.ts";
@@ -42,6 +47,26 @@ import { type LoadKeys, RehearsedCommands } from "./rehearsed-commands.ts";
 const applyMsMax = 60_000;
 /** A write to a larger collection is always rehearsed, because it may change too much. */
 const unrehearsedBytesMax = 64 << 20;
+/** The same for a write that may pass or copy the whole collection. */
+const unrehearsedRangeBytesMax = 1 << 20;
+/**
+ * The most units that a write without a rehearsal can spend: for a byte of its keys, and besides.
+ */
+const unitsPerByteMax = 16;
+const unitsPerArgumentMax = 65_536;
+/** A transaction may always change so much. It holds no long value in a request's buffers. */
+const transactionBytesMin = 256 << 20;
+/** Room for the names and records beside a value of the greatest size. */
+const overheadShare = 1 / 512;
+/** The parts of the budget for the rehearsal of a transaction, and for those of its scripts. */
+const transactionShare = 1 / 2;
+const scriptsShare = 1 / 8;
+
+export interface RehearsalLimits {
+  readonly settings: { readonly workBudget: number };
+  /** Bytes that one request may change beyond the size of its arguments. */
+  readonly bytesMax: number;
+}
 
 /** Tracks submitted writes that were not applied yet. */
 export interface PendingWrites extends Pending {
@@ -53,6 +78,8 @@ export interface PendingWrites extends Pending {
   readonly swapping: number;
   /** The estimate of the open batch. */
   readonly changeEstimate: ChangeEstimate;
+  /** Adds to it, and begins a new batch first if the open one would get too large. */
+  expect(bytes: number, units: number): void;
 }
 
 export class WritePreloader implements KeyPreload {
@@ -71,8 +98,19 @@ export class WritePreloader implements KeyPreload {
   private readonly whole: WholeCollections;
   /** Entry of a collection that the current write uses, and whose pages may be on disk. Or 0. */
   private paged = 0;
-  /** Estimated bytes of the pages that the last write or transaction will change. */
-  private changedBytes = 0;
+  limits: RehearsalLimits = { settings: { workBudget: budgetMax }, bytesMax: 512 << 20 };
+  /** Work of the rehearsals since the engine has reset it. */
+  turnUnits = 0;
+  /** Counts the rehearsal of the current request. */
+  private readonly budget = new Budget();
+  /** Bytes of the values and pages under the keys that the current request has named. */
+  private namedBytes = 0;
+  /** Size up to which a collection in memory needs no rehearsal for the current write. */
+  private wholeBytesMax = 0;
+  /** True if the current write must be rehearsed even if it uses no pages. */
+  private isRehearsed = false;
+  /** Units that the rehearsals of the request's scripts may still use. */
+  private scriptUnitsLeft = 0;
   /** False while memory is full: pages will be evicted, so writes must not rely on them. */
   hasRoom = true;
   /** True if a pending SWAPDB may exchange databases. Keys are then looked up in all of them. */
@@ -94,7 +132,10 @@ export class WritePreloader implements KeyPreload {
     const permissions = new ScriptPermissions(databases);
     const loadKeys: LoadKeys = (spec, parsed, db, args) => {
       databases.collections.reset();
-      this.loadFor(spec, parsed, db, args);
+      this.loadKeys(spec, parsed, db, args);
+      // The script itself rehearses the command in its database.
+      if (this.everywhere && this.paged !== 0) this.loadElsewhere(spec, args, db);
+      this.loadAfter(spec);
       databases.collections.reset();
     };
     this.scripts = new RehearsedCommands(scripts, permissions, this.rehearsal, loadKeys);
@@ -116,59 +157,137 @@ export class WritePreloader implements KeyPreload {
   load(spec: CommandSpec, parsed: unknown, db: number, args: Args, nowMs: number): boolean {
     const { entries } = this.resident;
     const before = entries.count;
-    this.begin(nowMs);
+    const outer = this.begin(nowMs, 1, argumentBytes(args), this.limits.bytesMax);
     try {
       this.loadFor(spec, parsed, db, args);
     } catch (error) {
       throw this.refusal(error, "ERR ");
+    } finally {
+      this.end(outer);
     }
-    const { changeEstimate } = this.pending;
-    changeEstimate.bytes += this.changedBytes;
-    estimateChange(changeEstimate, this.databases, spec, db, args, parsed);
+    const { changed, used } = this.budget;
+    const unrehearsed = isWide(spec) && this.paged === 0 ? this.namedBytes : 0;
+    const units = used + Math.min(unrehearsed, unrehearsedRangeBytesMax) * unitsPerByteMax;
+    if (units > 0) this.pending.expect(changed, units);
+    estimateChange(this.pending.changeEstimate, this.databases, spec, db, args, parsed);
     return entries.count > before;
   }
 
   /** The same for a transaction, also for its watched keys. @throws CommandError */
   loadMany(commands: readonly QueuedCommand[], watches: readonly Watch[], nowMs: number): void {
-    const writes = parseWrites(commands);
-    this.begin(nowMs);
+    const writes = commands.filter(({ spec }) => isWrite(spec)) as readonly Write[];
+    const bytes = writes.reduce((sum, { args }) => sum + argumentBytes(args), 0);
+    const bytesMax = Math.max(this.limits.bytesMax, transactionBytesMin);
+    const outer = this.begin(nowMs, transactionShare, bytes, bytesMax);
+    let isLight = false;
     try {
       for (const { database, key } of watches) this.ask(database, key, 0, key.length);
-      for (const { spec, parsed, db, args } of writes) this.loadFor(spec, parsed, db, args);
+      isLight = this.loadLight(writes, bytes);
+      if (!isLight)
+        eachParsed(writes, ({ spec, db, args }, parsed) =>
+          this.loadFor(spec, parsed, db, args, true),
+        );
     } catch (error) {
-      throw this.refusal(error, "EXECABORT Transaction discarded because of: ");
+      throw this.refusal(error, transactionRefused);
+    } finally {
+      this.end(outer);
     }
-    const { changeEstimate } = this.pending;
-    changeEstimate.bytes += this.changedBytes;
-    for (const { spec, parsed, db, args } of writes)
-      estimateChange(changeEstimate, this.databases, spec, db, args, parsed);
+    const count = writes.reduce((sum, { args }) => sum + args.count + 1, 0);
+    const { changed, used } = this.budget;
+    this.pending.expect(changed, isLight ? count * price.change : used);
+    if (!isLight) return;
+    eachParsed(writes, ({ spec, db, args }, parsed) =>
+      estimateChange(this.pending.changeEstimate, this.databases, spec, db, args, parsed),
+    );
   }
 
-  /** Forgets the renames of a refused write. @returns the error for its client. */
+  /**
+   * Loads the keys of a transaction, as long as it stays far below all limits in the worst case.
+   * @returns false if the transaction must be rehearsed.
+   */
+  private loadLight(writes: readonly Write[], bytes: number): boolean {
+    const unitsMax = this.budget.left;
+    let units = bytes * unitsPerByteMax;
+    return eachParsed(writes, ({ spec, db, args }, parsed) => {
+      if (spec.changes === "copies" || spec.runsScripts || spec === (swapdb as CommandSpec))
+        return false;
+      this.loadKeys(spec, parsed, db, args);
+      this.namedBytes += spec.resultBytesMin?.(parsed) ?? 0;
+      units += (args.count + 1) * unitsPerArgumentMax;
+      const { namedBytes } = this;
+      const isSmall =
+        namedBytes <= unrehearsedBytesMax && units + namedBytes * unitsPerByteMax <= unitsMax;
+      return isSmall && this.paged === 0;
+    });
+  }
+
+  /** Forgets what a refused write has noted. @returns the error for its client. */
   private refusal(error: unknown, prefix: string): unknown {
     this.rehearsal.renamed.clear();
+    this.rehearsal.changes.clear();
     return commandErrorOf(error, prefix);
   }
 
-  private begin(nowMs: number): void {
+  /**
+   * Begins a request.
+   * @param share - The part of the budget that it may use.
+   * @returns the budget that `end` must restore: a request may arrive while an entry is applied.
+   */
+  private begin(nowMs: number, share: number, bytes: number, bytesMax: number): Budget {
+    const { budget, resident } = this;
+    const { workBudget } = this.limits.settings;
     this.nowMs = nowMs;
     this.everywhere = this.pending.swapping > 0;
     if (this.targets.size > 0) this.targets.clear();
-    this.changedBytes = 0;
+    this.namedBytes = 0;
+    this.scriptUnitsLeft = workBudget * scriptsShare;
+    this.rehearsal.changes.beginRequest();
+    budget.reset();
+    budget.allow(workBudget * share);
+    budget.allowChanges(bytes + bytesMax * (1 + overheadShare));
+    const outer = resident.budget;
+    resident.budget = budget;
+    return outer;
   }
 
-  private loadFor(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
-    if (spec.readsNothing?.(parsed) === true) return;
-    this.paged = 0;
-    if (this.awaited.length > 0) this.awaited.length = 0;
-    if (spec.preload !== undefined) spec.preload(this.contexts[db], parsed, this);
-    else this.loadAll(spec, db, args);
+  private end(outer: Budget): void {
+    this.resident.budget = outer;
+    this.turnUnits += this.budget.used;
+  }
+
+  /** @param always - The write is rehearsed in any case, for the estimate of its transaction. */
+  private loadFor(
+    spec: CommandSpec,
+    parsed: unknown,
+    db: number,
+    args: Args,
+    always = false,
+  ): void {
+    this.loadKeys(spec, parsed, db, args);
     if (spec.runsScripts) {
       this.loadForScript(spec, parsed, db);
       return;
     }
+    const usesPages = this.paged !== 0 && spec.changes !== "replaces";
+    if (usesPages || this.isRehearsed || (always && isRehearsable(spec))) this.run(spec, args, db);
+    if (this.everywhere && (usesPages || this.isRehearsed)) this.loadElsewhere(spec, args, db);
+    this.loadAfter(spec);
+  }
+
+  /** Loads the records of the keys that a write names. */
+  private loadKeys(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
+    this.paged = 0;
+    this.isRehearsed = false;
+    if (spec.readsNothing?.(parsed) === true) return;
+    this.wholeBytesMax = isWide(spec) ? unrehearsedRangeBytesMax : unrehearsedBytesMax;
+    if (this.awaited.length > 0) this.awaited.length = 0;
+    if (spec.preload !== undefined) spec.preload(this.contexts[db], parsed, this);
+    else this.loadAll(spec, db, args);
+  }
+
+  /** Loads what the write makes other commands need. */
+  private loadAfter(spec: CommandSpec): void {
     if (this.paged !== 0) {
-      if (spec.changes !== "replaces") this.loadPages(spec, parsed, db, args);
       if (this.awaited.length > 0) this.loadForWaiting();
       this.whole.inspect(this.paged);
     }
@@ -177,38 +296,48 @@ export class WritePreloader implements KeyPreload {
     this.everywhere = true;
     // Any key that a client waits for may exist in the other database.
     for (const { database, key } of this.waiting.awaited()) this.ask(database, key, 0, key.length);
+    this.budget.pay(this.waiting.size * price.key);
   }
 
-  /** Runs a write without changing anything, which loads the pages that it needs. */
-  private loadPages(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
-    const { databases, everywhere, rehearsal } = this;
+  /**
+   * Runs a write without changing anything, which loads the pages that it needs.
+   * @throws OverBudget; StrongroomError if a record cannot be read.
+   */
+  private run(spec: CommandSpec, args: Args, db: number): void {
+    const { databases, rehearsal, budget } = this;
     databases.nowMs = this.nowMs;
     databases.counting = false;
-    for (let number = 0; number < databases.databaseCount; number++) {
-      if (number !== db && !everywhere) continue;
-      databases.collections.reset();
-      rehearsal.changes.begin(args.end(args.count - 1) - args.start(0));
-      try {
-        const context = { keyspace: rehearsal, db: rehearsal.database(number) };
-        spec.run(context, parsed, discardReply);
-      } catch (error) {
-        // The command itself will reply with any other error.
-        if (isStrongroomError(error)) throw error;
-      } finally {
-        rehearsal.changes.end();
-      }
-      this.changedBytes += rehearsal.changes.bytes;
+    databases.collections.reset();
+    rehearsal.beginCommand();
+    try {
+      payForArguments(budget, spec, args);
+      spec.run({ keyspace: rehearsal, db: rehearsal.database(db) }, spec.parse(args), discardReply);
+    } catch (error) {
+      // The command itself will reply with any other error.
+      if (isStrongroomError(error) || error instanceof OverBudget) throw error;
     }
+    budget.check();
   }
 
-  /** Runs a script without changing anything, unless all records are in memory anyway. */
+  /** The same in the other databases, one of which may have the number `db` by then. */
+  private loadElsewhere(spec: CommandSpec, args: Args, db: number): void {
+    for (let number = 0; number < this.databases.databaseCount; number++)
+      if (number !== db) this.run(spec, args, number);
+  }
+
+  /**
+   * Runs a script without changing anything, unless all records are in memory anyway. Its work
+   * refuses nothing, because it may wait here for its own changes.
+   */
   private loadForScript(spec: CommandSpec, parsed: unknown, db: number): void {
-    const { databases, resident, scripts } = this;
+    const { databases, resident, scripts, budget } = this;
     scripts.scripts.prepare();
-    if (resident.holds === "all") return;
+    if (resident.holds === "all" || this.scriptUnitsLeft <= 0) return;
     databases.nowMs = this.nowMs;
     databases.counting = databases.accesses.noting = false;
     databases.isScripted = true;
+    const { used, left } = budget;
+    budget.allow(this.scriptUnitsLeft);
     try {
       spec.run(scripts.context(db), parsed, discardReply);
     } catch (error) {
@@ -216,6 +345,9 @@ export class WritePreloader implements KeyPreload {
     } finally {
       databases.isScripted = false;
     }
+    this.scriptUnitsLeft -= budget.used - used;
+    budget.allow(left);
+    if (budget.reached?.limit === "COMMAND_CHANGES_TOO_MUCH") throw budget.reached;
   }
 
   /** Loads what the clients will read that the write wakes. One client of each group is enough. */
@@ -224,6 +356,7 @@ export class WritePreloader implements KeyPreload {
     databases.nowMs = this.nowMs;
     databases.counting = false;
     databases.collections.reset();
+    this.budget.isStrict = false;
     for (const place of awaited) {
       const seen = new Set<string>();
       for (const { spec, parsed } of waiting.at(place)) {
@@ -246,6 +379,10 @@ export class WritePreloader implements KeyPreload {
 
   read({ number }: Database, key: Buffer): void {
     this.ask(number, key, 0, key.length);
+  }
+
+  rehearse(): void {
+    this.isRehearsed = true;
   }
 
   deletes({ number }: Database, key: Buffer): void {
@@ -286,9 +423,12 @@ export class WritePreloader implements KeyPreload {
   private lookup(keyspace: number, buffer: Buffer, start: number, end: number): void {
     const { resident } = this;
     const id = resident.lookup(keyspace, buffer, start, end, this.nowMs);
-    if (id === 0 || !hasPages(resident.entries, id)) return;
+    if (id === 0) return;
+    const pagesBytes = allPagesBytes(resident.entries, id);
+    this.namedBytes += resident.entries.valueLength(id) + pagesBytes;
+    if (!hasPages(resident.entries, id)) return;
     const isWhole = this.hasRoom && resident.pages.isWhole(id);
-    if (isWhole && allPagesBytes(resident.entries, id) <= unrehearsedBytesMax) this.pending.keeps();
+    if (isWhole && pagesBytes <= this.wholeBytesMax) this.pending.keeps();
     else this.paged = id;
   }
 
@@ -302,16 +442,37 @@ export class WritePreloader implements KeyPreload {
   }
 }
 
-/** The writes of a transaction whose arguments are valid. The others reply with an error. */
-function parseWrites(commands: readonly QueuedCommand[]) {
-  const writes: { spec: CommandSpec; parsed: unknown; db: number; args: Args }[] = [];
-  for (const { spec, db, args } of commands) {
-    if (spec === null || !isWrite(spec)) continue;
+type Write = QueuedCommand & { readonly spec: CommandSpec };
+
+/** True if a write may pass or copy whole values. */
+const isWide = ({ ranges, changes }: CommandSpec): boolean =>
+  ranges === true || changes === "copies";
+
+/** False for commands that change the interpreter's memory, which the rehearsal cannot undo. */
+const isRehearsable = ({ group }: CommandSpec): boolean => group !== "scripting";
+
+function argumentBytes(args: Args): number {
+  return args.count === 0 ? 0 : args.end(args.count - 1) - args.start(0);
+}
+
+/**
+ * Visits the writes of a transaction whose arguments are valid. The others reply with an error. A
+ * command may reuse the result of `parse`, so it is valid only during the visit.
+ * @returns false if a visit has ended the iteration by returning false.
+ */
+function eachParsed(
+  writes: readonly Write[],
+  visit: (write: Write, parsed: unknown) => unknown,
+): boolean {
+  for (const write of writes) {
+    let parsed: unknown;
     try {
-      writes.push({ spec, parsed: spec.parse(args), db, args });
+      parsed = write.spec.parse(write.args);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
+      continue;
     }
+    if (visit(write, parsed) === false) return false;
   }
-  return writes;
+  return true;
 }

@@ -3,7 +3,7 @@
  * SETBIT of twenty bytes can create half a gigabyte, and an EXPIRE causes a whole value to be
  * written again. The proposer uses this estimate to close and delay batches, so that the unflushed
  * data stays bounded. The estimate uses only the resident set. The state machine enforces the hard
- * limit of an entry.
+ * limits of an entry.
  * @module
  */
 import type { Args } from "../../state/commands/args.ts";
@@ -15,6 +15,8 @@ const singledBytes = 64 * 1024;
 
 export class ChangeEstimate {
   bytes = 0;
+  /** Units of work of the commands that were rehearsed, or that may pass a whole collection. */
+  units = 0;
   /** Bytes counted for each large value, by the hash of its key. */
   private readonly large = new Map<number, number>();
 
@@ -30,7 +32,7 @@ export class ChangeEstimate {
   }
 
   reset(): void {
-    this.bytes = 0;
+    this.bytes = this.units = 0;
     if (this.large.size > 0) this.large.clear();
   }
 }

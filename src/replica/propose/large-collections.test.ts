@@ -49,7 +49,7 @@ class Large extends ResidentSubject {
 
   run(line: string, more: string[] = []): string {
     this.nextEntry();
-    this.resident.entryBytes = 0;
+    this.resident.budget.reset();
     return this.runNext(line, more);
   }
 
@@ -57,10 +57,20 @@ class Large extends ResidentSubject {
   prepare(bytesMax: number, line: string, more: string[] = []): number {
     const { keyspace } = this;
     const changeEstimate = new ChangeEstimate();
-    const pending = { swapping: 0, writes: 0, written: 0, changeEstimate, swaps() {}, keeps() {} };
+    const pending = {
+      swapping: 0,
+      writes: 0,
+      written: 0,
+      changeEstimate,
+      swaps() {},
+      keeps() {},
+      expect(bytes: number) {
+        changeEstimate.bytes += bytes;
+      },
+    };
     const queue = new WaitingQueue(keyspace);
     const needed = new WritePreloader(keyspace, [this.context], pending, queue, openScripts());
-    needed.rehearsal.changes.bytesMax = bytesMax;
+    needed.limits = { ...needed.limits, bytesMax };
     const [spec, args] = this.call(line, more);
     needed.load(spec, spec.parse(args), 0, args, keyspace.nowMs);
     return changeEstimate.bytes;
@@ -118,7 +128,7 @@ test("large: a write that changes too many pages is refused before it is propose
   ];
   for (const line of accepted) expect(subject.prepare(bytesMax, line), line).toBeLessThan(bytesMax);
   subject.unload();
-  expect(subject.prepare(bytesMax, "rpush list", members)).toBeGreaterThan(0);
+  expect(subject.prepare(3 * bytesMax, "rpush list", members)).toBeGreaterThan(0);
 });
 
 test("large: the changes of one entry count at most the size of their collection", () => {
@@ -127,6 +137,6 @@ test("large: the changes of one entry count at most the size of their collection
     subject.run("exists list");
     for (const member of sized(members.slice(0, 4000), members))
       subject.runNext(line.replace("KEY", member));
-    expect(subject.resident.entryBytes, line).toBeLessThan(count * 200);
+    expect(subject.resident.budget.changed, line).toBeLessThan(count * 200);
   }
 });

@@ -6,6 +6,7 @@
 import { detachBuffer } from "../../base/bytes.ts";
 import {
   BatchEncoder,
+  batchHeaderBytes,
   expireCode,
   transactionCode,
   type Watch,
@@ -171,7 +172,7 @@ export class PendingBatch {
       detachBuffer(this.writer.buffer);
       this.writer.buffer = Buffer.allocUnsafeSlow(smallestBytes);
     }
-    this.writer.at = headroom + 12;
+    this.writer.at = headroom + batchHeaderBytes;
     this.writer.count = 0;
     this.clients.length = 0;
     this.transactions.clear();

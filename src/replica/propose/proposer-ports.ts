@@ -47,4 +47,6 @@ export interface ProposerDeps {
   /** Runs a function at the end of this tick of the event loop. */
   readonly defer: (run: () => void) => void;
   readonly probe: CommandProbe;
+  /** `workBudget`: the units that each request of a new batch may use. */
+  readonly settings: { readonly workBudget: number };
 }

@@ -16,6 +16,7 @@ test("proposer: a batch that cannot be sealed is answered after the earlier one"
   let sealing = 0;
   const log = { append: (_: Uint8Array, done: AppendDone) => void appended.push(done) };
   const proposer: Proposer = new Proposer({
+    settings: { workBudget: 2 ** 31 - 1 },
     log: log as unknown as ReplicatedLog,
     clock: { nowMs: () => 1, monotonicMs: () => 1, sinceBootMs: () => 1 },
     sealer: {

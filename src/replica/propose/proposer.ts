@@ -118,6 +118,27 @@ export class Proposer {
     return this.open.growth;
   }
 
+  /**
+   * Adds the estimate of the next request. If it does not fit beside the earlier requests, it goes
+   * to a new batch, so that the state machine refuses none of them.
+   */
+  expect(bytes: number, units: number): void {
+    const { growth, keeps, swaps } = this.open;
+    if (growth.bytes + bytes > growthMax || growth.units + units > this.unitsMax) {
+      this.close();
+      // The request may have set these marks.
+      if (keeps) this.keeps();
+      if (swaps) this.swaps();
+    }
+    this.open.growth.bytes += bytes;
+    this.open.growth.units += units;
+  }
+
+  /** Estimated work at which a batch is proposed. */
+  private get unitsMax(): number {
+    return this.deps.settings.workBudget / 4;
+  }
+
   /** Records the outcome of the next command in the audit log. */
   audits(write: AuditedWrite): void {
     this.open.audited.set(this.open.writer.count, write);
@@ -157,7 +178,10 @@ export class Proposer {
     this.written++;
     batch.counted += bytes;
     this.bytes += bytes;
-    if (batch.writer.at >= batchBytesMax || batch.growth.bytes >= growthMax) this.close();
+    const { growth } = batch;
+    const isLarge =
+      growth.bytes >= growthMax || (growth.units > 0 && growth.units >= this.unitsMax);
+    if (batch.writer.at >= batchBytesMax || isLarge) this.close();
     if (this.scheduled) return;
     this.scheduled = true;
     this.deps.defer(this.turn);
@@ -263,7 +287,7 @@ export class Proposer {
       this.lastMs++;
       this.lastLogical = 0;
     }
-    writer.seal(this.lastMs, this.lastLogical);
+    writer.seal(this.lastMs, this.lastLogical, this.deps.settings.workBudget);
   }
 
   private failUnsealed(): void {

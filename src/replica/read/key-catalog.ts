@@ -11,11 +11,19 @@ import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
+import { expirySecondsMax } from "../../state/keyspace/resident/ports.ts";
 import type { Store } from "../../storage/store/store.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
 /** RANDOMKEY tries this often to find an unexpired key, as in Redis. */
 const randomAttempts = 100;
+
+/** Units of work: for a key whose record is read, for a step of a scan, and for an index slot. */
+const nameUnits = 150;
+const stepUnits = 20_000;
+const slotUnits = 2;
+/** Keys that one step of `unexpired` visits. */
+const stepKeys = 10_000;
 
 /** `flushing`: ids of the entries in the current flush. */
 export type Flushing = { readonly flushing: Int32Array };
@@ -52,8 +60,21 @@ export class NodeKeyCatalog implements KeyCatalog {
     return (this.flusher as Flushing).flushing;
   }
 
+  /** Charges a read of this node. A script in the log pays prices that all replicas share. */
+  private charge(units: number): void {
+    if (!this.data.isScripted) this.data.budget.charge(units);
+  }
+
+  /** Number of keys and pages in the index, with those that the next flush will add. */
+  get indexRecords(): number {
+    return (
+      this.deps.store.indexRecords + this.flushing.length + this.data.resident.dirty.view.length
+    );
+  }
+
   /** Marks all unflushed entries in the index. */
   private resolve(): void {
+    this.charge((this.flushing.length + this.data.resident.dirty.view.length) * slotUnits);
     for (const id of this.flushing) this.mark(id);
     for (const id of this.data.resident.dirty.view) this.mark(id);
   }
@@ -95,6 +116,30 @@ export class NodeKeyCatalog implements KeyCatalog {
     return this.deps.store.count(this.data.ids[database]);
   }
 
+  /** Reads only records that expire in the current second. */
+  unexpired(database: number): number {
+    if (this.expiring(database) === 0) return this.count(database);
+    const keyspace = this.data.ids[database];
+    let count = 0;
+    const visit = (physical: Buffer): void => {
+      if (this.isAliveByIndex(physical) ?? this.nameOf(keyspace, physical) !== null) count++;
+    };
+    let cursor = 0n;
+    do cursor = this.deps.store.scan(keyspace, cursor, stepKeys, visit);
+    while (cursor !== 0n);
+    return count;
+  }
+
+  /** Whether a key that a scan has visited is unexpired; null if the index cannot decide. */
+  private isAliveByIndex(physical: Buffer): boolean | null {
+    if (this.marks.size > 0 && this.marks.has(physical.toString("latin1", 0, 16))) return null;
+    const { nowMs } = this.data;
+    const seconds = this.deps.store.expiryOf(physical, 0);
+    if (seconds < 0) return null;
+    if (seconds === 0 || (seconds - 1) * 1000 >= nowMs) return true;
+    return seconds * 1000 <= nowMs && seconds < expirySecondsMax ? false : null;
+  }
+
   expiring(database: number): number {
     this.resolve();
     const keyspace = this.data.ids[database];
@@ -123,10 +168,14 @@ export class NodeKeyCatalog implements KeyCatalog {
     this.resolve();
     const keys: Buffer[] = [];
     const keyspace = this.data.ids[database];
+    const { indexRecords } = this.deps.store;
+    this.charge(Math.min(indexRecords, stepUnits + 8 * count) * slotUnits);
     const next = this.deps.store.scan(keyspace, cursor, count, (physical) => {
+      if (isStrict && this.isAliveByIndex(physical) === false) return;
       const name = isStrict
         ? this.nameOf(keyspace, physical)
         : this.readableName(keyspace, physical);
+      this.charge(nameUnits + (name?.length ?? 0) / 2);
       if (name !== null) keys.push(name);
     });
     return { cursor: next, keys };
@@ -138,6 +187,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     // With few keys, each attempt searches much of the index.
     const attempts = Math.min(randomAttempts, this.deps.store.count(keyspace) * 4);
     for (let attempt = 0; attempt < attempts; attempt++) {
+      this.charge(nameUnits + (this.indexRecords / this.deps.store.count(keyspace)) * slotUnits);
       const draw = this.deps.random.bytes(4).readUInt32BE() / 0x1_0000_0000;
       const physical = this.deps.store.random(keyspace, draw);
       if (physical === null) return null;

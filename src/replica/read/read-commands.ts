@@ -17,22 +17,15 @@ export class ReadCommands implements InnerCommands {
   readonly find: InnerCommands["find"] = findCallable;
   readonly permissions: ScriptPermissions;
   private readonly contexts: readonly CommandContext[];
-  private readonly fuelMax: () => number;
 
   constructor(
     scripts: ScriptRuntime,
     permissions: ScriptPermissions,
     contexts: readonly CommandContext[],
-    fuelMax: () => number,
   ) {
     this.scripts = scripts;
     this.permissions = permissions;
     this.contexts = contexts;
-    this.fuelMax = fuelMax;
-  }
-
-  get fuel(): number {
-    return this.fuelMax();
   }
 
   run(spec: CommandSpec, database: number, args: Args, reply: Reply): string | null {

@@ -44,6 +44,7 @@ type Parts<Parsed> = Omit<CommandSpec<Parsed>, "run" | "preload"> & {
 export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed> {
   const { waits } = parts;
   return {
+    argumentUnits: 400,
     ...parts,
     preload({ db }, parsed, needs) {
       for (const key of waits.keys(parsed)) needs.read(db, key);

@@ -121,10 +121,8 @@ export interface CallerPermissions {
  */
 export interface InnerCommands {
   readonly scripts: ScriptRuntime;
-  /** Fuel for a script that runs now. */
-  readonly fuel: number;
-  /** Called after a script with the fuel that it has used. */
-  spent?(fuel: number): void;
+  /** A script ends after so many units, even if its request has more. */
+  readonly fuelMax?: number;
   /** Writes are refused. */
   readonly isRead: boolean;
   readonly permissions: CallerPermissions;
@@ -146,6 +144,8 @@ export interface KeyPreload {
   read(db: Database, key: Buffer): void;
   /** The write at most deletes the key, so it needs only to know whether the key exists. */
   deletes(db: Database, key: Buffer): void;
+  /** The write accesses keys that follow from the data, so it must be rehearsed. */
+  rehearse(): void;
 }
 
 /** `readsNothing` of a write that always replaces the values of its keys. */
@@ -217,6 +217,15 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
    * changes the value of its first key in place.
    */
   readonly changes?: "replaces" | "copies";
+  /**
+   * The write may search or remove any number of elements, whatever its arguments are. So may every
+   * write that `copies`. The node estimates their work before it proposes them.
+   */
+  readonly ranges?: true;
+  /** Units of work for each argument, if they exceed `price.argument`. */
+  readonly argumentUnits?: number;
+  /** Only the node itself runs the command, with a bounded size. No budget applies to it. */
+  readonly isOwn?: true;
   /** The write only deletes data. It is accepted while the disk is full. */
   readonly frees?: true;
   /**
@@ -244,7 +253,13 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
   changesNothing?(context: CommandContext, parsed: Parsed): boolean;
   /** Minimum size of the new value in bytes, if it may exceed the size of the arguments. */
   resultBytesMin?(parsed: Parsed): number;
-  /** Runs the command and writes exactly one reply. @throws CommandError before any change. */
+  /**
+   * Runs the command and writes exactly one reply. Databases and views charge the budget for their
+   * work, and the command charges for its own loops. The budget stops a read anywhere, but never a
+   * write. So a write whose arguments do not bound its work reads inside `budget.reading`, and asks
+   * with `budget.need`, `db.reserve` or a view's `need…` before its reply and its first change.
+   * @throws CommandError before any change.
+   */
   run(context: CommandContext, parsed: Parsed, reply: Reply): void;
   /**
    * For a write: names all keys that `run` may access, because a key that cannot be read when the

@@ -4,8 +4,10 @@
  * reply.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Reply } from "../../resp/reply.ts";
+import { type Budget, price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import type { Args } from "./args.ts";
 import type { CommandContext, CommandSpec } from "./command.ts";
@@ -25,6 +27,7 @@ export function runCommand(
     if (!hasArity(spec, args)) throw wrongArity(spec.name);
     context.keyspace.beginCommand(spec.code === 0);
     context.keyspace.accesses.noting = spec.touches !== false;
+    payForArguments(context.keyspace.budget, spec, args);
     spec.run(context, spec.parse(args), reply);
     return null;
   } catch (error) {
@@ -32,6 +35,21 @@ export function runCommand(
     reply.error(error.message);
     return error.message;
   }
+}
+
+/**
+ * Begins a command: pays for the work that is linear in its arguments. A write may change an
+ * element for each of them, and store their bytes.
+ * @throws OverBudget
+ */
+export function payForArguments(budget: Budget, spec: CommandSpec, args: Args): void {
+  const { count, starts, ends, first } = args;
+  let bytes = 0;
+  for (let n = first; n < first + count; n++) bytes += ends[n] - starts[n];
+  const units = price.command + count * (spec.argumentUnits ?? price.argument);
+  budget.isStrict = spec.code === 0;
+  budget.pay(units + bytes * price.copiedByte);
+  if (!budget.isStrict) budget.need(count * price.change, bytes + 1);
 }
 
 /** @param args - Without the names of the command and its subcommand. */

@@ -1,24 +1,44 @@
 /**
- * A set of byte strings, for members and fields that must be distinct.
+ * Makes byte strings usable as keys of a Map or a Set. Hazard: V8 hashes only the length of a text
+ * above 16,383 characters, so many long texts in one Map take quadratic time. The length of a text
+ * is also limited.
  * @module
  */
 
-/** Longer ones are compared as bytes, because the length of a JavaScript string is limited. */
-const textBytesMax = 2 ** 20;
+const partBytesMax = 16_000;
 
+export class ByteNames {
+  /** Numbers of the beginnings of long byte strings, by the previous number and the next part. */
+  private parts: Map<string, number> | null = null;
+
+  /** A short text that is the same exactly for the same bytes `buffer[start, end)`. */
+  of(buffer: Buffer, start = 0, end = buffer.length): string {
+    if (end - start <= partBytesMax) return buffer.toString("latin1", start, end);
+    this.parts ??= new Map();
+    const { parts } = this;
+    let number = -1;
+    for (let at = start; at < end; at += partBytesMax) {
+      const part = `${number} ${buffer.toString("latin1", at, Math.min(end, at + partBytesMax))}`;
+      number = parts.get(part) ?? parts.size;
+      parts.set(part, number);
+    }
+    // No byte has this character.
+    return `\u0100${number}`;
+  }
+}
+
+/** A set of byte strings, for members and fields that must be distinct. */
 export class DistinctBytes {
+  private readonly names = new ByteNames();
   private readonly texts = new Set<string>();
-  private readonly long: Buffer[] = [];
 
   has(bytes: Buffer): boolean {
-    if (bytes.length > textBytesMax) return this.long.some((other) => other.equals(bytes));
-    return this.texts.has(bytes.toString("latin1"));
+    return this.texts.has(this.names.of(bytes));
   }
 
   /** @returns whether they are new. */
   add(bytes: Buffer): boolean {
-    if (bytes.length > textBytesMax) return !this.has(bytes) && this.long.push(bytes) > 0;
     const before = this.texts.size;
-    return this.texts.add(bytes.toString("latin1")).size > before;
+    return this.texts.add(this.names.of(bytes)).size > before;
   }
 }

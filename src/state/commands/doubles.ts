@@ -15,9 +15,12 @@ const exponentMin = -1074;
 const precision = 53;
 /** Beyond these powers of two every number is infinite or zero. */
 const powerMax = 1100;
+/** A longer hexadecimal number is invalid, because its digits become one big integer. */
+const hexDigitsMax = 5 * 1024;
 
 /** Parses digits with an optional sign and point, at most 15. NaN for anything else. */
 export function shortDouble(bytes: Uint8Array, start: number, end: number): number {
+  if (end - start > shortDigitsMax + 2) return Number.NaN;
   const negative = bytes[start] === 0x2d;
   const first = negative ? start + 1 : start;
   let value = 0;
@@ -36,6 +39,7 @@ export function shortDouble(bytes: Uint8Array, start: number, end: number): numb
 
 /** Infinity if the number is too large, 0 if it is too small. NaN for other text. */
 function parseHex(text: string): number {
+  if (text.length > hexDigitsMax) return Number.NaN;
   const [, sign, whole = "", fraction = "", power = "0"] = hexPattern.exec(text) ?? [];
   if (whole === "" && fraction === "") return Number.NaN;
   const digits = BigInt(`0x${whole}${fraction}`);

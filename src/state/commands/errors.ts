@@ -30,3 +30,6 @@ export function arityFits(arity: number, count: number): boolean {
 export const arityText = (command: string): string =>
   `ERR wrong number of arguments for '${command}' command`;
 export const wrongArity = (command: string): CommandError => new CommandError(arityText(command));
+
+/** Begins the error of a transaction of which no command was executed. */
+export const transactionRefused = "EXECABORT Transaction discarded because of: ";

@@ -2,21 +2,28 @@
  * Matches glob patterns over bytes like stringmatchlen of Redis 7.0: `*`, `?`, `[a-z]`, `[^a]`,
  * backslash. Hazard: clients choose the pattern, so matching must not take exponential time. When a
  * star fails to match up to the end of the string, no earlier star can succeed, so the search ends.
+ * That still leaves the product of both lengths, so each match has a limit of steps.
  * More than 1000 stars match nothing. Bytes in a range compare as signed characters, as in Redis.
  * @module
  */
+import { type Budget, OverBudget } from "../keyspace/budget.ts";
 
 const nestingMax = 1000;
-
-/** Number of compared bytes so far. Scripts pay for them, because a match may take long. */
-export const globWork = { steps: 0 };
+const stepUnits = 2;
+const matchUnits = 10;
+/** Steps of a match outside of any budget: for a start, and for each byte of pattern and text. */
+const freeSteps = 1 << 16;
+const freeStepsPerByte = 32;
 
 class Matcher {
   private readonly pattern: Uint8Array;
   private readonly text: Uint8Array;
   private exhausted = false;
+  /** Below 0, the match has ended without a result. */
+  stepsLeft: number;
 
-  constructor(pattern: Uint8Array, text: Uint8Array) {
+  constructor(pattern: Uint8Array, text: Uint8Array, stepsMax: number) {
+    this.stepsLeft = stepsMax;
     this.pattern = pattern;
     this.text = text;
   }
@@ -32,7 +39,7 @@ class Matcher {
     let p = patternAt;
     let t = textAt;
     while (p < pattern.length && t < text.length) {
-      globWork.steps++;
+      if (--this.stepsLeft < 0) return false;
       const symbol = pattern[p];
       if (symbol === 0x2a) return this.star(p, t, nesting);
       if (symbol === 0x5b) {
@@ -44,18 +51,24 @@ class Matcher {
       }
       t++;
       p++;
-      if (t === text.length) while (this.at(p) === 0x2a) p++;
+      if (t === text.length) p = this.afterStars(p);
     }
     return p >= pattern.length && t === text.length;
   }
 
+  private afterStars(start: number): number {
+    let p = start;
+    while (this.at(p) === 0x2a) p++;
+    this.stepsLeft -= p - start;
+    return p;
+  }
+
   private star(patternAt: number, textAt: number, nesting: number): boolean {
-    let p = patternAt;
-    while (this.at(p + 1) === 0x2a) p++;
+    const p = this.afterStars(patternAt) - 1;
     if (p + 1 === this.pattern.length) return true;
     for (let t = textAt; t < this.text.length; t++) {
       if (this.match(p + 1, t, nesting + 1)) return true;
-      if (this.exhausted) return false;
+      if (this.exhausted || this.stepsLeft < 0) return false;
     }
     this.exhausted = true;
     return false;
@@ -85,6 +98,7 @@ class Matcher {
         p += 2;
       } else if (this.at(p) === byte) found = true;
     }
+    this.stepsLeft -= p - start;
     return found === inverted ? -1 : p;
   }
 }
@@ -96,9 +110,24 @@ function inRange(byte: number, one: number, other: number): boolean {
   return value >= Math.min(first, second) && value <= Math.max(first, second);
 }
 
-/** True if the pattern matches the whole `text`. */
+/**
+ * True if the pattern matches the whole `text`. For channels, permissions and names of settings: a
+ * match whose steps are not linear in both lengths ends as a mismatch.
+ */
 export function globMatches(pattern: Uint8Array, text: Uint8Array): boolean {
-  return new Matcher(pattern, text).match(0, 0, 0);
+  const stepsMax = freeSteps + freeStepsPerByte * (pattern.length + text.length);
+  return new Matcher(pattern, text, stepsMax).match(0, 0, 0);
+}
+
+/** The same for a data command, which pays for each step. @throws OverBudget */
+export function paidMatch(budget: Budget, pattern: Uint8Array, text: Uint8Array): boolean {
+  const stepsMax = Math.min(Math.floor(budget.left / stepUnits), 2 ** 30 - 1);
+  const matcher = new Matcher(pattern, text, stepsMax);
+  const matches = matcher.match(0, 0, 0);
+  const { stepsLeft } = matcher;
+  budget.pay(matchUnits + (stepsMax - stepsLeft) * stepUnits);
+  if (stepsLeft < 0) throw new OverBudget("REQUEST_TOO_LONG");
+  return matches;
 }
 
 /** True if `pattern` is a single star, which matches everything. */

@@ -24,8 +24,8 @@ const textMax = 5 * 1024;
 const decimalMax = 5000;
 const decimalMin = -5000;
 
-const decimalPattern = /^([+-]?)(\d*)\.?(\d*)(?:[eE]([+-]?\d+))?$/;
-export const hexPattern = /^([+-]?)0[xX]([0-9a-fA-F]*)\.?([0-9a-fA-F]*)(?:[pP]([+-]?\d+))?$/;
+const decimalPattern = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/;
+export const hexPattern = /^([+-]?)0[xX]([0-9a-fA-F]*)(?:\.([0-9a-fA-F]*))?(?:[pP]([+-]?\d+))?$/;
 export const infinitePattern = /^([+-]?)inf(?:inity)?$/i;
 
 export const longDoubleZero: LongDouble = {
@@ -156,4 +156,10 @@ export function formatLongDouble(value: LongDouble): string {
   const whole = digits.slice(0, -17);
   const text = fraction === "" ? whole : `${whole}.${fraction}`;
   return value.negative && text !== "0" ? `-${text}` : text;
+}
+
+/** Units of work to parse, add and format two numbers. Their integers grow with the exponents. */
+export function sumUnits(one: LongDouble | null, other: LongDouble | null): number {
+  if (one === null || other === null) return 4 * exponentMax;
+  return 1000 + 4 * (Math.abs(one.exponent) + Math.abs(other.exponent));
 }

@@ -15,6 +15,7 @@ export function look(run: CommandSpec["run"]): CommandSpec {
     group: "server",
     summary: "Look at data",
     touches: false,
+    isOwn: true,
     parse: () => null,
     run,
   }) as CommandSpec;

@@ -3,7 +3,9 @@
  * elements, a negative one for elements with repetitions. Every element is equally likely.
  * @module
  */
+
 import type { Keyspace } from "../keyspace/api.ts";
+import { price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import type { Args } from "./args.ts";
 
@@ -45,6 +47,9 @@ export function eachPick(
   visit: (from: number, count: number) => void,
 ): void {
   if (length === 0 || count === 0) return;
+  keyspace.budget.pay(
+    count >= length ? 0 : Math.abs(count) * (count < 0 ? price.search : price.kept),
+  );
   if (count >= length) {
     visit(0, length);
     return;

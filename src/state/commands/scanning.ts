@@ -3,10 +3,11 @@
  * https://redis.io/docs/latest/commands/scan/
  * @module
  */
+import { type Budget, price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import type { Args } from "./args.ts";
 import { syntaxError } from "./errors.ts";
-import { globMatches, matchesAll } from "./glob.ts";
+import { matchesAll, paidMatch } from "./glob.ts";
 
 export interface ScanOptions {
   readonly count: number;
@@ -57,6 +58,12 @@ export function scanOptions(args: Args, first: number, ofKeys: boolean): ScanOpt
 }
 
 /** True if the element is part of the reply. */
-export function scanMatches({ pattern }: ScanOptions, element: Uint8Array): boolean {
-  return pattern === null || globMatches(pattern, element);
+export function scanMatches(
+  budget: Budget,
+  { pattern }: ScanOptions,
+  element: Uint8Array,
+): boolean {
+  const matches = pattern === null || paidMatch(budget, pattern, element);
+  if (matches) budget.pay(price.kept);
+  return matches;
 }

@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { Budget, ValueSize } from "./budget.ts";
 import type {
   EventClass,
   HashView,
@@ -65,6 +66,14 @@ export interface Database {
   readonly number: number;
   /** Milliseconds since 1970. Writes see the entry's time, reads max(applied, local clock). */
   readonly nowMs: number;
+  /** The budget of the current request. Look-ups, visits and changes charge it. */
+  readonly budget: Budget;
+
+  /**
+   * Announces the value that will replace that of `key`. Call it before the first change.
+   * @throws OverBudget if the request cannot afford it.
+   */
+  reserve(key: Uint8Array, size: ValueSize): void;
 
   /**
    * Announces that the next calls will read keys[from], keys[from + 1] …, at most `prefetchKeysMax`
@@ -88,7 +97,10 @@ export interface Database {
   copy(from: Uint8Array, target: Database, to: Uint8Array): boolean;
   modified(key: Uint8Array): Modified | null;
 
-  /** View of a string's bytes, or null. @throws CommandError WRONGTYPE for other types. */
+  /**
+   * View of a string's bytes, or null. The caller charges for the bytes that it uses.
+   * @throws CommandError WRONGTYPE for other types.
+   */
   getString(key: Uint8Array): Buffer | null;
   /** Length of a string, or -1. @throws CommandError WRONGTYPE for other types. */
   stringLength(key: Uint8Array): number;
@@ -98,10 +110,7 @@ export interface Database {
    * @throws CommandError WRONGTYPE for other types.
    */
   replyWithString(reply: BulkReply, buffer: Buffer, start: number, end: number): void;
-  /**
-   * SET without options: key and value are ranges of `buffer`. Its bytes do not count for the
-   * limit of an entry, because a node may apply many SETs at once.
-   */
+  /** SET without options: key and value are ranges of `buffer`. */
   setPlain(buffer: Buffer, key: number, keyEnd: number, value: number, valueEnd: number): void;
   /** Replaces the value of any type. The value is copied. */
   setString(key: Uint8Array, value: Uint8Array, options?: SetOptions): void;
@@ -109,7 +118,8 @@ export interface Database {
    * Resizes the string to exactly `length` bytes and returns a writable view of it. New bytes are
    * zero. An absent key is created; the expiry is kept. The key counts as changed, its encoding
    * becomes raw.
-   * @throws CommandError WRONGTYPE.
+   * @throws CommandError WRONGTYPE; OverBudget, also from `setExpireAt`, `rename` and `copy`. They
+   * write a whole value again, so they must come before the reply and before other changes.
    */
   editString(key: Uint8Array, length: number): Buffer;
 
@@ -156,6 +166,8 @@ export interface ScanPage {
 export interface KeyCatalog {
   /** DBSIZE. */
   count(database: number): number;
+  /** The same without the expired keys that are not deleted yet. It may pass the whole index. */
+  unexpired(database: number): number;
   /** Keys with an expiry. Expired keys that are not deleted yet are included. */
   expiring(database: number): number;
   /**
@@ -189,11 +201,7 @@ export interface Keyspace {
   database(number: number): Database;
   /** Replicated data that no client can reach, such as scripts. */
   readonly internal: Database;
-  /**
-   * Elements and blocks of 64 bytes that commands have read or written, the same on every replica.
-   * Scripts pay for them.
-   */
-  work: number;
+  readonly budget: Budget;
   /** FLUSHDB: empties the database in O(1). */
   flush(database: number): void;
   /** SWAPDB, O(1). */

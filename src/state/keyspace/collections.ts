@@ -34,6 +34,14 @@ interface Collection<Visitor> {
   readonly length: number;
   /** Visits `count` elements from position `from` on, or fewer at the end. */
   visit(from: number, count: number, visitor: Visitor): void;
+  /**
+   * Checks that the request can afford to change `count` elements at any places. A command whose
+   * arguments do not bound its changes calls it before the first one, and before its reply.
+   * @throws OverBudget
+   */
+  needChanges(count: number): void;
+  /** The same for the removal of `count` neighbours. @throws OverBudget */
+  needRemoval(count: number): void;
 }
 
 interface Scannable<Visitor> extends Collection<Visitor> {

@@ -3,8 +3,10 @@
  * FLUSHDB assigns a new id, so both take O(1) whatever the number of keys.
  * @module
  */
+
 import { assertInteger } from "../../base/assert.ts";
 import type { KeyCatalog, Keyspace } from "./api.ts";
+import type { Budget } from "./budget.ts";
 import { Draws } from "./draws.ts";
 import { EncodingLimits } from "./encoding-limits.ts";
 import { ImpliedEvents, type KeyEventListener } from "./implied-events.ts";
@@ -23,15 +25,15 @@ import { StoredRows } from "./stored-rows.ts";
 import { Collections } from "./types/collections.ts";
 
 export const databaseCount = 16;
-/** Bytes that count as one unit of work. */
-const workBytes = 64;
+/** Units of FLUSHDB and SWAPDB. They mark all keys, and leave work for the store. */
+const remappingUnits = 20_000;
 
 export class Databases implements Keyspace, SharedState {
   readonly databaseCount = databaseCount;
   /** All keys that this node knows. */
   private readonly catalog: KeyCatalog;
   /** The same for scripts in log entries. */
-  private readonly scriptCatalog: KeyCatalog;
+  readonly scriptCatalog: ScriptCatalog;
   /**
    * True while a script of a log entry runs. Its reads, too, must have the same results on every
    * replica.
@@ -98,11 +100,8 @@ export class Databases implements Keyspace, SharedState {
     return this.isScripted ? this.scriptCatalog : this.catalog;
   }
 
-  get work(): number {
-    return this.resident.work + this.resident.entryBytes / workBytes;
-  }
-  set work(value: number) {
-    this.resident.work += value - this.work;
+  get budget(): Budget {
+    return this.resident.budget;
   }
 
   database(number: number): ResidentDatabase {
@@ -160,6 +159,7 @@ export class Databases implements Keyspace, SharedState {
    */
   private remapped(): void {
     const { deletions, index } = this.resident;
+    this.budget.charge(remappingUnits);
     deletions.noteAll(this.firstInEntry ? index - 1 : index);
     this.changed = true;
     this.resident.changeObservers.allChanged();

@@ -3,7 +3,9 @@
  * while a command runs.
  * @module
  */
+
 import type { Accesses, BulkReply, Database, Modified, SetOptions, ValueType } from "./api.ts";
+import { type Budget, keyOverheadBytes, keyUnits, price, type ValueSize } from "./budget.ts";
 import type {
   EventClass,
   HashView,
@@ -19,12 +21,18 @@ import type { AccessRecorder } from "./resident/access.ts";
 import { flag } from "./resident/entries.ts";
 import type { KeyPrefetch } from "./resident/key-prefetch.ts";
 import { hasPages, type ResidentSet, typeString } from "./resident/resident.ts";
+import { allPagesBytes } from "./types/changed-pages.ts";
 import type { Collections, ViewPool } from "./types/collections.ts";
-import { checkCopy, contentBytesOf, copyPages } from "./types/copy.ts";
+import { contentBytesOf, copyPages } from "./types/copy.ts";
 import { encodingOf } from "./types/encoding.ts";
 import { asBuffer, type CollectionView } from "./types/view.ts";
 
 const typeNames = [null, "string", "list", "set", "zset", "hash", "stream"] as const;
+
+/** A shorter string counts each time that it is replaced, which saves a look-up. */
+const shortStringBytes = 256;
+/** So small a change never fails. It may follow other changes of its command. */
+const uncheckedBytesMax = 64 * 1024;
 
 /** What the databases of a group share. */
 export interface SharedState {
@@ -60,6 +68,14 @@ export class ResidentDatabase implements Database {
     return this.owner.ids[this.number];
   }
 
+  get budget(): Budget {
+    return this.resident.budget;
+  }
+
+  reserve(_key: Uint8Array, { units, bytes }: ValueSize): void {
+    this.budget.need(units, bytes);
+  }
+
   /**
    * The entry of a key at the current time, or 0.
    * @param reports - Whether a miss is a keyspace event.
@@ -67,6 +83,7 @@ export class ResidentDatabase implements Database {
   find(buffer: Buffer, start: number, end: number, reports = true): number {
     const now = this.owner.nowMs;
     const resident = this.resident;
+    resident.budget.charge(keyUnits(end - start));
     const id = resident.lookup(this.keyspaceId, buffer, start, end, now);
     const { owner } = this;
     if (id !== 0 && owner.accesses.noting) owner.accesses.note(id, now);
@@ -80,6 +97,7 @@ export class ResidentDatabase implements Database {
     const { owner, resident } = this;
     const { entries } = resident;
     const now = owner.nowMs;
+    resident.budget.charge(keyUnits(end - start));
     let id = resident.peek(this.keyspaceId, buffer, start, end, now);
     if (id === 0 && resident.bytes > owner.fullBytes && !resident.admits()) {
       this.replyFromStore(reply, buffer, start, end);
@@ -94,7 +112,9 @@ export class ResidentDatabase implements Database {
     this.mustBeString(id);
     if (owner.accesses.noting) owner.accesses.note(id, now);
     const at = entries.valueAt(id);
-    reply.bulkFrom(entries.buffer(id), at, at + entries.valueLength(id));
+    const length = entries.valueLength(id);
+    resident.budget.charge(length * price.copiedByte);
+    reply.bulkFrom(entries.buffer(id), at, at + length);
   }
 
   private replyFromStore(reply: BulkReply, buffer: Buffer, start: number, end: number): void {
@@ -106,6 +126,7 @@ export class ResidentDatabase implements Database {
     }
     if (owner.counting) owner.count(true);
     if (root.type !== typeString) throw wrongType();
+    resident.budget.charge((root.valueEnd - root.valueStart) * price.copiedByte);
     reply.bulkFrom(root.buffer, root.valueStart, root.valueEnd);
   }
 
@@ -158,6 +179,7 @@ export class ResidentDatabase implements Database {
   delete(key: Uint8Array): boolean {
     const { owner, resident, keyspaceId, nowMs } = this;
     const buffer = asBuffer(key);
+    resident.budget.charge(keyUnits(key.length));
     const deleted = deleteKey(resident, keyspaceId, buffer, 0, key.length, nowMs);
     if (owner.listener === null) return deleted;
     if (deleted) owner.implied.deleted(keyspaceId, buffer);
@@ -175,10 +197,17 @@ export class ResidentDatabase implements Database {
     if (id === 0) return false;
     if (expireAt !== 0 && expireAt <= this.nowMs) this.resident.markDeleted(id);
     else {
+      this.needRewrite(id, 0);
       this.resident.beforeUpdate(id);
       this.resident.setExpiry(id, expireAt);
     }
     return true;
+  }
+
+  /** @throws OverBudget unless the request can afford to write a long value again. */
+  private needRewrite(id: number, addedBytes: number): void {
+    const bytes = (id === 0 ? 0 : this.resident.unchangedBytes(id)) + addedBytes;
+    if (bytes > uncheckedBytesMax) this.budget.need(0, bytes);
   }
 
   /** Deletes the key if its expiry is at or before nowMs. @returns whether it had expired. */
@@ -194,7 +223,11 @@ export class ResidentDatabase implements Database {
     if (Buffer.compare(from, to) === 0) return this.exists(from);
     const id = this.findKey(from);
     if (id === 0) return false;
-    this.copyValue(id, this, to);
+    this.needRewrite(0, this.resident.entries.valueLength(id));
+    const made = this.copyValue(id, this, to);
+    const { pages } = this.budget;
+    const counted = pages.get(id);
+    if (counted !== undefined) pages.set(made, counted);
     this.resident.markMoved(this.findKey(from));
     return true;
   }
@@ -205,9 +238,11 @@ export class ResidentDatabase implements Database {
     if (id === 0) return false;
     const into = target as ResidentDatabase;
     const paged = hasPages(resident.entries, id);
-    if (paged) checkCopy(resident, id);
+    const pagesBytes = allPagesBytes(resident.entries, id);
+    this.needRewrite(0, resident.entries.valueLength(id) + pagesBytes);
     const made = this.copyValue(id, into, to);
     if (paged) copyPages(resident, id, made);
+    resident.budget.change(pagesBytes);
     return true;
   }
 
@@ -223,7 +258,8 @@ export class ResidentDatabase implements Database {
     const expireAt = entries.expireAt(id);
     const access = entries.access(id);
     const made = resident.replace(keyspaceId, asBuffer(to), 0, to.length, type, length);
-    resident.entryBytes += length;
+    resident.budget.change(keyOverheadBytes + to.length + length);
+    resident.budget.pages.delete(made);
     const at = entries.valueAt(id);
     entries.buffer(id).copy(entries.buffer(made), entries.valueAt(made), at, at + length);
     entries.setFlags(made, entries.flags(made) | raw);
@@ -249,7 +285,6 @@ export class ResidentDatabase implements Database {
     if (id === 0) return null;
     const { entries } = this.resident;
     const at = entries.valueAt(id);
-    this.resident.work += entries.valueLength(id) >>> 6;
     return entries.buffer(id).subarray(at, at + entries.valueLength(id));
   }
 
@@ -268,7 +303,6 @@ export class ResidentDatabase implements Database {
       return;
     }
     const buffer = asBuffer(value);
-    this.resident.entryBytes += value.length;
     this.setRange(asBuffer(key), 0, key.length, buffer, 0, value.length, expireAt);
   }
 
@@ -288,6 +322,7 @@ export class ResidentDatabase implements Database {
   ): void {
     const { owner, resident } = this;
     if (owner.listener !== null) owner.implied.replacing(this.number, key, start, end);
+    this.countString(key, start, end, to - from);
     const id = resident.replace(this.keyspaceId, key, start, end, typeString, to - from);
     const entries = resident.entries;
     resident.setExpiry(id, expireAt);
@@ -295,20 +330,31 @@ export class ResidentDatabase implements Database {
     value.copy(entries.buffer(id), entries.valueAt(id), from, to);
   }
 
+  /** Counts a new string. One that the log entry has written before makes room for it. */
+  private countString(key: Buffer, start: number, end: number, length: number): void {
+    const { resident } = this;
+    if (!resident.budget.hasLimits) return;
+    const freed =
+      length < shortStringBytes ? 0 : resident.changedBytes(this.keyspaceId, key, start, end);
+    const reused = Math.min(freed, length);
+    resident.budget.change(keyOverheadBytes + end - start + length - reused);
+    resident.budget.charge(keyUnits(end - start) + reused * price.copiedByte);
+  }
+
   editString(key: Uint8Array, length: number): Buffer {
     const { resident } = this;
     const entries = resident.entries;
     let id = this.findString(key);
-    let old = 0;
+    const old = id === 0 ? 0 : entries.valueLength(id);
+    this.needRewrite(id, Math.max(0, length - old));
     if (id === 0) {
       const buffer = asBuffer(key);
       if (this.owner.listener !== null) this.owner.implied.created(this.number, buffer);
       id = resident.replace(this.keyspaceId, buffer, 0, key.length, typeString, length);
-      resident.entryBytes += length;
+      resident.budget.change(keyOverheadBytes + key.length + length);
       entries.setExpireAt(id, 0);
       this.owner.accesses.note(id, this.nowMs);
     } else {
-      old = entries.valueLength(id);
       resident.beforeUpdate(id);
       resident.stretch(id, length);
     }

@@ -10,7 +10,7 @@ import { globalsIndex, registryIndex } from "./api.ts";
 import { JsonOptions } from "./cjson/options.ts";
 import { addFunctions } from "./host-functions.ts";
 import { heapEnd, imageBytes, type MemoryImage, restoreImage, takeImage } from "./image.ts";
-import { ScriptStopped, type StopReason } from "./imports.ts";
+import { bytesPerFuel, ScriptStopped, type StopReason } from "./imports.ts";
 import { LuaInstance } from "./instance.ts";
 import { type LibraryState, openLibraries } from "./libraries.ts";
 import { ScriptRandom } from "./random.ts";
@@ -32,13 +32,10 @@ const compileFuel = 1_000_000_000;
 /** Fuel for the code of a library, about half a second as in Redis. */
 const libraryFuel = 100_000_000;
 export const fuelMax = 2 ** 31 - 1;
-/**
- * A script that was expensive to load costs as much for each run, because memory keeps only some of
- * them. Most scripts take less than this.
- */
-const freeLoadFuel = 2_000_000;
-/** Bytes of an image that are copied for one unit of fuel. */
-const imageBytesPerFuel = 8;
+/** Fuel to create a new instance, after a script that has crashed or used much memory. */
+const renewalFuel = 1_000_000;
+/** Fuel to begin a run or a compilation, besides the copy of the memory. */
+const beginningFuel = 500;
 /** An instance whose heap has become larger is replaced, to free its memory. */
 const heapKeptBytesMax = 8 << 20;
 const sourceName = "@user_script";
@@ -82,6 +79,8 @@ export interface LoadedLibrary {
 /** The source cannot be compiled. The message is the reason without an error code. */
 export class ScriptError extends Error {
   override readonly name = "ScriptError";
+  /** The fuel that the attempt has used. */
+  fuel = 0;
 }
 
 const stopText = (reason: StopReason): string => {
@@ -115,6 +114,8 @@ export class LuaEngine {
   /** The memory before any script was loaded. */
   private base!: MemoryImage;
   private isRunning = false;
+  /** All fuel that the current compilation was given. */
+  private loadingFuel = 0;
   /** The interpreter may have changed any byte of its memory, so the instance is replaced. */
   private hasCrashed = false;
 
@@ -196,6 +197,7 @@ export class LuaEngine {
       api.lua_pushcclosure(L, this.handler, 0);
       this.compile(source, librarySourceName, "Error compiling function: ");
       const compiling = this.usedOf(compileFuel);
+      this.loadingFuel = compiling + libraryFuel;
       lua.fuel = libraryFuel;
       if (api.lua_pcall(L, 0, 0, 1) !== 0) {
         if (lua.isType(L, -1, "table")) lua.pushRaw(L, -1, "err");
@@ -226,13 +228,17 @@ export class LuaEngine {
 
   private loading<Result>(load: () => Result): Result {
     assert(!this.isRunning, "a script loads another one");
+    this.loadingFuel = compileFuel;
     this.restore(this.base, compileFuel);
     try {
       return load();
     } catch (error) {
       const reason = stopReason(error, null);
       this.hasCrashed = reason === "crash";
-      throw reason === null ? error : new ScriptError(stopText(reason));
+      const failure = reason === null ? error : new ScriptError(stopText(reason));
+      if (failure instanceof ScriptError)
+        failure.fuel = this.usedOf(this.loadingFuel) + this.fixedFuel(this.base);
+      throw failure;
     } finally {
       this.registered = null;
     }
@@ -248,7 +254,7 @@ export class LuaEngine {
 
   /**
    * Runs a script and writes exactly one reply.
-   * @returns the fuel that it has used, and that to load an expensive script again.
+   * @returns the fuel that it has used, and that to prepare the memory.
    * @throws what a command throws that the script has called, except errors for clients.
    */
   run(script: LoadedScript, call: ScriptCall, reply: Reply): number {
@@ -275,8 +281,13 @@ export class LuaEngine {
     const used = this.usedOf(call.fuel);
     state.tape.replay(reply);
     state.tape.clear();
-    const loading = script.image.fuel + imageBytes(script.image) / imageBytesPerFuel;
-    return used + Math.max(0, Math.ceil(loading) - freeLoadFuel);
+    return used + this.fixedFuel(script.image);
+  }
+
+  /** Fuel for the work around the code that has just run. */
+  private fixedFuel(image: MemoryImage): number {
+    const isRenewed = this.hasCrashed || this.heapBytes > heapKeptBytesMax;
+    return beginningFuel + imageBytes(image) / bytesPerFuel + (isRenewed ? renewalFuel : 0);
   }
 
   private execute(script: LoadedScript, { args, keyCount }: ScriptCall): void {

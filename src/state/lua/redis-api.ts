@@ -22,8 +22,12 @@ export interface CallArguments {
 
 /** The access of a script to commands. */
 export interface ScriptHost {
-  /** Runs a command and writes its reply. @returns the fuel for its work. */
-  call(args: CallArguments, reply: ReplyTape): number;
+  /**
+   * Runs a command and writes its reply.
+   * @param fuel - The fuel that the script has left.
+   * @returns the fuel for its work.
+   */
+  call(args: CallArguments, reply: ReplyTape, fuel: number): number;
   /** Whether the script may run this command; null if there is no such command. */
   mayCall(args: CallArguments): boolean | null;
 }
@@ -76,9 +80,9 @@ function findArguments(lua: LuaInstance, L: number, args: CallArguments): string
 }
 
 /** Runs a command. @returns its fuel. */
-function callHost(state: RedisState, args: CallArguments): number {
+function callHost(state: RedisState, args: CallArguments, fuel: number): number {
   try {
-    return state.host?.call(args, state.tape) ?? 0;
+    return state.host?.call(args, state.tape, fuel) ?? 0;
   } catch (error) {
     state.thrown = error;
     throw error;
@@ -98,7 +102,7 @@ function callFunction(lua: LuaInstance, state: RedisState, raises: boolean): Hos
     }
     tape.clear();
     lua.needDepth(commandDepth);
-    lua.charge(callHost(state, args));
+    lua.charge(callHost(state, args, lua.fuel));
     if (tape.isTooLong) throw new ScriptStopped("memory");
     lua.api.lua_settop(L, 0);
     if (tape.kinds[0] !== kind.error) {
@@ -192,6 +196,7 @@ function checkFunction(lua: LuaInstance, state: RedisState): HostFunction {
   return (L) => {
     const refusal = state.host === null ? outsideCheck : findArguments(lua, L, args);
     if (refusal !== null) lua.raiseReply(L, refusal);
+    for (let n = 0; n < args.count; n++) lua.charge(50 + args.ends[n] - args.starts[n]);
     const allowed = state.host?.mayCall(args) ?? null;
     if (allowed === null) lua.raiseReply(L, "ERR Invalid command passed to redis.acl_check_cmd()");
     lua.api.lua_pushboolean(L, allowed ? 1 : 0);

@@ -8,7 +8,7 @@ import type { LoadedLibrary, LoadedScript, LuaEngine, ScriptCall } from "./engin
 import { imageBytes, type MemoryImage } from "./image.ts";
 
 /** Memory for loaded scripts. Each needs about 80 KB more than its source. */
-const keptBytesMax = 32 << 20;
+export const keptBytesMax = 32 << 20;
 
 /** Loaded code by the SHA-1 of its source, from the least to the most recently used. */
 class Kept<Code extends { readonly image: MemoryImage }> {

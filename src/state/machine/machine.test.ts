@@ -53,7 +53,7 @@ test("machine: an error reply is a result: the other commands run and the index 
 
 test("machine: an entry that changes too much refuses its last commands and does not halt", () => {
   const rig = new Rig();
-  rig.machine.changeMax = 1000;
+  rig.machine.budget.changeMax = 1000;
   const grow = (key: string) => command(0, "setbit", key, "6399", "1");
   const replies = rig.replies(1000, grow("a"), grow("b"), grow("c"), grow("d"), set("e", "1"));
   expect(replies.slice(0, 2)).toEqual(["0", "0"]);
@@ -78,7 +78,7 @@ test("machine: the counted change of an entry does not depend on the resident ke
   ];
   const all = [false, true].map((evicted) => {
     const rig = new Rig();
-    rig.machine.changeMax = 500;
+    rig.machine.budget.changeMax = 500;
     for (const key of keys) rig.batch(1000, set(key, key.repeat(600)));
     rig.shelf.begin();
     rig.shelf.land();
@@ -310,8 +310,8 @@ test("machine: entries that the encoder never makes halt", () => {
   const cases: [string, number, string][] = [
     ["FORMAT_TRUNCATED", opcode.hlcCeiling, "00000000000000"],
     ["FORMAT_TRAILING", opcode.hlcCeiling, "000000000000000000"],
-    ["FORMAT_VERSION", opcode.batch, "0000000000000000000000010001010000000000000000"],
-    ["FORMAT_RANGE", opcode.batch, "0000000000000000000000010201100000000000000000"],
+    ["FORMAT_VERSION", opcode.batch, "000000000000000000000001000186a00001010000000000000000"],
+    ["FORMAT_RANGE", opcode.batch, "000000000000000000000001000186a00201100000000000000000"],
   ];
   for (const [code, opcodeOf, body] of cases) {
     const rig = new Rig();

@@ -5,6 +5,7 @@
  * advances. An error reply of a command is an ordinary result.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import {
@@ -20,11 +21,13 @@ import type { Reply } from "../../resp/reply.ts";
 import { Args } from "../commands/args.ts";
 import type { CommandContext, CommandSpec } from "../commands/command.ts";
 import { runCommand } from "../commands/dispatch.ts";
+import { transactionRefused } from "../commands/errors.ts";
 import { takeLimits } from "../commands/scripting/limits.ts";
 import { set } from "../commands/strings/set.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { cachePrefetchKeysMax, setsMax } from "../keyspace/resident/bulk-entries.ts";
 import type { ScriptRuntime } from "../lua/runtime.ts";
+import { EntryBudget } from "./entry-budget.ts";
 import { EntryCommands } from "./inner-commands.ts";
 import type { BatchSink, ControlApplier } from "./ports.ts";
 import { ScriptPermissions } from "./script-permissions.ts";
@@ -34,9 +37,6 @@ import { Waiting } from "./waiting/waiting.ts";
 /** Below 4 SETs in bulk, the overhead is not worth it. Then run the next 16 commands singly. */
 const togetherMin = 4;
 const togetherPause = 16;
-/** Bytes of values that an entry may change beyond its own size. They stay in memory. */
-const changeMax = 256 << 20;
-const changesTooMuch = `ERR ${new StrongroomError("ENTRY_CHANGES_TOO_MUCH").explain()}`;
 
 /** Returns the implementation of an opcode; undefined if there is none. */
 export type CommandsByCode = (code: number) => CommandSpec<unknown> | undefined;
@@ -56,10 +56,7 @@ export class StateMachine {
    * belongs to no index and must not become durable.
    */
   midEntry = false;
-  /** Must be the same on every replica. Tests may change it. */
-  changeMax = changeMax;
-  /** Limit of changed bytes for the current entry. The command that reaches it still completes. */
-  private changesMax = 0;
+  readonly budget: EntryBudget;
   private readonly commands: CommandsByCode;
   private readonly control: ControlApplier;
   private readonly reader = new BatchDecoder();
@@ -85,11 +82,12 @@ export class StateMachine {
     this.databases = databases;
     this.commands = commands;
     this.control = control;
-    this.inner = new EntryCommands(scripts, this, new ScriptPermissions(databases));
+    this.budget = new EntryBudget(databases.resident);
+    this.inner = new EntryCommands(scripts, this.contexts, new ScriptPermissions(databases));
     const { inner } = this;
     for (let n = 0; n < databases.databaseCount; n++)
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
-    this.waiting = new Waiting(databases, this.contexts);
+    this.waiting = new Waiting(databases, this.contexts, this.budget);
   }
 
   /**
@@ -124,7 +122,8 @@ export class StateMachine {
   private loadWaiters(): void {
     if (this.waitersLoaded) return;
     this.waiting.queue.load(this.commands);
-    // A script must not be the first to read them, because that begins a new command.
+    // A request must not be the first to read them: that begins a new command, and costs work.
+    void this.databases.users.all;
     void this.databases.slots.all;
     this.waitersLoaded = true;
   }
@@ -167,9 +166,7 @@ export class StateMachine {
   ): void {
     const { reader } = this;
     reader.begin(payload, at, end);
-    this.databases.resident.entryBytes = 0;
-    this.inner.beginEntry();
-    this.changesMax = end - at + this.changeMax;
+    this.budget.beginEntry(reader.budget, reader.count, end - at);
     this.advanceTime(reader.hlcMs, reader.hlcLogical);
     const { count } = reader;
     let togetherFrom = 0;
@@ -228,7 +225,7 @@ export class StateMachine {
       reader.arguments();
       const reply = sink.replyFor(ordinal);
       databases.nowMs = this.timeMs;
-      this.runCommand(reply, sink, true);
+      this.runAlone(reply, sink);
     }
     if (this.waiting.queue.hasReady) this.waiting.serve(this.timeMs, sink);
   }
@@ -253,41 +250,61 @@ export class StateMachine {
     databases.prefetch.cachePrefetch(reader.buffer, keyStarts, keyEnds, keyDatabases, found);
   }
 
-  /** @param mayWait - False in a transaction. */
-  private runCommand(reply: Reply, sink: BatchSink, mayWait: boolean): void {
-    const { reader } = this;
-    const spec = reader.code < commandCodeMin ? undefined : this.commands(reader.code);
+  /** The implementation of the current command. */
+  private get spec(): CommandSpec {
+    const { code } = this.reader;
+    const spec = code < commandCodeMin ? undefined : this.commands(code);
     if (spec === undefined)
-      throw new StrongroomError("ENTRY_COMMAND_UNKNOWN", `command code ${reader.code}`);
-    // Plain SETs have no limit, because they may be applied in bulk.
-    const isLimited = spec !== (set as CommandSpec) || reader.argc !== 2;
-    const refusal = isLimited ? this.changeRefusal : null;
-    if (refusal !== null) {
-      reply.error(refusal);
-      sink.failed(spec, refusal);
+      throw new StrongroomError("ENTRY_COMMAND_UNKNOWN", `command code ${code}`);
+    return spec;
+  }
+
+  /** Runs a command that is a request of its own. */
+  private runAlone(reply: Reply, sink: BatchSink): void {
+    const { spec, budget } = this;
+    // Plain SETs do not count, because some nodes apply them in bulk.
+    const isPlain = spec === (set as CommandSpec) && this.reader.argc === 2;
+    if (isPlain || spec.isOwn) {
+      this.runCommand(spec, reply, sink, "uncounted");
       return;
     }
+    const refusal = budget.begin(spec.runsScripts !== true);
+    if (refusal !== null) {
+      reply.error(refusal.message);
+      sink.failed(spec, refusal.message);
+      return;
+    }
+    this.runCommand(spec, reply, sink, "alone");
+    budget.end();
+  }
+
+  private runCommand(
+    spec: CommandSpec,
+    reply: Reply,
+    sink: BatchSink,
+    place: "alone" | "transaction" | "uncounted",
+  ): void {
+    const { reader } = this;
     const args = this.argumentsOf();
     if (spec.runsScripts) this.beginScript(args, sink);
     const { database } = reader;
     const { implied } = this.databases;
     implied.writing = true;
+    if (place !== "uncounted") this.budget.resume();
     const error =
-      spec.waits !== undefined && mayWait
+      spec.waits !== undefined && place === "alone"
         ? this.waiting.run(spec as WaitingSpec, database, args, this.node, reply, sink)
         : runCommand(spec, this.contexts[database], args, reply);
+    this.budget.pause();
     implied.writing = false;
     this.databases.isScripted = false;
     if (error !== null) sink.failed(spec, error);
   }
 
-  /** The error for a write if the entry has changed too much; else null. */
-  get changeRefusal(): string | null {
-    return this.databases.resident.entryBytes > this.changesMax ? changesTooMuch : null;
-  }
-
   private beginScript(args: Args, sink: BatchSink): void {
-    this.inner.begin(takeLimits(args), sink);
+    const { indexRecords, user } = takeLimits(args);
+    this.inner.begin(user, sink);
+    this.databases.scriptCatalog.indexRecords = indexRecords;
     this.databases.isScripted = true;
   }
 
@@ -316,15 +333,19 @@ export class StateMachine {
       throw new StrongroomError("FORMAT_VERSION", "a transaction has reserved bits");
     const kept = this.watchesHold();
     const count = reader.u32();
-    sink.beginTransaction(ordinal, kept);
+    const refusal = kept ? this.budget.begin(false) : null;
+    if (refusal === null) sink.beginTransaction(ordinal, kept);
+    else sink.replyFor(ordinal).error(`${transactionRefused}${refusal.explanation}`);
     for (let place = 0; place < count; place++) {
       reader.command();
       reader.arguments();
-      if (!kept) continue;
+      if (!kept || refusal !== null) continue;
       const reply = sink.replyInTransaction(ordinal, place);
       this.databases.nowMs = this.timeMs;
-      this.runCommand(reply, sink, false);
+      this.runCommand(this.spec, reply, sink, "transaction");
     }
+    if (refusal !== null) return;
+    if (kept) this.budget.end();
     sink.endTransaction(ordinal);
   }
 

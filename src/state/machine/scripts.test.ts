@@ -62,10 +62,10 @@ test("scripts: a watched key that a script changes ends the transaction", () => 
 
 test("scripts: the limit of an entry's changes applies to each command of a script", () => {
   const rig = new Rig();
-  rig.machine.changeMax = 1000;
+  rig.machine.budget.changeMax = 1000;
   const source = "for n = 1, 5 do redis.call('append', KEYS[1], string.rep('x', 600)) end";
   expect(rig.replies(1, evaluate(source, "k"))[0]).toContain("ENTRY_CHANGES_TOO_MUCH");
-  expect(rig.replies(2, command(0, "append", "k", ""))).toEqual(["1200"]);
+  expect(rig.replies(2, command(0, "append", "k", ""))).toEqual(["2400"]);
 });
 
 test("scripts: TIME never returns the same time twice", () => {
@@ -111,23 +111,29 @@ test("scripts: a first line of any length is refused or used, and needs little m
   expect(rig.replies(2, evaluate("#!lua flags=no-writes  \nreturn 1"))).toEqual(["1"]);
 });
 
-test("scripts: all scripts of an entry together have a limit, and the next entry a new one", () => {
+test("scripts: after an entry has used a budget, its scripts are refused whole", () => {
   const rig = new Rig();
-  rig.machine.inner.entryFuelMax = 5_000_000;
   const endless = evaluate("redis.call('incr', KEYS[1]) while true do end", "k");
-  const replies = rig.replies(1, endless, endless, endless, endless, evaluate("return 1"));
-  expect(replies.every((reply) => reply.includes("SCRIPT_TOO_LONG"))).toBe(true);
-  expect(rig.replies(2, evaluate("return redis.call('get', KEYS[1])", "k"))).toEqual(['"3"']);
+  const replies = rig.replies(1, endless, endless, evaluate("return 1"));
+  expect(replies.map((reply) => /\[(\w+)\]/.exec(reply)?.[1])).toEqual([
+    "SCRIPT_TOO_LONG",
+    "ENTRY_TOO_LONG",
+    "ENTRY_TOO_LONG",
+  ]);
+  expect(rig.replies(2, evaluate("return redis.call('get', KEYS[1])", "k"))).toEqual(['"1"']);
 });
 
-test("scripts: a library that is expensive to load counts for the limit of an entry", () => {
+test("scripts: each entry pays once for a library, even if the node has it in memory", () => {
   const rig = new Rig();
+  rig.budget = 100_000_000;
   const code = "for n = 1, 5e6 do end redis.register_function('f', function() return 1 end)";
   rig.batch(1, command(0, "function|load", `#!lua name=slow\n${code}`));
-  rig.machine.inner.entryFuelMax = 5_000_000;
+  const units: number[] = [];
+  rig.machine.budget.measured = (used) => units.push(used);
   const call = command(0, "fcall", "f", "0");
-  const replies = rig.replies(2, ...Array.from({ length: 9 }, () => call));
-  expect(replies[0]).toBe("1");
-  expect(replies[8]).toContain("SCRIPT_TOO_LONG");
+  expect(rig.replies(2, call, call)).toEqual(["1", "1"]);
   expect(rig.replies(3, call)).toEqual(["1"]);
+  expect(units[0]).toBeGreaterThan(5e6);
+  expect(units[1]).toBeLessThan(1e4);
+  expect(units[2]).toBe(units[0]);
 });

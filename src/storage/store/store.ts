@@ -130,6 +130,8 @@ export interface Store {
   onDisk(physical: Uint8Array, at: number): boolean;
   /** Returns the number of existing roots of a keyspace, including pending ones. O(1). */
   count(keyspace: number): number;
+  /** Number of keys and pages in the index, also of deleted ones that it still has. O(1). */
+  readonly indexRecords: number;
   /** Returns the number of keys whose newest record on disk has an expiry. O(1). */
   expiring(keyspace: number): number;
   /** Returns true if the newest record of the key on disk has an expiry. */

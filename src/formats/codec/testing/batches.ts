@@ -26,6 +26,8 @@ export type BatchItem = Command | Transaction;
 export interface BatchTime {
   readonly ms: number;
   readonly logical: number;
+  /** Default: the greatest one. */
+  readonly budget?: number;
 }
 
 function commandBytes({ args }: Command): number {
@@ -46,7 +48,7 @@ function writeCommand(writer: BatchEncoder, { code, database, args }: Command): 
 
 /** Encodes the body of opcode 0x01. */
 export function writeBatch(
-  { ms, logical }: BatchTime,
+  { ms, logical, budget = 2 ** 31 - 1 }: BatchTime,
   items: readonly BatchItem[],
   headroom = 0,
   tailroom = 0,
@@ -71,7 +73,7 @@ export function writeBatch(
     writer.u32(item.commands.length);
     for (const command of item.commands) writeCommand(writer, command);
   }
-  writer.seal(ms, logical);
+  writer.seal(ms, logical, budget);
   return writer.buffer.subarray(headroom, writer.at);
 }
 

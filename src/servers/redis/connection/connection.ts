@@ -420,6 +420,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
         continue;
       }
       this.perform();
+      const { engine } = this.server;
+      if (engine.isTurnLong && this.pausedBy === running) this.awaitPromise(engine.nextTurn());
       if (writer.pending > outputBytesHigh && !this.unread.isOver) this.awaitOutput();
     }
     this.parsing = this.confirmed = false;

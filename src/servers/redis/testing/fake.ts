@@ -32,6 +32,8 @@ interface Pending {
 }
 
 export class FakeEngine implements Engine {
+  readonly isTurnLong = false;
+  readonly nextTurn = (): Promise<void> => Promise.resolve();
   busy = false;
   readonly observers = new Observers();
   readonly databaseCount = 16;

@@ -5,6 +5,7 @@
  * https://redis.io/docs/latest/commands/bitcount/
  * @module
  */
+import { price } from "../../keyspace/budget.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
@@ -51,6 +52,9 @@ export const bitcount = defineCommand<KeyAndArgs>({
   parse: keyAndArgs,
   run({ db }, { key, args }, reply) {
     const value = db.getString(key);
-    reply.integer(value === null ? 0 : countOnes(value, parseSpan(args, value.length)));
+    if (value === null) return reply.integer(0);
+    const span = parseSpan(args, value.length);
+    db.budget.pay((Math.max(0, span.last - span.first) / 8) * price.examinedByte);
+    reply.integer(countOnes(value, span));
   },
 });

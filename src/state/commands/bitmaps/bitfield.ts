@@ -23,6 +23,7 @@ export const bitfield = defineCommand<Operations>({
       flags: "RW access update variable_flags",
     },
   ],
+  argumentUnits: 150,
   group: "bitmap",
   since: "3.2.0",
   summary: "Reads, writes and increments integers at bit offsets",

@@ -6,7 +6,9 @@
  * https://redis.io/docs/latest/commands/bitop/
  * @module
  */
+
 import type { Database, Keyspace } from "../../keyspace/api.ts";
+import { price, ValueSize } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
@@ -30,12 +32,19 @@ function compute(
   operation: Operation,
   keyspace: Keyspace,
   db: Database,
-  sources: readonly Buffer[],
+  { target, sources }: Parsed,
 ): Buffer {
   let length = 0;
+  let bytes = 0;
   countingHits(keyspace, () => {
-    for (const key of sources) length = Math.max(length, db.stringLength(key));
+    for (const key of sources) {
+      const own = Math.max(0, db.stringLength(key));
+      length = Math.max(length, own);
+      bytes += own;
+    }
   });
+  db.budget.pay((bytes + length) * 2 * price.copiedByte);
+  db.reserve(target, ValueSize.ofString(length));
   // These look-ups were also the accesses.
   keyspace.accesses.noting = false;
   const result = Buffer.from(new ArrayBuffer(length));
@@ -82,8 +91,9 @@ export const bitop = defineCommand<Parsed>({
     for (const key of sources) needs.read(db, key);
     needs.deletes(db, target);
   },
-  run({ keyspace, db }, { operation, target, sources }, reply) {
-    const result = compute(operation, keyspace, db, sources);
+  run({ keyspace, db }, call, reply) {
+    const { operation, target } = call;
+    const result = compute(operation, keyspace, db, call);
     if (result.length === 0) {
       if (db.delete(target)) db.notify("g", "del", target);
     } else {

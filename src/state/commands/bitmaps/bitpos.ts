@@ -6,6 +6,7 @@
  * https://redis.io/docs/latest/commands/bitpos/
  * @module
  */
+import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
@@ -65,6 +66,8 @@ export const bitpos = defineCommand<Parsed>({
     }
     const span = parseSpan(args, value.length);
     const found = find(value, bit, span);
+    const bits = Math.max(0, (found < 0 ? span.last : found) - span.first);
+    db.budget.pay((bits / 8) * 2 * price.examinedByte);
     const continued = bit === 0 && args.count < 4 && span.first <= span.last;
     reply.integer(found < 0 && continued ? value.length * 8 : found);
   },

@@ -36,6 +36,6 @@ export const georadius = defineCommand<SearchCall>({
     "key@2=STOREDIST?",
   deprecated: { since: "6.2.0", use: "GEOSEARCH" },
   parse: (args) => parseSearch(args, grammar),
-  preload: (context, call, needs) => preloadSearch(context, call, grammar, "GEORADIUS", needs),
+  preload: preloadSearch,
   run: (context, call, reply) => runSearch(context, call, grammar, "GEORADIUS", reply),
 });

@@ -35,7 +35,6 @@ export const georadiusbymember = defineCommand<SearchCall>({
     "count?{count:integer= any=?} order?{asc=|desc=} key@1=STORE? key@2=STOREDIST?",
   deprecated: { since: "6.2.0", use: "GEOSEARCH" },
   parse: (args) => parseSearch(args, grammar),
-  preload: (context, call, needs) =>
-    preloadSearch(context, call, grammar, "GEORADIUSBYMEMBER", needs),
+  preload: preloadSearch,
   run: (context, call, reply) => runSearch(context, call, grammar, "GEORADIUSBYMEMBER", reply),
 });

@@ -37,6 +37,6 @@ export const geosearchstore = defineCommand<SearchCall>({
     "height:double unit{m=|km=|ft=|mi=}}} order?{asc=|desc=} count?{count:integer= any=?} " +
     "storedist=?",
   parse: (args) => parseSearch(args, grammar),
-  preload: (context, call, needs) => preloadSearch(context, call, grammar, "GEOSEARCHSTORE", needs),
+  preload: preloadSearch,
   run: (context, call, reply) => runSearch(context, call, grammar, "GEOSEARCHSTORE", reply),
 });

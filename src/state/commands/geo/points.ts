@@ -2,10 +2,14 @@
  * Finds the members of a sorted set within a shape on the map.
  * @module
  */
+import { type Budget, keptViewUnits } from "../../keyspace/budget.ts";
 import type { SortedSetView } from "../../keyspace/collections.ts";
 import { type Shape, searchedCells } from "./areas.ts";
 import { decodeScore, firstScore, type Position } from "./cells.ts";
 import { distanceBetween, latitudeDistance } from "./distance.ts";
+
+/** Units of work for the distance of one member. */
+const distanceUnits = 100;
 
 export interface Point extends Position {
   /** A view, valid until the next change of data. */
@@ -27,20 +31,28 @@ function distanceWithin({ centre, unit, radius, width, height }: Shape, at: Posi
 }
 
 /** @param countMax - The search ends with this many points; 0: no limit. */
-export function pointsWithin(elements: SortedSetView, shape: Shape, countMax: number): Point[] {
+export function pointsWithin(
+  budget: Budget,
+  elements: SortedSetView,
+  shape: Shape,
+  countMax: number,
+): Point[] {
   const points: Point[] = [];
   const at: Position = { longitude: 0, latitude: 0 };
   const isComplete = (): boolean => countMax > 0 && points.length >= countMax;
+  budget.pay(20 * distanceUnits);
   for (const cell of searchedCells(shape)) {
     if (isComplete()) break;
     const from = elements.countBelow(firstScore(cell), false);
     const to = elements.countBelow(firstScore(cell, 1), false);
     if (to <= from) continue;
     elements.visit(from, to - from, (buffer, start, end, score) => {
+      budget.pay(distanceUnits);
       decodeScore(score, at);
       const distance = distanceWithin(shape, at);
-      if (distance >= 0)
-        points.push({ ...at, member: buffer.subarray(start, end), score, distance });
+      if (distance < 0) return true;
+      budget.pay(keptViewUnits(end - start));
+      points.push({ ...at, member: buffer.subarray(start, end), score, distance });
       return !isComplete();
     });
   }

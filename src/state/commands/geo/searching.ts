@@ -4,38 +4,36 @@
  */
 
 import type { Reply } from "../../../resp/reply.ts";
+import { type Budget, sortingUnits } from "../../keyspace/budget.ts";
 import type { SortedSetView } from "../../keyspace/collections.ts";
 import type { CommandContext, KeyPreload } from "../command.ts";
 import { countingHits } from "../counted.ts";
-import { rehearse } from "../rehearsal.ts";
-import { type Row, storeRows } from "../sortedsets/rows.ts";
+import { rowOf, storeRows } from "../sortedsets/rows.ts";
 import { type Grammar, readSearch, type Search, type SearchCall } from "./options.ts";
 import { type Point, pointsWithin } from "./points.ts";
 import { distanceText, writePosition } from "./replies.ts";
 
+/** Units of work to write the coordinates of a point, and its other numbers. */
+const positionUnits = 800;
+const numberUnits = 60;
+
 export function preloadSearch(
-  { keyspace, db }: CommandContext,
-  { key, target, args }: SearchCall,
-  grammar: Grammar,
-  command: string,
+  { db }: CommandContext,
+  { key, target }: SearchCall,
   needs: KeyPreload,
 ): void {
   needs.read(db, key);
-  if (target === null) return;
-  needs.deletes(db, target);
-  rehearse(keyspace, () => {
-    const elements = db.sortedSet(key);
-    findPoints(elements, readSearch(args, elements, grammar, command));
-  });
+  if (target !== null) needs.deletes(db, target);
 }
 
 /** The points in the requested order and number. */
-function findPoints(elements: SortedSetView, search: Search): Point[] {
+function findPoints(budget: Budget, elements: SortedSetView, search: Search): Point[] {
   const { centre, size, count, any } = search;
   if (centre === null || size === null || elements.length === 0) return [];
-  const points = pointsWithin(elements, { centre, ...size }, any ? count : 0);
+  const points = pointsWithin(budget, elements, { centre, ...size }, any ? count : 0);
   // COUNT without ANY returns the nearest points.
   const order = search.order === "none" && count > 0 && !any ? "asc" : search.order;
+  if (order !== "none") budget.pay(sortingUnits(points.length, 0));
   if (order === "asc") points.sort((a, b) => a.distance - b.distance);
   else if (order === "desc") points.sort((a, b) => b.distance - a.distance);
   return count === 0 ? points : points.slice(0, count);
@@ -70,17 +68,16 @@ export function runSearch(
 ): void {
   const elements = countingHits(keyspace, () => db.sortedSet(key));
   const search = readSearch(args, elements, grammar, command);
-  const points = findPoints(elements, search);
+  const { budget } = db;
+  const points = budget.reading(() => findPoints(budget, elements, search));
   const unit = search.size?.unit ?? 1;
   if (target === null) {
+    budget.pay(points.length * (search.withPosition ? positionUnits : numberUnits));
     writePoints(points, search, unit, reply);
     return;
   }
-  const rows = points.map(
-    ({ member, score, distance }): Row => [
-      member.toString("latin1"),
-      search.storesDistance ? distance / unit : score,
-    ],
+  const rows = points.map(({ member, score, distance }) =>
+    rowOf(budget, member, search.storesDistance ? distance / unit : score),
   );
   const event = grammar.centre === "option" ? "geosearchstore" : "georadiusstore";
   storeRows(db, target, rows, event, reply);

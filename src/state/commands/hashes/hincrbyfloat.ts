@@ -14,6 +14,7 @@ import {
   type LongDouble,
   longDoubleIn,
   longDoubleZero,
+  sumUnits,
 } from "../long-double.ts";
 
 interface Parsed {
@@ -43,6 +44,7 @@ export const hincrbyfloat = defineCommand<Parsed>({
     const hash = db.hash(key);
     const value = hash.get(field);
     const old = value === null ? longDoubleZero : longDoubleIn(value);
+    db.budget.pay(sumUnits(old, by));
     if (old === null) throw new CommandError("ERR hash value is not a float");
     const sum = addLongDouble(old, by);
     if (sum === null) throw new CommandError("ERR increment would produce NaN or Infinity");

@@ -38,7 +38,8 @@ export const hscan = defineCommand<Parsed>({
       const options = scanOptions(args, 2, false);
       next = hash.scan(cursor, options.count, (field, start, end, value, valueStart, valueEnd) => {
         const name = field.subarray(start, end);
-        if (scanMatches(options, name)) found.push(name, value.subarray(valueStart, valueEnd));
+        if (scanMatches(db.budget, options, name))
+          found.push(name, value.subarray(valueStart, valueEnd));
       });
     }
     reply.array(2);

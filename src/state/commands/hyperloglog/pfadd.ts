@@ -9,7 +9,7 @@ import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { hyperLogLogAt, registerCount } from "./format.ts";
 import { placeOf } from "./murmur.ts";
-import { raisingWork } from "./registers.ts";
+import { raisingUnits } from "./registers.ts";
 import { sketch } from "./sketch.ts";
 
 export const pfadd = defineCommand<Args>({
@@ -27,8 +27,10 @@ export const pfadd = defineCommand<Args>({
   parse: (args) => args,
   run({ keyspace, db }, args, reply) {
     const key = args.bytes(0);
-    keyspace.work += args.count * raisingWork;
     const value = hyperLogLogAt(db, key);
+    let bytes = 0;
+    for (let n = 1; n < args.count; n++) bytes += args.length(n);
+    db.budget.pay(raisingUnits(value, args.count - 1, keyspace.limits.hyperLogLogSparse) + bytes);
     let changed = value === null;
     sketch.open(value, keyspace.limits.hyperLogLogSparse);
     for (let n = 1; n < args.count; n++) {

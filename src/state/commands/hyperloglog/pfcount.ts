@@ -11,12 +11,12 @@ import { countingHits } from "../counted.ts";
 import { keysFrom } from "../key-args.ts";
 import { estimate } from "./estimate.ts";
 import { cacheCount, cachedCount, hyperLogLogAt, registerCount } from "./format.ts";
-import { mergeRegisters, readingWork } from "./registers.ts";
+import { mergeRegisters, readingUnits } from "./registers.ts";
 
 const registers = new Uint8Array(registerCount);
 
 function countAll({ keyspace, db }: CommandContext, keys: readonly Buffer[]): bigint {
-  keyspace.work += keys.length * readingWork;
+  keyspace.budget.pay((keys.length + 1) * readingUnits);
   registers.fill(0);
   for (const key of keys) {
     const value = hyperLogLogAt(db, key);

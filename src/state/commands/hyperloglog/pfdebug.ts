@@ -56,6 +56,7 @@ export const pfdebug = defineCommand<Parsed>({
   run(context, { subcommand, key }, reply) {
     const value = hyperLogLogAt(context.db, key);
     if (value === null) throw new CommandError("ERR The specified key does not exist");
+    context.db.budget.pay(20 * Math.max(registerCount, value.length) + subcommand.length);
     const name = subcommand.toLowerCase();
     if (name === "getreg") {
       makeDense(context, key, value);

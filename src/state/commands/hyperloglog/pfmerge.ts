@@ -11,7 +11,7 @@ import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { keysFrom } from "../key-args.ts";
 import { dense, encodingAt, hyperLogLogAt, registerCount } from "./format.ts";
-import { mergeRegisters, readingWork } from "./registers.ts";
+import { mergeRegisters, raisingUnits, readingUnits } from "./registers.ts";
 import { sketch } from "./sketch.ts";
 
 const registers = new Uint8Array(registerCount);
@@ -39,6 +39,7 @@ export const pfmerge = defineCommand<readonly Buffer[]>({
     { flags: "RW access insert", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RO access", keys: { first: 2, last: -1, step: 1 } },
   ],
+  changes: "copies",
   group: "hyperloglog",
   since: "2.8.9",
   summary: "Combines HyperLogLogs into one key",
@@ -47,9 +48,14 @@ export const pfmerge = defineCommand<readonly Buffer[]>({
   parse: (args) => keysFrom(args, 0),
   run({ keyspace, db }, keys, reply) {
     const [target] = keys as [Buffer];
-    keyspace.work += keys.length * readingWork;
+    keyspace.budget.pay((keys.length + 2) * readingUnits);
     const isDense = countingHits(keyspace, () => mergeAll(db, keys));
-    sketch.open(hyperLogLogAt(db, target), keyspace.limits.hyperLogLogSparse);
+    const old = hyperLogLogAt(db, target);
+    const { hyperLogLogSparse } = keyspace.limits;
+    let raised = 0;
+    if (!isDense) for (const rank of registers) if (rank > 0) raised++;
+    db.budget.pay(raisingUnits(old, raised, hyperLogLogSparse));
+    sketch.open(old, hyperLogLogSparse);
     if (isDense) sketch.makeDense();
     for (let n = 0; n < registerCount; n++) {
       const rank = registers[n];

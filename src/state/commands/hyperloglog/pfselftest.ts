@@ -11,7 +11,7 @@ import { defineCommand } from "../command.ts";
 import { estimate } from "./estimate.ts";
 import { registerCount } from "./format.ts";
 import { placeOf } from "./murmur.ts";
-import { packRegisters, raisingWork, registersOf } from "./registers.ts";
+import { packRegisters, raisingUnits, registersOf } from "./registers.ts";
 import { Sketch } from "./sketch.ts";
 
 const elementsMax = 100_000;
@@ -77,7 +77,9 @@ export const pfselftest = defineCommand<null>({
   isSystem: true,
   parse: () => null,
   run({ keyspace }, _, reply) {
-    keyspace.work += elementsMax * raisingWork;
+    keyspace.budget.pay(
+      raisingUnits(null, elementsMax, keyspace.limits.hyperLogLogSparse) + 100 * registerCount,
+    );
     checkRegisters(keyspace);
     checkEstimates(keyspace);
     reply.ok();

@@ -4,9 +4,20 @@
  */
 import { corrupted, dense, encodingAt, headerBytes, registerCount } from "./format.ts";
 
-/** Work for reading all registers, and for raising one. See `Keyspace.work`. */
-export const readingWork = 4000;
-export const raisingWork = 200;
+/** Units of work to read all registers. */
+export const readingUnits = 8000;
+
+/**
+ * Units to raise `count` registers. In the sparse encoding, each of them passes the runs before it.
+ * @param sparseLimit - Length at which the encoding becomes dense.
+ */
+export function raisingUnits(value: Uint8Array | null, count: number, sparseLimit: number): number {
+  const length = value?.length ?? 0;
+  const copying = length / 16 + count * 20;
+  if (value?.[encodingAt] === dense) return copying;
+  const longest = Math.max(length, Math.min(length + 3 * count, sparseLimit));
+  return copying + (count * Math.min(longest, 2 * registerCount)) / 4;
+}
 
 export const isValueRun = (first: number): boolean => first >= 0x80;
 /** The value of the registers of a run that starts with this byte. */

@@ -6,7 +6,7 @@
  * @module
  */
 import { defineCommand } from "../command.ts";
-import { globMatches, matchesAll } from "../glob.ts";
+import { matchesAll, paidMatch } from "../glob.ts";
 
 const pageSize = 1024;
 
@@ -30,7 +30,7 @@ export const keys = defineCommand<Buffer>({
     let cursor = 0n;
     do {
       const page = keyspace.directory.scan(db.number, cursor, pageSize);
-      for (const key of page.keys) if (every || globMatches(pattern, key)) found.push(key);
+      for (const key of page.keys) if (every || paidMatch(db.budget, pattern, key)) found.push(key);
       cursor = page.cursor;
     } while (cursor !== 0n);
     reply.array(found.length);

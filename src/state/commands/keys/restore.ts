@@ -14,7 +14,7 @@ import type { Args } from "../args.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
 import { expireAtMax } from "../expiry.ts";
-import { decodePayload, storeLoaded } from "../rdb/loading.ts";
+import { decodePaid, sizeOf, storeLoaded } from "../rdb/loading.ts";
 import { isPayload } from "../rdb/payload.ts";
 
 interface Parsed {
@@ -54,11 +54,13 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
   const ttl = args.int64(1);
   if (ttl < 0n) throw new CommandError("ERR Invalid TTL value, must be >= 0");
   const payload = args.bytes(2);
+  db.budget.pay(payload.length / 2);
   if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
-  const loaded = decodePayload(payload);
+  const loaded = decodePaid(db.budget, payload);
   if (loaded === null) throw new CommandError("ERR Bad data format");
   // The sum wraps at 64 bits, as in Redis. Such a key expires at once.
   const when = absolute ? ttl : BigInt.asIntN(64, ttl + BigInt(db.nowMs));
+  db.reserve(key, sizeOf(loaded));
   const replaced = db.delete(key);
   if (ttl !== 0n && when <= BigInt(db.nowMs)) {
     if (replaced) db.notify("g", "del", key);
@@ -79,6 +81,7 @@ export const restore = defineCommand<Parsed>({
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "OW update" }],
+  changes: "copies",
   group: "generic",
   since: "2.6.0",
   categories: ["keyspace", "dangerous"],

@@ -32,7 +32,7 @@ export const scan = defineCommand<Parsed>({
     const { count, type } = options;
     const page = keyspace.directory.scan(db.number, cursor, count);
     const found = page.keys.filter(
-      (key) => scanMatches(options, key) && (type === null || db.typeOf(key) === type),
+      (key) => scanMatches(db.budget, options, key) && (type === null || db.typeOf(key) === type),
     );
     reply.array(2);
     reply.bulkText(page.cursor.toString());

@@ -8,10 +8,11 @@
  * https://redis.io/docs/latest/commands/sort/
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
+import { ValueSize } from "../../keyspace/budget.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
-import { rehearse } from "../rehearsal.ts";
 import {
   parseSort,
   patternKeys,
@@ -28,6 +29,9 @@ function storeList(
   key: Buffer,
   values: readonly (Buffer | null)[],
 ): number {
+  const size = new ValueSize();
+  for (const value of values) size.add(value?.length ?? 0);
+  db.reserve(key, size);
   const elements = values.map((value) => Buffer.from(value ?? []));
   const replaced = db.delete(key);
   if (elements.length > 0) {
@@ -66,11 +70,10 @@ export const sort = defineCommand<SortCall>({
   parse: (args) => parseSort(args, false),
   findKeys: sortKeys,
   readsOtherKeys: patternOption,
-  preload(context, call, needs) {
-    const { db, keyspace } = context;
+  preload({ db }, call, needs) {
     needs.read(db, call.key);
     if (call.store !== null) needs.deletes(db, call.store);
-    rehearse(keyspace, () => sortedValues(context, call));
+    needs.rehearse();
   },
   run(context, call, reply) {
     const values = countingHits(context.keyspace, () => sortedValues(context, call));

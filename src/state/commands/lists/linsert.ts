@@ -30,6 +30,7 @@ export const linsert = defineCommand<Parsed>({
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
+  ranges: true,
   group: "list",
   since: "2.2.0",
   summary: "Adds an element next to the first one that equals a pivot",
@@ -39,7 +40,7 @@ export const linsert = defineCommand<Parsed>({
   run({ db }, { key, after, pivot, element }, reply) {
     const list = db.list(key);
     if (list.length === 0) return reply.integer(0);
-    const at = firstMatch(list, pivot);
+    const at = firstMatch(db.budget, list, pivot);
     if (at < 0) return reply.integer(-1);
     list.insert(after ? at + 1 : at, element);
     db.notify("l", "linsert", key);

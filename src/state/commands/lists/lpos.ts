@@ -70,7 +70,7 @@ export const lpos = defineCommand<Parsed>({
   run({ db }, { key, element, options }, reply) {
     const { rank, count, visitsMax } = options;
     const skipped = Math.abs(rank) - 1;
-    const found = matchesOf(db.list(key), element, {
+    const found = matchesOf(db.budget, db.list(key), element, {
       backwards: rank < 0,
       skipped,
       countMax: count === null ? 1 : count || Infinity,

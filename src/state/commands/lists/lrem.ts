@@ -24,6 +24,7 @@ export const lrem = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
+  ranges: true,
   group: "list",
   since: "1.0.0",
   summary: "Deletes the elements of a list that equal a value",
@@ -33,8 +34,15 @@ export const lrem = defineCommand<Parsed>({
   run({ db }, { key, count, element }, reply) {
     const list = db.list(key);
     const backwards = count < 0;
-    const found = matchesOf(list, element, { backwards, countMax: Math.abs(count) || Infinity });
+    const found = matchesOf(db.budget, list, element, {
+      backwards,
+      countMax: Math.abs(count) || Infinity,
+    });
     if (!backwards) found.reverse();
+    let runs = 0;
+    for (let n = 0; n < found.length; n++) if (found[n - 1] !== found[n] + 1) runs++;
+    list.needChanges(runs);
+    list.needRemoval(found.length);
     // Remove from the end, so that the other positions stay valid. Remove neighbours together.
     for (let n = 0; n < found.length; ) {
       let run = 1;

@@ -17,6 +17,7 @@ export const ltrim = defineCommand<ListRange>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
+  ranges: true,
   group: "list",
   since: "1.0.0",
   summary: "Keeps only the elements of a list between two positions",
@@ -29,6 +30,7 @@ export const ltrim = defineCommand<ListRange>({
     if (length === 0) return reply.ok();
     const { from, count } = rangeIn(range, length);
     const end = from + count;
+    list.needRemoval(length - count);
     if (end < length) list.delete(end, length - end);
     if (from > 0) list.delete(0, from);
     reportRemoval(db, range.key, list, "ltrim");

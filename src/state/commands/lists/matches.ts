@@ -2,7 +2,11 @@
  * Finds the elements of a list that equal an argument.
  * @module
  */
+import { type Budget, price } from "../../keyspace/budget.ts";
 import type { ListView, MemberVisitor } from "../../keyspace/collections.ts";
+
+/** Units for a position in the result. */
+const foundUnits = 20;
 
 export interface Search {
   /** From the last element to the first. */
@@ -23,6 +27,7 @@ function equals(element: Buffer, buffer: Buffer, start: number, end: number): bo
 
 /** Positions of the matches, in the order of the search. */
 export function matchesOf(
+  budget: Budget,
   list: ListView,
   element: Buffer,
   { backwards, skipped = 0, countMax, visitsMax = Infinity }: Search,
@@ -33,20 +38,26 @@ export function matchesOf(
   let at = first;
   let left = skipped;
   const visitor: MemberVisitor = (buffer, start, end) => {
+    if (end - start === element.length) budget.pay(element.length * price.examinedByte);
     if (equals(element, buffer, start, end)) {
       if (left > 0) left--;
-      else found.push(at);
+      else {
+        budget.pay(foundUnits);
+        found.push(at);
+      }
     }
     at += step;
     return found.length < countMax;
   };
   const visits = Math.min(visitsMax, list.length);
-  if (backwards) list.visitBackwards(first, visits, visitor);
-  else list.visit(first, visits, visitor);
+  budget.reading(() => {
+    if (backwards) list.visitBackwards(first, visits, visitor);
+    else list.visit(first, visits, visitor);
+  });
   return found;
 }
 
 /** Position of the first match, or -1. */
-export function firstMatch(list: ListView, element: Buffer): number {
-  return matchesOf(list, element, { backwards: false, countMax: 1 })[0] ?? -1;
+export function firstMatch(budget: Budget, list: ListView, element: Buffer): number {
+  return matchesOf(budget, list, element, { backwards: false, countMax: 1 })[0] ?? -1;
 }

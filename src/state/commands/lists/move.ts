@@ -5,6 +5,7 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import type { Database } from "../../keyspace/api.ts";
+import { storedBytes } from "../../keyspace/budget.ts";
 import { type Blocking, timeoutMs } from "../blocking.ts";
 import type { Waits } from "../command.ts";
 import { reportRemoval } from "./removal.ts";
@@ -29,6 +30,7 @@ export function moveElement(db: Database, { source, target, from, to }: Move, re
   const last = list.length - 1;
   // A copy, because the insertion may move the element.
   const element = Buffer.from(list.get(from === "left" ? 0 : last) as Buffer);
+  db.budget.need(0, storedBytes(element.length));
   // Insert first: a list of one element would otherwise disappear and lose its expiry.
   into.insert(to === "left" ? 0 : into.length, element);
   const shift = same && to === "left" ? 1 : 0;

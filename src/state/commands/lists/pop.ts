@@ -5,6 +5,7 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import type { Database } from "../../keyspace/api.ts";
+import { price } from "../../keyspace/budget.ts";
 import type { ListView } from "../../keyspace/collections.ts";
 import type { Args } from "../args.ts";
 import { wrongArity } from "../errors.ts";
@@ -51,6 +52,14 @@ export function runPop(db: Database, { key, count }: Pop, side: Side, reply: Rep
     return;
   }
   const popped = count < 0 ? 1 : Math.min(count, length);
+  needPop(db, list, popped);
   if (count >= 0) reply.array(popped);
   if (popped > 0) popElements(db, key, list, side, popped, reply);
+}
+
+/** Call it before the reply. @throws OverBudget if the request cannot afford so many elements. */
+export function needPop(db: Database, list: ListView, count: number): void {
+  if (count <= 1) return;
+  list.needRemoval(count);
+  db.budget.need(count * 2 * price.visit, 0);
 }

@@ -6,12 +6,13 @@
 
 import { formatDouble } from "../../../resp/numbers.ts";
 import type { Database, ValueType } from "../../keyspace/api.ts";
+import type { Budget } from "../../keyspace/budget.ts";
 import { checkStringLength } from "../limits.ts";
 import { encodeIntset } from "./compact.ts";
 import { encodeEntry, joinEntries } from "./listpack.ts";
 import { rdbType, sealPayload, stringPayload } from "./payload.ts";
 import { streamPayload } from "./stream-dumping.ts";
-import { encodeLength, encodeString } from "./strings.ts";
+import { encodeLength, encodeString, encodingUnits } from "./strings.ts";
 
 /** A node of a list grows up to this size (list-max-listpack-size -2). */
 const nodeBytesMax = 8192;
@@ -27,9 +28,15 @@ class Elements {
   readonly values: Buffer[] = [];
   readonly scores: number[] = [];
   private bytes = 0;
+  private readonly budget: Budget;
+
+  constructor(budget: Budget) {
+    this.budget = budget;
+  }
 
   /** @throws CommandError if the payload would be too long for a string. */
   readonly add = (buffer: Buffer, start: number, end: number): void => {
+    this.budget.pay(encodingUnits(end - start));
     this.bytes += end - start;
     checkStringLength(this.bytes, 0);
     this.values.push(buffer.subarray(start, end));
@@ -37,7 +44,7 @@ class Elements {
 }
 
 function elementsOf(db: Database, key: Buffer, type: ValueType): Elements {
-  const found = new Elements();
+  const found = new Elements(db.budget);
   const { add } = found;
   if (type === "hash") {
     const hash = db.hash(key);
@@ -100,7 +107,11 @@ function sortedSetPayload({ values, scores }: Elements, isCompact: boolean): Buf
  */
 export function payloadOf(db: Database, key: Buffer, type: ValueType | null): Buffer | null {
   if (type === null) return null;
-  if (type === "string") return stringPayload(db.getString(key) ?? Buffer.alloc(0));
+  if (type === "string") {
+    const value = db.getString(key) ?? Buffer.alloc(0);
+    db.budget.pay(encodingUnits(value.length));
+    return stringPayload(value);
+  }
   if (type === "stream") return streamPayload(db, key);
   const elements = elementsOf(db, key, type);
   const { values } = elements;

@@ -4,14 +4,16 @@
  * fill the memory: its log entry would end the process again at each start.
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
+import { type Budget, ValueSize } from "../../keyspace/budget.ts";
 import { DistinctBytes } from "../distinct.ts";
 import { doubleOf } from "../doubles.ts";
 import { decodeIntset, decodeZiplist, decodeZipmap } from "./compact.ts";
 import { decodeListpack } from "./listpack.ts";
 import { footerBytes, rdbType } from "./payload.ts";
-import { type LoadedStream, readStream, storeStream } from "./stream-loading.ts";
-import { RdbReader } from "./strings.ts";
+import { type LoadedStream, readStream, storeStream, streamSize } from "./stream-loading.ts";
+import { decodedBytesMax, RdbReader } from "./strings.ts";
 
 export type LoadedValue =
   | { readonly type: "string"; readonly value: Buffer }
@@ -148,11 +150,39 @@ function isComplete(loaded: LoadedValue): boolean {
  * @param bytesMax - Memory that the value may take.
  */
 export function decodePayload(payload: Buffer, bytesMax?: number): LoadedValue | null {
-  const end = payload.length - footerBytes;
-  if (end < 2) return null;
-  const reader = new RdbReader(payload.subarray(0, end), 1, bytesMax);
-  const loaded = decodeValue(payload[0], reader);
+  return decodeWith(readerOf(payload, bytesMax), payload);
+}
+
+function readerOf(payload: Buffer, bytesMax?: number): RdbReader {
+  return new RdbReader(payload.subarray(0, Math.max(0, payload.length - footerBytes)), 1, bytesMax);
+}
+
+function decodeWith(reader: RdbReader, payload: Buffer): LoadedValue | null {
+  const loaded = payload.length - footerBytes < 2 ? null : decodeValue(payload[0], reader);
   return loaded !== null && isComplete(loaded) ? loaded : null;
+}
+
+/** The same for a request, which pays one unit for each byte of memory. @throws OverBudget */
+export function decodePaid(budget: Budget, payload: Buffer): LoadedValue | null {
+  const bytesMax = Math.min(decodedBytesMax, budget.left);
+  const reader = readerOf(payload, bytesMax);
+  const loaded = decodeWith(reader, payload);
+  const bytes = Math.min(bytesMax - reader.room, bytesMax + 1);
+  // A node that fails at its end has made an element of every two bytes, and admitted none.
+  const wasted = loaded === null ? Math.min(32 * (payload.length + bytes), decodedBytesMax / 2) : 0;
+  budget.pay(bytes + wasted);
+  return loaded;
+}
+
+/** The cost of `storeLoaded`. */
+export function sizeOf(loaded: LoadedValue): ValueSize {
+  if (loaded.type === "string") return ValueSize.ofString(loaded.value.length);
+  if (loaded.type === "stream") return streamSize(loaded);
+  const { type, values } = loaded;
+  const size = new ValueSize();
+  if (type !== "hash") for (const { length } of values) size.add(length, type === "zset" ? 2 : 1);
+  else for (let n = 0; n < values.length; n += 2) size.add(values[n].length + values[n + 1].length);
+  return size;
 }
 
 /** Replaces the value of a key. @param expireAt - 0: none. */

@@ -11,16 +11,28 @@ const referenceMax = 264;
 
 const slotOf = (hash: number): number => ((hash >>> 8) - hash * 5) & (slots - 1);
 
+/**
+ * Positions of recent sequences, by their hashes. All inputs share the table, because clearing it
+ * takes longer than a short input. Each input counts its positions from `used` on.
+ */
+const table = new Uint32Array(slots);
+let used = 0;
+
 class Compressor {
   private readonly input: Uint8Array;
   private readonly output: Uint8Array;
-  /** Positions + 1; 0: none. */
-  private readonly table = new Uint32Array(slots);
+  private readonly base: number;
   private ip = 0;
   private op = 1;
   private literals = 0;
 
   constructor(input: Uint8Array, outputBytesMax: number) {
+    if (used + input.length >= 2 ** 31) {
+      table.fill(0);
+      used = 0;
+    }
+    this.base = used;
+    used += input.length;
     this.input = input;
     this.output = new Uint8Array(outputBytesMax);
   }
@@ -53,8 +65,8 @@ class Compressor {
   /** Earlier position of the same three bytes, or -1. Records the current position. */
   private findReference(): number {
     const slot = slotOf(this.hashAt(this.ip));
-    const at = this.table[slot] - 1;
-    this.table[slot] = this.ip + 1;
+    const at = table[slot] - this.base - 1;
+    table[slot] = this.base + this.ip + 1;
     const near = at > 0 && at < this.ip && this.ip - at - 1 < distanceMax;
     return near && this.hashAt(at) === this.hashAt(this.ip) ? at : -1;
   }
@@ -92,8 +104,8 @@ class Compressor {
     this.op++;
     this.ip += length;
     if (this.ip >= input.length - 2) return;
-    this.table[slotOf(this.hashAt(this.ip - 2))] = this.ip - 1;
-    this.table[slotOf(this.hashAt(this.ip - 1))] = this.ip;
+    table[slotOf(this.hashAt(this.ip - 2))] = this.base + this.ip - 1;
+    table[slotOf(this.hashAt(this.ip - 1))] = this.base + this.ip;
   }
 }
 

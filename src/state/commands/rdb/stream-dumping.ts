@@ -3,7 +3,9 @@
  * state and its consumer groups. Redis keeps deleted entries in the listpacks; here they are gone.
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
+import type { Budget } from "../../keyspace/budget.ts";
 import { EntryReader } from "../../keyspace/streams/entry.ts";
 import { type Group, groupsOf, type Pending } from "../../keyspace/streams/groups.ts";
 import { idBefore, maxId, zeroId } from "../../keyspace/streams/ids.ts";
@@ -11,7 +13,7 @@ import type { StreamNode } from "../../keyspace/streams/records.ts";
 import { openStream, type Stream } from "../../keyspace/streams/stream.ts";
 import { encodeEntry, joinEntries } from "./listpack.ts";
 import { rdbType, sealPayload } from "./payload.ts";
-import { encodeLength, encodeLong, encodeString } from "./strings.ts";
+import { encodeLength, encodeLong, encodeString, encodingUnits } from "./strings.ts";
 
 const sameNames = 2;
 
@@ -22,13 +24,20 @@ interface Entry {
 }
 
 /** Copies of the entries of a node. */
-function entriesOf(stream: Stream, { id: first }: StreamNode, next: Buffer | null): Entry[] {
+function entriesOf(
+  budget: Budget,
+  stream: Stream,
+  { id: first }: StreamNode,
+  next: Buffer | null,
+): Entry[] {
   const { from, count } = stream.range(first, next === null ? maxId : (idBefore(next) as Buffer));
   const found: Entry[] = [];
   stream.records.visit(from, count, (key, start, end, value, at) => {
+    budget.pay(4 * encodingUnits(0));
     const reader = new EntryReader(value, at);
     const fields: Buffer[] = [];
     const add = (buffer: Buffer, begin: number, to: number): void => {
+      budget.pay(encodingUnits(to - begin));
       fields.push(Buffer.from(buffer.subarray(begin, to)));
     };
     for (let n = 0; n < reader.count; n++) reader.next(add);
@@ -96,10 +105,15 @@ function encodeGroup(group: Group): Buffer[] {
 export function streamPayload(db: Database, key: Buffer): Buffer {
   const stream = openStream(db.stream(key)) as Stream;
   const { header } = stream;
+  // Groups, consumers and pending entries.
+  db.budget.pay((stream.records.length - stream.length) * 2 * encodingUnits(0));
   const nodes: StreamNode[] = [];
   stream.visitNodes((node) => nodes.push(node) > 0);
   const packed = nodes
-    .map((node, n) => ({ node, entries: entriesOf(stream, node, nodes[n + 1]?.id ?? null) }))
+    .map((node, n) => ({
+      node,
+      entries: entriesOf(db.budget, stream, node, nodes[n + 1]?.id ?? null),
+    }))
     .filter(({ entries }) => entries.length > 0);
   const groups = groupsOf(stream);
   return sealPayload(rdbType.stream, [

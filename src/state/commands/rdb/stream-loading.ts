@@ -3,7 +3,9 @@
  * numbers and ids are checked before anything is stored.
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
+import { ValueSize } from "../../keyspace/budget.ts";
 import { namesHashOf, newEntry } from "../../keyspace/streams/entry.ts";
 import { addGroup } from "../../keyspace/streams/groups.ts";
 import { idBytes, idOf, zeroId } from "../../keyspace/streams/ids.ts";
@@ -216,4 +218,22 @@ export function storeStream(db: Database, key: Buffer, loaded: LoadedStream): vo
   const counter = new ReadCounter(stream);
   for (const group of loaded.groups) storeGroup(stream, counter, group);
   stream.save();
+}
+
+/** The cost of `storeStream`. Entries of a payload may share long names, but records do not. */
+export function streamSize({ nodes, groups }: LoadedStream): ValueSize {
+  const size = new ValueSize();
+  for (const { entries } of nodes) {
+    size.add(3 * idBytes);
+    for (const { fields } of entries)
+      size.add(fields.reduce((sum, { length }) => sum + length + 1, idBytes));
+  }
+  for (const { name, consumers } of groups) {
+    size.add(name.length + 2 * idBytes);
+    for (const consumer of consumers) {
+      size.add(consumer.name.length + idBytes);
+      for (let n = 0; n < consumer.ids.length; n++) size.add(2 * idBytes, 2);
+    }
+  }
+  return size;
 }

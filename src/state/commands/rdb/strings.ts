@@ -9,7 +9,7 @@ import { stringBytesMax } from "../limits.ts";
 import { lzfCompress, lzfDecompress } from "./lzf.ts";
 
 /** Memory that the decoded values of a payload may take. Compression could hide any amount. */
-const decodedBytesMax = 2 ** 30;
+export const decodedBytesMax = 2 ** 30;
 /** Memory of an element beside its bytes. */
 const elementBytes = 128;
 /** Elements of one compact encoding. More would not fit into `decodedBytesMax`. */
@@ -66,7 +66,7 @@ export class RdbReader {
   /** Offset of the next value. */
   at: number;
   /** Bytes that further values may take. */
-  private room: number;
+  room: number;
 
   constructor(bytes: Buffer, at: number, room = decodedBytesMax) {
     this.bytes = bytes;
@@ -157,3 +157,6 @@ export class RdbReader {
     return count < 0 ? null : found;
   }
 }
+
+/** Units of work to encode, compress and check an element of this length. */
+export const encodingUnits = (length: number): number => 250 + 2 * length;

@@ -4,10 +4,11 @@
  */
 
 import type { Reply } from "../../../resp/reply.ts";
+import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
-import { type LoadedScript, ScriptError } from "../../lua/engine.ts";
-import type { ScriptRuntime } from "../../lua/runtime.ts";
+import type { LoadedScript } from "../../lua/engine.ts";
 import type { CommandContext, InnerCommands } from "../command.ts";
+import { compiled } from "./compiling.ts";
 import { ScriptCommands } from "./host.ts";
 import { promisesNoWrites, readShebang } from "./shebang.ts";
 import { findScript, storeScript } from "./stored-scripts.ts";
@@ -32,13 +33,10 @@ export function innerOf({ inner }: CommandContext): InnerCommands {
 }
 
 /** Compiles a script if it is not in memory. @throws CommandError */
-export function loadScript(runtime: ScriptRuntime, name: string, source: Buffer): LoadedScript {
-  try {
-    return runtime.load(name, () => withoutShebang(source));
-  } catch (error) {
-    if (!(error instanceof ScriptError)) throw error;
-    throw new CommandError(`ERR ${error.message}`);
-  }
+export function loadScript(context: CommandContext, name: string, source: Buffer): LoadedScript {
+  const { scripts } = innerOf(context);
+  const load = (): LoadedScript => scripts.load(name, () => withoutShebang(source));
+  return compiled(context.keyspace.budget, name, load);
 }
 
 /** Errors name the lines of the whole source. */
@@ -56,9 +54,10 @@ export function isReadOnly(source: Buffer): boolean {
 export function evaluate(context: CommandContext, call: ScriptCommand, reply: Reply): void {
   const { keyspace } = context;
   const inner = innerOf(context);
+  keyspace.budget.pay(call.script.length * price.examinedByte);
   const name = inner.scripts.sha1(call.script);
   const readOnly = isReadOnly(call.script);
-  const script = loadScript(inner.scripts, name, call.script);
+  const script = loadScript(context, name, call.script);
   if (!inner.isRead) storeScript(keyspace, name, call.script, false);
   runScript(context, script, call.values, !readOnly && !inner.isRead, reply);
 }
@@ -70,7 +69,7 @@ export function evaluateStored(context: CommandContext, call: ScriptCommand, rep
   const source = findScript(context.keyspace, name);
   // EVAL_RO cannot store its script, but it remains in memory.
   if (source === null && !(isRead && scripts.has(name))) throw noScript();
-  const script = loadScript(scripts, name, source ?? none);
+  const script = loadScript(context, name, source ?? none);
   const mayWrite = !isRead && source !== null && !isReadOnly(source);
   runScript(context, script, call.values, mayWrite, reply);
 }
@@ -86,7 +85,7 @@ export function runScript(
   const { keyspace, db } = context;
   const inner = innerOf(context);
   const host = new ScriptCommands(keyspace, inner, db.number, mayWrite);
-  const call = { args: values, keyCount: values.keyCount, fuel: inner.fuel, host };
+  const call = { args: values, keyCount: values.keyCount, fuel: host.fuel, host };
   const used = inner.scripts.run(script, { ...call, seed: keyspace.random(randomBound) }, reply);
-  inner.spent?.(used);
+  host.settle(host.fuel - used);
 }

@@ -2,20 +2,24 @@
  * Runs the commands that a script calls, with the checks of Redis 7.0.
  * @module
  */
+
 import type { Keyspace } from "../../keyspace/api.ts";
+import { budgetMax, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
-import { bytesPerFuel } from "../../lua/imports.ts";
 import type { CallArguments, ScriptHost } from "../../lua/redis-api.ts";
-import type { ReplyTape } from "../../lua/reply-tape.ts";
+import { kind, type ReplyTape } from "../../lua/reply-tape.ts";
 import { Args } from "../args.ts";
 import { type CommandSpec, type InnerCommands, isWrite } from "../command.ts";
 import { hasArity } from "../dispatch.ts";
 import { arityFits } from "../errors.ts";
-import { globWork } from "../glob.ts";
 import { type ScriptSession, type SessionCommand, sessionCommands } from "./calls/index.ts";
 
-/** Fuel for one command, besides the elements and bytes that it uses. */
-const commandFuel = 200;
+/** Units for a call, for each value of its reply, and for an error, besides the command's own. */
+const callUnits = 100;
+const valueUnits = 10;
+const errorUnits = 2000;
+/** More than the interpreter lets a script owe, so that it ends at once. */
+const stoppingUnits = 10_000;
 const nameBytesMax = 32;
 /** Names that were used before, because making a text takes longer than comparing it. */
 const recentNames: string[] = Array<string>(256).fill("");
@@ -38,12 +42,19 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
   database: number;
   private readonly mayWrite: boolean;
   private readonly args = new Args();
+  /** The fuel that the script starts with. */
+  readonly fuel: number;
+  /** The count of the budget when that fuel is used up. */
+  private readonly usedAtEnd: number;
 
   constructor(keyspace: Keyspace, inner: InnerCommands, database: number, mayWrite: boolean) {
     this.keyspace = keyspace;
     this.inner = inner;
     this.database = database;
     this.mayWrite = mayWrite;
+    const { left, used } = keyspace.budget;
+    this.fuel = Math.floor(Math.min(left, inner.fuelMax ?? budgetMax));
+    this.usedAtEnd = used + this.fuel;
   }
 
   /** The arguments without the name of the command. */
@@ -57,16 +68,25 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
     return args;
   }
 
-  call(given: CallArguments, reply: ReplyTape): number {
-    const { keyspace } = this;
+  /** Brings the budget up to date with the work of the interpreter, which has `fuel` left. */
+  settle(fuel: number): void {
+    const { budget } = this.keyspace;
+    budget.used = Math.max(budget.used, this.usedAtEnd - fuel);
+  }
+
+  call(given: CallArguments, reply: ReplyTape, fuel: number): number {
+    const { budget } = this.keyspace;
+    this.settle(fuel);
+    const before = budget.used;
     const args = this.begin(given);
-    let bytes = 0;
-    for (let n = 0; n < args.count; n++) bytes += args.length(n);
-    const before = keyspace.work;
-    const steps = globWork.steps;
+    const bytes = bytesOf(args);
     this.perform(args, reply);
-    const touched = keyspace.work - before + (bytes + reply.dataEnd) / bytesPerFuel;
-    return commandFuel + touched + reply.count + (globWork.steps - steps);
+    budget.isStrict = false;
+    budget.charge(
+      callUnits + (bytes + reply.dataEnd) * price.copiedByte + reply.count * valueUnits,
+    );
+    if (reply.kinds[0] === kind.error) budget.charge(errorUnits + bytes * price.examinedByte);
+    return budget.used - before + (budget.left > 0 ? 0 : stoppingUnits);
   }
 
   private perform(args: Args, reply: ReplyTape): void {
@@ -122,6 +142,12 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
     const spec = sessionCommands.has(name) ? null : this.inner.find(name, args);
     return spec === undefined ? null : this.inner.permissions.allows(name, spec, args);
   }
+}
+
+function bytesOf(args: Args): number {
+  let bytes = 0;
+  for (let n = 0; n < args.count; n++) bytes += args.length(n);
+  return bytes;
 }
 
 /** Removes the name from the arguments. Returns it in lower case, or "" if it is too long. */

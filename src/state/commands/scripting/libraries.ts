@@ -4,11 +4,14 @@
  * function to `is read-only u8 | name of its library`.
  * @module
  */
+
 import type { Keyspace } from "../../keyspace/api.ts";
+import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
-import { type LoadedLibrary, ScriptError } from "../../lua/engine.ts";
+import type { LoadedLibrary } from "../../lua/engine.ts";
 import { type LibraryFunction, wrongName } from "../../lua/register-function.ts";
 import type { ScriptRuntime } from "../../lua/runtime.ts";
+import { compiled } from "./compiling.ts";
 import { shebangBytesMax } from "./shebang.ts";
 import { functionsKey, librariesKey } from "./stored-scripts.ts";
 
@@ -53,19 +56,21 @@ function libraryName(source: Buffer): string {
   return name;
 }
 
-function load(scripts: ScriptRuntime, digest: string, source: Buffer): LoadedLibrary {
-  try {
-    return scripts.loadLibrary(digest, () => source.subarray(source.indexOf(line)));
-  } catch (error) {
-    if (error instanceof ScriptError) throw new CommandError(`ERR ${error.message}`);
-    throw error;
-  }
+function load(
+  budget: Budget,
+  scripts: ScriptRuntime,
+  digest: string,
+  source: Buffer,
+): LoadedLibrary {
+  const code = (): Buffer => source.subarray(source.indexOf(line));
+  return compiled(budget, `library ${digest}`, () => scripts.loadLibrary(digest, code));
 }
 
 /** Checks and runs the source of a new library. @throws CommandError */
-export function readLibrary(scripts: ScriptRuntime, source: Buffer): Library {
+export function readLibrary({ budget }: Keyspace, scripts: ScriptRuntime, source: Buffer): Library {
   const name = libraryName(source);
-  const { functions } = load(scripts, scripts.sha1(source), source);
+  budget.pay(source.length * price.examinedByte);
+  const { functions } = load(budget, scripts, scripts.sha1(source), source);
   return { name, source, functions };
 }
 
@@ -76,16 +81,16 @@ export function findFunction({ internal }: Keyspace, name: string): FoundFunctio
 
 /** A stored library, ready to run. */
 export function openLibrary(
-  { internal }: Keyspace,
+  { internal, budget }: Keyspace,
   scripts: ScriptRuntime,
   name: string,
 ): LoadedLibrary {
   const row = internal.hash(librariesKey).get(bytesOf(name)) as Buffer;
-  return load(scripts, row.toString("hex", 0, digestBytes), row.subarray(digestBytes));
+  return load(budget, scripts, row.toString("hex", 0, digestBytes), row.subarray(digestBytes));
 }
 
 /** All libraries in the order of their names. */
-export function allLibraries({ internal }: Keyspace, scripts: ScriptRuntime): Library[] {
+export function allLibraries({ internal, budget }: Keyspace, scripts: ScriptRuntime): Library[] {
   const hash = internal.hash(librariesKey);
   const found: { name: string; digest: string; source: Buffer }[] = [];
   hash.visit(0, hash.length, (names, from, to, rows, start, end) => {
@@ -100,7 +105,7 @@ export function allLibraries({ internal }: Keyspace, scripts: ScriptRuntime): Li
     .map(({ name, digest, source }) => ({
       name,
       source,
-      functions: load(scripts, digest, source).functions,
+      functions: load(budget, scripts, digest, source).functions,
     }));
 }
 
@@ -132,7 +137,15 @@ export function addLibraries(
   policy: LibraryPolicy,
 ): void {
   checkNames(keyspace, added, policy);
-  const { internal } = keyspace;
+  const { internal, budget } = keyspace;
+  // A library that replaces another one passes all functions.
+  let functionCount = internal.hash(functionsKey).length;
+  for (const { functions } of added) functionCount += functions.size;
+  const replacing = added.filter(
+    ({ name }) => internal.hash(librariesKey).valueLength(bytesOf(name)) >= 0,
+  );
+  const bytes = added.reduce((sum, { source }) => sum + source.length, 0);
+  budget.need(functionCount * (2 * price.change + replacing.length * price.search), bytes);
   if (policy === "flush") removeLibraries(keyspace);
   for (const { name, source, functions } of added) {
     removeLibrary(keyspace, name);
@@ -152,6 +165,7 @@ export function removeLibrary({ internal }: Keyspace, name: string): boolean {
   const rows = internal.hash(functionsKey);
   const owned: Buffer[] = [];
   rows.visit(0, rows.length, (names, from, to, values, start, end) => {
+    internal.budget.charge(price.search);
     if (values.toString("latin1", start + 1, end) === name)
       owned.push(Buffer.from(names.subarray(from, to)));
   });

@@ -1,9 +1,9 @@
 /**
  * The last argument of a log entry that runs scripts:
- * `engine version u32 | fuel u32 | is restricted u8 | user`.
- * The fuel comes from the node that proposed the entry, so a script ends at the same instruction on
- * every replica and in every replay, whatever the setting is then. The commands of the script need
- * the permissions that the user has when the entry is applied.
+ * `engine version u32 | index records u32 | is restricted u8 | user`.
+ * The size of the index comes from the node that proposed the entry, so DBSIZE and KEYS cost the
+ * same on every replica. The commands of the script need the permissions that the user has when the
+ * entry is applied.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -15,7 +15,8 @@ import type { CommandSpec } from "../command.ts";
 const fixedBytes = 9;
 
 export interface ScriptLimits {
-  readonly fuel: number;
+  /** Records in the index of the proposing node. */
+  readonly indexRecords: number;
   /** Name of the user, as latin1 text; null: the script may call every command. */
   readonly user: string | null;
 }
@@ -23,10 +24,10 @@ export interface ScriptLimits {
 /** The arguments of a command as the log contains them. */
 export function loggedArgs({ runsScripts }: CommandSpec, args: Args, limits: ScriptLimits): Args {
   if (!runsScripts) return args;
-  const { fuel, user } = limits;
+  const { indexRecords, user } = limits;
   const last = Buffer.alloc(fixedBytes + (user ?? "").length);
   last.writeUInt32BE(engineVersion, 0);
-  last.writeUInt32BE(fuel, 4);
+  last.writeUInt32BE(Math.min(indexRecords, 0xffff_ffff), 4);
   last[8] = user === null ? 0 : 1;
   last.write(user ?? "", fixedBytes, "latin1");
   const parts = Array.from({ length: args.count }, (_, n) => args.bytes(n));
@@ -50,5 +51,5 @@ export function takeLimits(args: Args): ScriptLimits {
     throw new StrongroomError("FORMAT_RANGE", "the user of a script");
   args.count = last;
   const user = restricted === 0 ? null : limits.toString("latin1", fixedBytes);
-  return { fuel: limits.readUInt32BE(4), user };
+  return { indexRecords: limits.readUInt32BE(4), user };
 }

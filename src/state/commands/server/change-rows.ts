@@ -34,6 +34,7 @@ export function changeRows(
     flags: ["write"],
     keys: { first: 0, last: 0, step: 0 },
     group: "server",
+    isOwn: true,
     parse,
     run({ keyspace }, changes, reply) {
       const rows = rowsOf(keyspace);

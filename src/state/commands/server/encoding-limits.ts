@@ -30,6 +30,7 @@ export const encodingLimits = defineCommand<Limits>({
   flags: ["write"],
   keys: { first: 0, last: 0, step: 0 },
   group: "server",
+  isOwn: true,
   summary: "Change thresholds of the compact encodings",
   parse,
   run({ keyspace }, limits, reply) {

@@ -67,6 +67,7 @@ export const movedKeys = defineCommand<Parsed>({
   frees: true,
   keys: { first: 0, last: 0, step: 0 },
   group: "server",
+  isOwn: true,
   summary: "Write keys of slots that move between groups",
   parse,
   preload({ keyspace }, { keys }, needs) {

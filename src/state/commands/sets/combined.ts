@@ -13,7 +13,7 @@ export function writeResult(
   operation: Operation,
   reply: Reply,
 ): void {
-  const members = operation(setsAt(db, keys));
+  const members = operation(db.budget, setsAt(db, keys));
   reply.set(members.length);
   for (const member of members) reply.bulk(member);
 }

@@ -3,7 +3,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { OracleKeyspace } from "../testing/oracle.ts";
-import { difference, intersection, type Operation, setsAt, union } from "./operations.ts";
+import {
+  difference,
+  eachCommon,
+  intersection,
+  type Operation,
+  setsAt,
+  union,
+} from "./operations.ts";
 
 /** Several sets with many common members. */
 const someSets = fc.array(fc.uniqueArray(fc.nat(60).map(String), { maxLength: 40 }), {
@@ -16,7 +23,7 @@ function resultOf(operation: Operation, sets: readonly (readonly string[])[]): s
   const keys = sets.map((_, n) => Buffer.from([n]));
   for (const [n, key] of keys.entries())
     for (const member of sets[n] as string[]) db.set(key).add(Buffer.from(member));
-  return operation(setsAt(db, keys)).map(String);
+  return operation(db.budget, setsAt(db, keys)).map(String);
 }
 
 const numeric = (members: Iterable<string>): string[] =>
@@ -45,7 +52,11 @@ test("sets: the intersection has the members of all sets, up to a limit", () => 
     fc.property(someSets, fc.integer({ min: 1, max: 9 }), (sets, max) => {
       const common = sets[0].filter((member) => sets.every((s) => s.includes(member)));
       expect(resultOf(intersection, sets)).toEqual(numeric(common));
-      const limited = resultOf((views) => intersection(views, max), sets);
+      const limited = resultOf((_budget, views) => {
+        const found: Buffer[] = [];
+        eachCommon(views, (member) => found.push(member) < max);
+        return found;
+      }, sets);
       expect(limited.length).toBe(Math.min(max, common.length));
     }),
   );
@@ -58,7 +69,7 @@ test("sets: members that are too long for a string are compared too", () => {
   db.set(one).add(long);
   db.set(other).add(long);
   db.set(other).add(Buffer.concat([long, long]));
-  expect(union(setsAt(db, [one, other])).map(({ length }) => length)).toEqual([
+  expect(union(db.budget, setsAt(db, [one, other])).map(({ length }) => length)).toEqual([
     long.length,
     2 * long.length,
   ]);

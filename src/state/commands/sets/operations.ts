@@ -4,13 +4,15 @@
  * integers are in numeric order. The order of others is unspecified.
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
+import { type Budget, keptTextUnits, keptViewUnits, mapUnits } from "../../keyspace/budget.ts";
 import type { SetView } from "../../keyspace/collections.ts";
 import { parseInt64 } from "../args.ts";
 import { DistinctBytes } from "../distinct.ts";
 import { eachKey } from "../key-args.ts";
 
-export type Operation = (sets: readonly SetView[]) => Buffer[];
+export type Operation = (budget: Budget, sets: readonly SetView[]) => Buffer[];
 
 /** Up to this size Redis keeps a set of integers in numeric order. */
 const integersMax = 512;
@@ -38,24 +40,36 @@ function ordered(members: Buffer[]): Buffer[] {
   return rows.sort((a, b) => (a.value < b.value ? -1 : 1)).map(({ member }) => member);
 }
 
-/** The first `max` members that are in all sets. Looks up the members of the smallest set. */
-export function intersection(sets: readonly SetView[], max = Infinity): Buffer[] {
+/** Visits the members that are in all sets. Looks up the members of the smallest set. */
+export function eachCommon(sets: readonly SetView[], visit: (member: Buffer) => unknown): void {
   const bySize = sets.toSorted((a, b) => a.length - b.length);
   const [smallest, ...others] = bySize as [SetView, ...SetView[]];
-  const found: Buffer[] = [];
-  each(smallest, (member) => {
-    if (others.every((set) => set.has(member))) found.push(member);
-    return found.length < max;
-  });
-  return found;
+  each(smallest, (member) => !others.every((set) => set.has(member)) || visit(member));
 }
 
-export const union: Operation = (sets) => {
+export const intersection: Operation = (budget, sets) => {
+  const found: Buffer[] = [];
+  eachCommon(sets, (member) => {
+    budget.pay(keptViewUnits(member.length));
+    found.push(member);
+  });
+  return found;
+};
+
+/** @returns whether the member is new. */
+function collect(budget: Budget, members: DistinctBytes, member: Buffer): boolean {
+  budget.pay(mapUnits(member.length));
+  const isNew = members.add(member);
+  if (isNew) budget.pay(keptTextUnits(member.length));
+  return isNew;
+}
+
+export const union: Operation = (budget, sets) => {
   const members = new DistinctBytes();
   const found: Buffer[] = [];
   for (const set of sets)
     each(set, (member) => {
-      if (members.add(member)) found.push(member);
+      if (collect(budget, members, member)) found.push(member);
     });
   return ordered(found);
 };
@@ -64,7 +78,7 @@ export const union: Operation = (sets) => {
  * The members of the first set that are in no other set. Looks them up in the others, or collects
  * the members of the others if that is less work.
  */
-export const difference: Operation = ([first, ...rest]) => {
+export const difference: Operation = (budget, [first, ...rest]) => {
   if (first === undefined || first.length === 0) return [];
   const others = rest.filter(({ length }) => length > 0).sort((a, b) => b.length - a.length);
   const lookUps = (first.length * (others.length + 1)) / 2;
@@ -72,11 +86,16 @@ export const difference: Operation = ([first, ...rest]) => {
   let isRemoved = (member: Buffer): boolean => others.some((set) => set.has(member));
   if (lookUps > others.reduce((sum, { length }) => sum + length, first.length)) {
     const removed = new DistinctBytes();
-    for (const set of others) each(set, (member) => void removed.add(member));
-    isRemoved = (member) => removed.has(member);
+    for (const set of others) each(set, (member) => void collect(budget, removed, member));
+    isRemoved = (member) => {
+      budget.pay(keptTextUnits(member.length));
+      return removed.has(member);
+    };
   }
   each(first, (member) => {
-    if (!isRemoved(member)) found.push(member);
+    if (isRemoved(member)) return;
+    budget.pay(keptViewUnits(member.length));
+    found.push(member);
   });
   return ordered(found);
 };

@@ -33,6 +33,6 @@ export const sdiffstore = defineCommand<Storing>({
   complexity: "O(keys * log N) per member of the first set",
   arguments: "destination@0 key@1*",
   parse: parseStoring,
-  preload: (context, call, needs) => preloadStoring(context, call, storing, needs),
+  preload: preloadStoring,
   run: (context, call, reply) => storeResult(context, call, storing, reply),
 });

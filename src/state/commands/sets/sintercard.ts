@@ -9,7 +9,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
-import { intersection, setsAt } from "./operations.ts";
+import { eachCommon, setsAt } from "./operations.ts";
 
 interface Parsed {
   readonly keys: Buffer[];
@@ -42,6 +42,8 @@ export const sintercard = defineCommand<Parsed>({
   arguments: "numkeys:integer key@0* limit:integer=?",
   parse,
   run({ db }, { keys, limit }, reply) {
-    reply.integer(intersection(setsAt(db, keys), limit === 0 ? Infinity : limit).length);
+    let count = 0;
+    eachCommon(setsAt(db, keys), () => ++count !== limit);
+    reply.integer(count);
   },
 });

@@ -32,6 +32,6 @@ export const sinterstore = defineCommand<Storing>({
   complexity: "O(keys * log N) per member of the smallest set",
   arguments: "destination@0 key@1*",
   parse: parseStoring,
-  preload: (context, call, needs) => preloadStoring(context, call, storing, needs),
+  preload: preloadStoring,
   run: (context, call, reply) => storeResult(context, call, storing, reply),
 });

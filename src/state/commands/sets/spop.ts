@@ -6,12 +6,13 @@
  * https://redis.io/docs/latest/commands/spop/
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
+import { price } from "../../keyspace/budget.ts";
 import type { Args } from "../args.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { syntaxError } from "../errors.ts";
-import { rehearse } from "../rehearsal.ts";
 import { removeRandom, writeMembers } from "./elements.ts";
 
 interface Parsed {
@@ -34,6 +35,8 @@ function parse(args: Args): Parsed {
 function popMany({ keyspace, db }: CommandContext, { key, count }: Parsed, reply: Reply): void {
   const set = db.set(key);
   const removed = Math.min(count, set.length);
+  if (removed < set.length) set.needChanges(removed);
+  else db.budget.need(removed * 2 * price.visit, 0);
   reply.set(removed);
   if (removed === 0) return;
   db.notify("s", "spop", key);
@@ -63,15 +66,6 @@ export const spop = defineCommand<Parsed>({
   complexity: "O(log N) per member",
   arguments: "key@0 count:integer^3.2.0?",
   parse,
-  preload({ db, keyspace }, { key, count }, needs) {
-    needs.read(db, key);
-    if (count < 0) return;
-    // Which members a smaller count removes is only known when the write is applied.
-    rehearse(keyspace, () => {
-      const set = db.set(key);
-      if (count >= set.length) set.visit(0, set.length, () => true);
-    });
-  },
   run(context, call, reply) {
     if (call.count >= 0) return popMany(context, call, reply);
     const { keyspace, db } = context;

@@ -38,7 +38,7 @@ export const sscan = defineCommand<Parsed>({
       const options = scanOptions(args, 2, false);
       next = set.scan(cursor, options.count, (buffer, start, end) => {
         const member = buffer.subarray(start, end);
-        if (scanMatches(options, member)) found.push(member);
+        if (scanMatches(db.budget, options, member)) found.push(member);
       });
     }
     reply.array(2);

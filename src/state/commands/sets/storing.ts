@@ -3,12 +3,13 @@
  * sources.
  * @module
  */
+
 import type { Reply } from "../../../resp/reply.ts";
+import { ValueSize } from "../../keyspace/budget.ts";
 import type { Args } from "../args.ts";
 import type { CommandContext, KeyPreload, KeySpec } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { keysFrom } from "../key-args.ts";
-import { rehearse } from "../rehearsal.ts";
 import { type Operation, setsAt } from "./operations.ts";
 
 export interface Storing {
@@ -29,14 +30,12 @@ export interface StoringCommand {
 }
 
 export function preloadStoring(
-  { db, keyspace }: CommandContext,
+  { db }: CommandContext,
   { target, sources }: Storing,
-  { operation }: StoringCommand,
   needs: KeyPreload,
 ): void {
   for (const source of sources) needs.read(db, source);
   needs.deletes(db, target);
-  rehearse(keyspace, () => operation(setsAt(db, sources)));
 }
 
 /** Replaces the destination with the result. An empty result deletes it. */
@@ -46,7 +45,12 @@ export function storeResult(
   { operation, event }: StoringCommand,
   reply: Reply,
 ): void {
-  const views = countingHits(keyspace, () => operation(setsAt(db, sources)));
+  const { budget } = db;
+  const sets = countingHits(keyspace, () => setsAt(db, sources));
+  const views = budget.reading(() => operation(budget, sets));
+  const size = new ValueSize();
+  for (const { length } of views) size.add(length);
+  db.reserve(target, size);
   const members = views.map((view) => Buffer.from(view));
   const replaced = db.delete(target);
   if (members.length > 0) {

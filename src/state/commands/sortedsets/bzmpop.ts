@@ -6,7 +6,7 @@
  * @module
  */
 import { type Blocking, defineBlocking, timeoutAt, timeoutMs } from "../blocking.ts";
-import { type MultiPopCall, parseMultiPop, popElements } from "./popping.ts";
+import { type MultiPopCall, needPop, parseMultiPop, popElements } from "./popping.ts";
 
 export const bzmpop = defineBlocking<MultiPopCall & Blocking>({
   name: "bzmpop",
@@ -27,9 +27,11 @@ export const bzmpop = defineBlocking<MultiPopCall & Blocking>({
     keys: ({ keys }) => keys,
     timeoutMs,
     serve({ db }, { end, count }, key, reply) {
+      const elements = db.sortedSet(key);
+      needPop(db, elements, count);
       reply.array(2);
       reply.bulk(key);
-      popElements(db, key, db.sortedSet(key), end, count, "nested", reply);
+      popElements(db, key, elements, end, count, "nested", reply);
     },
   },
 });

@@ -6,14 +6,16 @@
  * Inputs are sorted sets, or sets whose members have the score 1.
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
+import { type Budget, price } from "../../keyspace/budget.ts";
 import type { ScoredVisitor } from "../../keyspace/collections.ts";
 import { CommandError, wrongType } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import type { CommandContext, KeyPreload } from "../command.ts";
 import { countingHits } from "../counted.ts";
+import { ByteNames } from "../distinct.ts";
 import { syntaxError } from "../errors.ts";
-import { readElements } from "../rehearsal.ts";
 
 export interface Elements {
   readonly length: number;
@@ -30,6 +32,7 @@ export interface Input {
 export type Aggregate = "sum" | "min" | "max";
 
 export interface Inputs {
+  readonly budget: Budget;
   readonly inputs: readonly Input[];
   readonly aggregate: Aggregate;
   readonly withScores: boolean;
@@ -47,8 +50,6 @@ export interface Allowed {
   readonly weights: boolean;
   readonly withScores: boolean;
 }
-
-const absent: Elements = { length: 0, each() {}, score: () => Number.NaN };
 
 /**
  * Parses the number of keys and the keys.
@@ -75,11 +76,9 @@ export function parseStore(args: Args, command: string): StoreCall {
   return { target: args.bytes(0), ...parseInputs(args, 1, command) };
 }
 
-export function preloadStore(context: CommandContext, call: StoreCall, needs: KeyPreload): void {
-  const { db, keyspace } = context;
+export function preloadStore({ db }: CommandContext, call: StoreCall, needs: KeyPreload): void {
   for (const key of call.keys) needs.read(db, key);
   needs.deletes(db, call.target);
-  for (const key of call.keys) readElements(keyspace, db, key);
 }
 
 function elementsOf(db: Database, key: Buffer): Elements {
@@ -89,7 +88,13 @@ function elementsOf(db: Database, key: Buffer): Elements {
     const each = (visitor: ScoredVisitor): void => view.visit(0, view.length, visitor);
     return { length: view.length, each, score: (member) => view.score(member) };
   }
-  if (type !== "set") return absent;
+  if (type !== "set") {
+    const score = (): number => {
+      db.budget.pay(price.visit);
+      return Number.NaN;
+    };
+    return { length: 0, each() {}, score };
+  }
   const view = db.set(key);
   return {
     length: view.length,
@@ -107,9 +112,10 @@ export function openInputs({ keyspace, db }: CommandContext, keys: readonly Buff
       if (type !== null && type !== "zset" && type !== "set") throw wrongType();
     }
   });
+  const names = new ByteNames();
   const opened = new Map<string, Elements>();
   return keys.map((key) => {
-    const name = key.toString("latin1");
+    const name = names.of(key);
     const elements = opened.get(name) ?? elementsOf(db, key);
     opened.set(name, elements);
     return elements;
@@ -141,5 +147,5 @@ export function readInputs(context: CommandContext, call: InputCall, allowed: Al
     else throw syntaxError();
   }
   const inputs = all.map((elements, n) => ({ elements, weight: weights[n] ?? 1 }));
-  return { inputs, aggregate, withScores };
+  return { budget: context.db.budget, inputs, aggregate, withScores };
 }

@@ -6,6 +6,7 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import type { Database } from "../../keyspace/api.ts";
+import { price } from "../../keyspace/budget.ts";
 import type { SortedSetView } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
@@ -67,6 +68,7 @@ export function parsePop(args: Args): PopCall {
 export function pop(db: Database, { key, count }: PopCall, end: End, reply: Reply): void {
   const elements = db.sortedSet(key);
   const form = count !== null && reply.resp3 ? "nested" : "flat";
+  needPop(db, elements, count ?? 1);
   if (elements.length === 0) reply.array(0);
   else popElements(db, key, elements, end, count ?? 1, form, reply);
 }
@@ -103,4 +105,12 @@ function positive(args: Args, at: number, error: string): number {
   const value = args.long(at, error);
   if (value < 1) throw new CommandError(error);
   return value;
+}
+
+/** Call it before the reply. @throws OverBudget if the request cannot afford so many elements. */
+export function needPop(db: Database, elements: SortedSetView, countMax: number): void {
+  const count = Math.min(countMax, elements.length);
+  if (count <= 1) return;
+  elements.needRemoval(count);
+  db.budget.need(count * price.search, 0);
 }

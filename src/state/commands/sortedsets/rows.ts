@@ -6,6 +6,7 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import type { Database } from "../../keyspace/api.ts";
+import { type Budget, keptTextUnits, OverBudget, ValueSize } from "../../keyspace/budget.ts";
 import type { SortedSetView } from "../../keyspace/collections.ts";
 import { store } from "./adding.ts";
 import type { Part } from "./parts.ts";
@@ -13,12 +14,32 @@ import type { Part } from "./parts.ts";
 /** The member has one character per byte. */
 export type Row = readonly [member: string, score: number];
 
+/** A text of JavaScript cannot be much longer. */
+const memberBytesMax = 256 << 20;
+
+/** Pays for a row and makes it. @throws OverBudget */
+export function rowOf(
+  budget: Budget,
+  member: Buffer,
+  score: number,
+  start = 0,
+  end = member.length,
+): Row {
+  if (end - start > memberBytesMax) throw new OverBudget("REQUEST_TOO_LONG");
+  budget.pay(keptTextUnits(end - start));
+  return [member.toString("latin1", start, end), score];
+}
+
 /** Copies elements, because a view of them ends with the next change. */
-export function copyPart(elements: SortedSetView, { from, count, reverse }: Part): Row[] {
+export function copyPart(
+  budget: Budget,
+  elements: SortedSetView,
+  { from, count, reverse }: Part,
+): Row[] {
   const rows: Row[] = [];
   const first = reverse ? from - count + 1 : from;
   elements.visit(first, count, (buffer, start, end, score) => {
-    rows.push([buffer.toString("latin1", start, end), score]);
+    rows.push(rowOf(budget, buffer, score, start, end));
   });
   return rows;
 }
@@ -31,6 +52,9 @@ export function storeRows(
   event: string,
   reply: Reply,
 ): void {
+  const size = new ValueSize();
+  for (const [member] of rows) size.add(member.length, 2);
+  db.reserve(key, size);
   const existed = db.delete(key);
   reply.integer(rows.length);
   if (rows.length > 0) {

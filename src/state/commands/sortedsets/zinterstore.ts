@@ -33,6 +33,7 @@ export const zinterstore = defineCommand<StoreCall>({
   preload: preloadStore,
   run(context, call, reply) {
     const inputs = readInputs(context, call, { weights: true, withScores: false });
-    storeRows(context.db, call.target, intersectionOf(inputs), "zinterstore", reply);
+    const rows = inputs.budget.reading(() => intersectionOf(inputs));
+    storeRows(context.db, call.target, rows, "zinterstore", reply);
   },
 });

@@ -8,7 +8,6 @@
  */
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
-import { rehearse } from "../rehearsal.ts";
 import { parseRange, partOf, type Range } from "./ranges.ts";
 import { copyPart, storeRows } from "./rows.ts";
 
@@ -39,17 +38,13 @@ export const zrangestore = defineCommand<Parsed>({
     target: args.bytes(0),
     range: parseRange(args, 1, { by: null, reverse: null }, true),
   }),
-  preload({ db, keyspace }, { target, range }, needs) {
+  preload({ db }, { target, range }, needs) {
     needs.read(db, range.key);
     needs.deletes(db, target);
-    rehearse(keyspace, () => {
-      const source = db.sortedSet(range.key);
-      if (source.length > 0) copyPart(source, partOf(source, range));
-    });
   },
   run({ db, keyspace }, { target, range }, reply) {
     const source = countingHits(keyspace, () => db.sortedSet(range.key));
-    const rows = source.length === 0 ? [] : copyPart(source, partOf(source, range));
+    const rows = source.length === 0 ? [] : copyPart(db.budget, source, partOf(source, range));
     storeRows(db, target, rows, "zrangestore", reply);
   },
 });

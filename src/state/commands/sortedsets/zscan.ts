@@ -41,7 +41,7 @@ export const zscan = defineCommand<Parsed>({
       const options = scanOptions(args, 2, false);
       next = elements.scan(cursor, options.count, (buffer, start, end, score) => {
         const member = buffer.subarray(start, end);
-        if (!scanMatches(options, member)) return;
+        if (!scanMatches(db.budget, options, member)) return;
         members.push(member);
         scores.push(score);
       });

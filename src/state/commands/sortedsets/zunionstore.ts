@@ -33,6 +33,7 @@ export const zunionstore = defineCommand<StoreCall>({
   preload: preloadStore,
   run(context, call, reply) {
     const inputs = readInputs(context, call, { weights: true, withScores: false });
-    storeRows(context.db, call.target, unionOf(inputs), "zunionstore", reply);
+    const rows = inputs.budget.reading(() => unionOf(inputs));
+    storeRows(context.db, call.target, rows, "zunionstore", reply);
   },
 });

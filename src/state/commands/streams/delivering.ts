@@ -2,12 +2,14 @@
  * Reads entries for a consumer of a group: new ones, or those that it has not acknowledged.
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
+import { price } from "../../keyspace/budget.ts";
 import type { Consumer, Group } from "../../keyspace/streams/groups.ts";
 import { idAfter, idBytes, maxId } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
 import type { Found } from "./replying.ts";
-import { part } from "./writing.ts";
+import { part, readRange } from "./writing.ts";
 
 /** The consumer of a command. It is created if it does not exist. */
 export function consumerOf(db: Database, key: Buffer, group: Group, name: Buffer): Consumer {
@@ -71,4 +73,29 @@ export function deliverAgain(db: Database, delivery: Delivery, after: Buffer): F
     group.setPending(id, { ...old, deliveredMs: db.nowMs, deliveries }, old);
   }
   return { key, stream, start, count: history.length, history };
+}
+
+/** Units and bytes of one entry that becomes pending, or gets another owner. */
+const deliveryUnits = 3 * price.change + 6 * price.search;
+const deliveryBytes = 200;
+
+/** @throws OverBudget if the request cannot afford to deliver or claim so many entries. */
+export function needDeliveries(db: Database, count: number): void {
+  db.budget.need(count * deliveryUnits, count * deliveryBytes);
+}
+
+/**
+ * Reads the entries that a delivery will write to the reply, which must not fail later.
+ * @param after - As for `deliverAgain`; null: new entries.
+ * @returns their number.
+ */
+export function readDelivery({ group, consumer, count }: Delivery, after: Buffer | null): number {
+  const { stream } = group;
+  const countMax = count === 0 ? Number.POSITIVE_INFINITY : count;
+  const start = idAfter(after ?? group.lastId) ?? maxId;
+  if (after === null) return readRange(stream, part(stream.range(start), countMax));
+  const number = group.consumer(consumer)?.number;
+  const ids = number === undefined ? [] : group.pendingIds(number, start, countMax);
+  for (const id of ids) stream.has(id);
+  return ids.length;
 }

@@ -2,17 +2,20 @@
  * Finds the consumer group of a command.
  * @module
  */
+
 import type { Database } from "../../keyspace/api.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { type Group, groupOf } from "../../keyspace/streams/groups.ts";
 import { openStream } from "../../keyspace/streams/stream.ts";
+import { ByteNames } from "../distinct.ts";
 import { nameInError } from "../errors.ts";
 
 /** Opens each key of a command once, because a second view of a key ends the first one. */
 export function openedOnce<Opened>(open: (key: Buffer) => Opened): (key: Buffer) => Opened {
+  const names = new ByteNames();
   const opened = new Map<string, Opened>();
   return (key) => {
-    const name = key.toString("latin1");
+    const name = names.of(key);
     const found = opened.get(name) ?? open(key);
     opened.set(name, found);
     return found;

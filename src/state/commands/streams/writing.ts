@@ -51,3 +51,9 @@ export function part(range: EntryRange, count: number, reverse = false): EntryRa
   if (count >= range.count) return range;
   return { from: reverse ? range.from + range.count - count : range.from, count };
 }
+
+/** Charges the budget for entries before a write replies with them. @returns their number. */
+export function readRange({ records }: Stream, { from, count }: EntryRange): number {
+  if (count > 0) records.visit(from, count, () => true);
+  return count;
+}

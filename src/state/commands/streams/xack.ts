@@ -19,6 +19,7 @@ export const xack = defineCommand<Args>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
   frees: true,
+  argumentUnits: 300,
   group: "stream",
   since: "5.0.0",
   summary: "Confirms delivered entries, so that they are no longer pending",

@@ -13,7 +13,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import { newEntry } from "../../keyspace/streams/entry.ts";
 import { idAfter, idText, isZero, maxId, newId } from "../../keyspace/streams/ids.ts";
 import { openOrNew } from "../../keyspace/streams/stream.ts";
-import { type Trim, trimStream } from "../../keyspace/streams/trim.ts";
+import { needTrim, type Trim, trimStream } from "../../keyspace/streams/trim.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { wrongArity } from "../errors.ts";
@@ -89,6 +89,7 @@ function run(db: Database, parsed: Parsed, reply: Reply): void {
   const id = nextId(stream.header.lastId, given, db.nowMs);
   const entry = newEntry(fields);
   if (entry.contentBytes > contentBytesMax) throw tooLarge();
+  if (trim !== null) needTrim(stream, trim);
   stream.append(id, entry);
   reply.bulkText(idText(id));
   db.notify("t", "xadd", key);
@@ -109,6 +110,7 @@ export const xadd = defineCommand<Parsed>({
     },
   ],
   tips: ["nondeterministic_output"],
+  argumentUnits: 80,
   group: "stream",
   since: "5.0.0",
   summary: "Writes an entry at the end of a stream, and can trim the stream",

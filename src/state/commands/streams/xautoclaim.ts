@@ -10,6 +10,7 @@
 
 import type { Reply } from "../../../resp/reply.ts";
 import type { Database } from "../../keyspace/api.ts";
+import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { idText, zeroId } from "../../keyspace/streams/ids.ts";
 import type { Args } from "../args.ts";
@@ -17,6 +18,7 @@ import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { syntaxError } from "../errors.ts";
 import { Claim } from "./claiming.ts";
+import { needDeliveries } from "./delivering.ts";
 import { startAt } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
 
@@ -58,6 +60,9 @@ function run(db: Database, parsed: Parsed, reply: Reply): void {
   const group = groupOrError(db, key, parsed.group);
   const options = { minIdleMs, deliveredMs: db.nowMs, justIds };
   const claim = new Claim(db, key, group, parsed.consumer, options);
+  const pending = group.pendingCount();
+  needDeliveries(db, Math.min(count, pending));
+  db.budget.need(Math.min(count * attemptsPerEntry, pending) * 5 * price.search, 0);
   const deleted: Buffer[] = [];
   let next: Buffer | null = start;
   let attempts = count * attemptsPerEntry;

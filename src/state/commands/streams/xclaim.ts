@@ -15,6 +15,7 @@ import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { Claim } from "./claiming.ts";
+import { needDeliveries } from "./delivering.ts";
 import { idAt } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
 
@@ -74,6 +75,9 @@ function run(db: Database, args: Args, reply: Reply): void {
   const minIdleMs = Math.max(0, args.long(3, invalid("min-idle-time")));
   const options = optionsOf(args, db.nowMs);
   const { ids, force, justIds, lastId, retryCount } = options;
+  // An id of a long entry may be given many times.
+  db.budget.reading(() => ids.filter((id) => group.stream.has(id)));
+  needDeliveries(db, ids.length);
   if (lastId.compare(group.lastId) > 0) {
     group.lastId = lastId;
     group.save();
@@ -97,6 +101,7 @@ export const xclaim = defineCommand<Args>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
   tips: ["nondeterministic_output"],
+  argumentUnits: 300,
   group: "stream",
   since: "5.0.0",
   summary: "Hands the named pending entries to another consumer",

@@ -15,6 +15,7 @@ import { openStream, type Stream } from "../../keyspace/streams/stream.ts";
 import type { Args } from "../args.ts";
 import { defineBlocking } from "../blocking.ts";
 import { defineCommand } from "../command.ts";
+import { ByteNames } from "../distinct.ts";
 import { idAt } from "./ids.ts";
 import { openedOnce } from "./lookup.ts";
 import {
@@ -25,6 +26,7 @@ import {
   waitedCount,
 } from "./read-arguments.ts";
 import { type Found, writeFound } from "./replying.ts";
+import { part, readRange } from "./writing.ts";
 
 type Open = (key: Buffer) => Stream | null;
 
@@ -56,8 +58,17 @@ function read(db: Database, call: ReadCall, reply: Reply): boolean {
     const count = call.count === 0 ? available : Math.min(available, call.count);
     if (count > 0) found.push({ key, stream, start, count, history: null });
   }
+  if (!db.budget.isStrict) readFound(db, found);
   if (found.length > 0) writeFound(found, reply);
   return found.length > 0;
+}
+
+/** With BLOCK the command is in the log, where the budget cannot stop its reply. */
+function readFound({ budget }: Database, found: readonly Found[]): void {
+  budget.reading(() => {
+    for (const { stream, start, count } of found)
+      readRange(stream, part(stream.range(start), count));
+  });
 }
 
 const parts = {
@@ -75,9 +86,21 @@ const parts = {
   findKeys: findStreamKeys,
 } as const;
 
+/** Positions of the keys of waiting clients. A change of one key must not search all of them. */
+const positions = new WeakMap<ReadCall, { names: ByteNames; byName: Map<string, number> }>();
+
 /** The id after which a waiting client reads a key. */
-const idFor = ({ args, keys, idsAt }: ReadCall, key: Buffer): Buffer =>
-  idAt(args, idsAt + keys.findIndex((each) => each.equals(key)));
+function idFor(call: ReadCall, key: Buffer): Buffer {
+  let known = positions.get(call);
+  if (known === undefined) {
+    known = { names: new ByteNames(), byName: new Map() };
+    // The first position of a repeated key counts.
+    for (let n = call.keys.length - 1; n >= 0; n--)
+      known.byName.set(known.names.of(call.keys[n]), n);
+    positions.set(call, known);
+  }
+  return idAt(call.args, call.idsAt + (known.byName.get(known.names.of(key)) as number));
+}
 
 /** XREAD with BLOCK. */
 const xreadBlocking = defineBlocking<ReadCall>({
@@ -103,7 +126,9 @@ const xreadBlocking = defineBlocking<ReadCall>({
       const start = idAfter(idFor(call, key)) ?? maxId;
       const count = call.count === 0 ? waitedCount : call.count;
       const stream = openStream(db.stream(key)) as Stream;
-      writeFound([{ key, stream, start, count, history: null }], reply);
+      const found = [{ key, stream, start, count, history: null }];
+      readFound(db, found);
+      writeFound(found, reply);
     },
   },
 });

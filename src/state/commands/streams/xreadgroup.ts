@@ -18,7 +18,7 @@ import { defineBlocking } from "../blocking.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { nameInError } from "../errors.ts";
-import { deliverAgain, deliverNew } from "./delivering.ts";
+import { deliverAgain, deliverNew, needDeliveries, readDelivery } from "./delivering.ts";
 import { idAt } from "./ids.ts";
 import { findGroup, openedOnce } from "./lookup.ts";
 import {
@@ -57,6 +57,10 @@ function deliver(db: Database, call: ReadCall): Found[] {
       );
     return { key, group, id: idFor(call, n) };
   });
+  const count = db.budget.reading(() =>
+    places.reduce((sum, { key, group, id }) => sum + readDelivery({ ...call, key, group }, id), 0),
+  );
+  needDeliveries(db, count);
   const found: Found[] = [];
   for (const { key, group, id } of places) {
     const delivery = { ...call, key, group };
@@ -125,7 +129,12 @@ const xreadgroupBlocking = defineBlocking<ReadCall>({
           "NOGROUP the consumer group this client was blocked on no longer exists",
         );
       const count = call.count === 0 ? waitedCount : call.count;
-      writeFound([deliverNew(db, { ...call, key, group, count })], reply);
+      const delivery = { ...call, key, group, count };
+      needDeliveries(
+        db,
+        db.budget.reading(() => readDelivery(delivery, null)),
+      );
+      writeFound([deliverNew(db, delivery)], reply);
     },
   },
 });

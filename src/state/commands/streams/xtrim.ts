@@ -7,7 +7,7 @@
  * @module
  */
 import { openStream } from "../../keyspace/streams/stream.ts";
-import { type Trim, trimStream } from "../../keyspace/streams/trim.ts";
+import { needTrim, type Trim, trimStream } from "../../keyspace/streams/trim.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
@@ -36,6 +36,7 @@ export const xtrim = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
   tips: ["nondeterministic_output"],
+  ranges: true,
   group: "stream",
   since: "5.0.0",
   summary: "Deletes the oldest entries of a stream",
@@ -46,6 +47,7 @@ export const xtrim = defineCommand<Parsed>({
   parse,
   run({ db }, { key, trim }, reply) {
     const stream = openStream(db.stream(key));
+    if (stream !== null) needTrim(stream, trim);
     const removed = stream === null ? 0 : trimStream(stream, trim);
     if (removed > 0) {
       stream?.save();

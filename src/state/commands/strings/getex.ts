@@ -6,6 +6,7 @@
  * https://redis.io/docs/latest/commands/getex/
  * @module
  */
+import { price } from "../../keyspace/budget.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
@@ -39,13 +40,21 @@ export const getex = defineCommand<Parsed>({
       return;
     }
     const expireAt = optionExpireAt(args, options, db.nowMs, "getex");
-    reply.bulk(value);
+    db.budget.pay(value.length * price.copiedByte);
+    if (expireAt !== undefined && expireAt <= db.nowMs) {
+      reply.bulk(value);
+      db.setExpireAt(key, expireAt);
+      db.notify("g", "del", key);
+      return;
+    }
+    // The budget may refuse the change. It leaves the bytes of the value in their place.
     if (expireAt !== undefined) {
       db.setExpireAt(key, expireAt);
-      db.notify("g", expireAt <= db.nowMs ? "del" : "expire", key);
+      db.notify("g", "expire", key);
     } else if (options.persist && db.expireAt(key) > 0) {
       db.setExpireAt(key, 0);
       db.notify("g", "persist", key);
     }
+    reply.bulk(value);
   },
 });

@@ -15,6 +15,7 @@ import {
   type LongDouble,
   longDoubleIn,
   longDoubleZero,
+  sumUnits,
 } from "../long-double.ts";
 
 interface Parsed {
@@ -38,6 +39,7 @@ export const incrbyfloat = defineCommand<Parsed>({
   run({ db }, { key, by }, reply) {
     const value = db.getString(key);
     const old = value === null ? longDoubleZero : longDoubleIn(value);
+    db.budget.pay(sumUnits(old, by));
     if (old === null || by === null) throw notAFloat();
     const sum = addLongDouble(old, by);
     if (sum === null) throw new CommandError("ERR increment would produce NaN or Infinity");

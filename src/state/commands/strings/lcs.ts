@@ -8,6 +8,7 @@
  */
 
 import type { Reply } from "../../../resp/reply.ts";
+import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
@@ -49,13 +50,14 @@ function optionsOf(args: Args): Options {
 }
 
 /** lengths[i * (other.length + 1) + j]: length of the LCS of the first i and j bytes. */
-function lengthsOf(one: Uint8Array, other: Uint8Array): Uint32Array {
+function lengthsOf(budget: Budget, one: Uint8Array, other: Uint8Array): Uint32Array {
   const row = other.length + 1;
   const cells = (one.length + 1) * row;
   if (cells * 4 > stringBytesMax)
     throw new CommandError(
       "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
     );
+  budget.pay(cells + (one.length + other.length) * price.examinedByte);
   const lengths = new Uint32Array(cells);
   for (let i = 1; i <= one.length; i++) {
     const byte = one[i - 1];
@@ -130,11 +132,11 @@ function run({ keyspace, db }: CommandContext, { one, other, args }: Parsed, rep
   keyspace.counting = keyspace.accesses.noting = false;
   const options = optionsOf(args);
   const empty = Buffer.alloc(0);
+  db.budget.pay(Math.max(0, db.stringLength(one)) * price.copiedByte);
   // Copy the view of the first key, because reading the second key may move it.
   const first = Buffer.from(db.getString(one) ?? empty);
   const second = db.getString(other) ?? empty;
-  const lengths = lengthsOf(first, second);
-  keyspace.work += lengths.length >>> 2;
+  const lengths = lengthsOf(db.budget, first, second);
   const total = lengths.at(-1) ?? 0;
   if (options.length) {
     reply.integer(total);

@@ -5,6 +5,7 @@
  * https://redis.io/docs/latest/commands/mget/
  * @module
  */
+import { price } from "../../keyspace/budget.ts";
 import { defineCommand } from "../command.ts";
 import { eachKey, keysFrom } from "../key-args.ts";
 
@@ -30,6 +31,7 @@ export const mget = defineCommand<Buffer[]>({
     reply.array(keys.length);
     for (let n = 0; n < keys.length; n++) {
       const value = strings[n] === true ? db.getString(keys[n]) : null;
+      db.budget.pay((value?.length ?? 0) * price.copiedByte);
       if (value === null) reply.nil();
       else reply.bulk(value);
     }

@@ -5,6 +5,7 @@
  */
 
 import type { Reply } from "../../../resp/reply.ts";
+import { price } from "../../keyspace/budget.ts";
 import type { Args } from "../args.ts";
 import type { CommandContext } from "../command.ts";
 
@@ -28,6 +29,7 @@ export function runRange({ db }: CommandContext, { key, start, end }: Range, rep
   }
   const first = Math.max(0, start < 0 ? start + value.length : start);
   const last = Math.min(value.length - 1, Math.max(0, end < 0 ? end + value.length : end));
+  db.budget.pay(Math.max(0, last - first) * price.copiedByte);
   if (first > last) reply.bulk(empty);
   else reply.bulkFrom(value, first, last + 1);
 }

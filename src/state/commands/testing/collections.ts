@@ -32,6 +32,8 @@ abstract class OracleCollection {
   changed: () => void = () => {};
   abstract readonly length: number;
   abstract readonly encoding: string;
+  needChanges(): void {}
+  needRemoval(): void {}
 }
 
 /** Visits `list[from]`, `list[from + step]` … until a visit returns false. */

@@ -3,6 +3,7 @@
  * are tested on it first, and other keyspaces are compared with it.
  * @module
  */
+
 import type {
   Accesses,
   BulkReply,
@@ -13,6 +14,7 @@ import type {
   SetOptions,
   ValueType,
 } from "../../keyspace/api.ts";
+import { Budget } from "../../keyspace/budget.ts";
 import type { EventClass } from "../../keyspace/collections.ts";
 import { EncodingLimits } from "../../keyspace/encoding-limits.ts";
 import { wrongType } from "../../keyspace/errors.ts";
@@ -55,6 +57,10 @@ class OracleDatabase implements Database {
   get nowMs(): number {
     return this.owner.nowMs;
   }
+  get budget(): Budget {
+    return this.owner.budget;
+  }
+  reserve(): void {}
   get entries(): Map<string, Entry> {
     return this.own ?? this.owner.contents[this.number];
   }
@@ -228,10 +234,11 @@ export class OracleKeyspace implements Keyspace {
   private readonly databases = this.contents.map((_, number) => new OracleDatabase(this, number));
   private readonly hidden = new Map<string, Entry>();
   readonly internal = new OracleDatabase(this, 0, this.hidden);
-  work = 0;
+  readonly budget = new Budget();
 
   readonly directory: KeyCatalog = {
     count: (database) => this.live(database).length,
+    unexpired: (database) => this.live(database).length,
     expiring: (database) =>
       this.live(database).filter((key) => this.database(database).expireAt(key) > 0).length,
     scan: (database, cursor, count) => {

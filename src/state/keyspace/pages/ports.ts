@@ -71,9 +71,6 @@ export interface PageStore {
   /** Deletes a page, which need not be in memory. */
   delete(page: number): void;
 
-  /** Counts elements that were visited. */
-  visited(count: number): void;
-
   /** Makes a page, or a root, the open one. */
   open(id: number): void;
   /** Must precede each change of a page's bytes or size. Does not move the page. */

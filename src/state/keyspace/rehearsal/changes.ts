@@ -1,35 +1,76 @@
 /**
- * Estimates how many bytes of pages a rehearsed write will make dirty. They stay in memory until
- * the next flush. A short command can change a whole collection, so the node refuses it before it
- * is in the log.
+ * What the rehearsal knows about the values that rehearsed writes have made. The databases do not
+ * show them, but a later COPY or SUNIONSTORE of the same transaction will find them. Hazard: three
+ * short commands could otherwise pass the estimate, and change gigabytes.
  * @module
  */
-import { StrongroomError } from "../../../base/errors.ts";
-import { commandChangeMax } from "../types/copy.ts";
+import { ValueSize } from "../budget.ts";
+import type { Pending } from "./renamed.ts";
+
+const namesMax = 10_000;
+
+/** The part of a value that the keyspace does not have yet. */
+export class Carried extends ValueSize {
+  /** The present value does not count any more. */
+  isReplaced = false;
+  /** Number of the last write that has changed it. */
+  write = 0;
+}
 
 export class RehearsedChanges {
-  /** Limit for one command, in addition to the size of its arguments. */
-  bytesMax = commandChangeMax;
-  /** The estimate for the current command. */
-  bytes = 0;
-  /** True if the command has deleted a key. It then fills a new collection in its place. */
+  /**
+   * True if the command has announced the size of a new value. Its changes do not count.
+   */
   replaces = false;
-  private limit = Number.POSITIVE_INFINITY;
+  /** The largest of the carried values that the command has looked up. */
+  read: ValueSize | null = null;
+  /** The lengths with which strings and roots were counted in this request, by name. */
+  readonly rewritten = new Map<string, number>();
+  private readonly carried = new Map<string, Carried>();
+  private readonly pending: Pending;
 
-  begin(argumentBytes: number): void {
-    this.bytes = 0;
+  constructor(pending: Pending) {
+    this.pending = pending;
+  }
+
+  beginRequest(): void {
+    const { carried, rewritten } = this;
+    if (rewritten.size > 0) rewritten.clear();
+    if (carried.size > namesMax || (carried.size > 0 && this.pending.writes === 0)) carried.clear();
+  }
+
+  beginCommand(): void {
     this.replaces = false;
-    this.limit = this.bytesMax + argumentBytes;
+    this.read = null;
   }
 
-  /** Until the next `begin`, nothing is refused. */
-  end(): void {
-    this.limit = Number.POSITIVE_INFINITY;
+  /** Call it when a request is refused, because its values will not exist. */
+  clear(): void {
+    this.carried.clear();
   }
 
-  /** @throws COMMAND_CHANGES_TOO_MUCH */
-  add(bytes: number): void {
-    this.bytes += bytes;
-    if (this.bytes > this.limit) throw new StrongroomError("COMMAND_CHANGES_TOO_MUCH");
+  /** Null if no pending write has changed the value. */
+  find(name: string): Carried | null {
+    const found = this.carried.get(name);
+    const { writes, written } = this.pending;
+    return found === undefined || found.write < written - writes ? null : found;
+  }
+
+  /** Notes that the command reads a value. */
+  reads(name: string): void {
+    const found = this.find(name);
+    if (found !== null && found.bytes > (this.read?.bytes ?? 0)) this.read = found;
+  }
+
+  /** The part to which a command adds elements. */
+  growing(name: string): Carried {
+    const found = this.find(name) ?? new Carried();
+    found.write = this.pending.written;
+    this.carried.set(name, found);
+    return found;
+  }
+
+  replace(name: string, { units, bytes }: ValueSize): void {
+    Object.assign(this.growing(name), { units, bytes, isReplaced: true });
   }
 }

@@ -1,8 +1,10 @@
 /**
  * Databases on which a write runs without changing anything. It loads all records and pages that
  * the write needs. A write in the log must be applied, so a damaged page must refuse it before.
+ * It also charges the budget as the write will, so that a request is refused whole, not in part.
  * @module
  */
+
 import type {
   Accesses,
   BulkReply,
@@ -12,6 +14,7 @@ import type {
   Modified,
   ValueType,
 } from "../api.ts";
+import { type Budget, keyOverheadBytes, keyUnits, ValueSize } from "../budget.ts";
 import type { HashView, ListView, SetView, SortedSetView, StreamView } from "../collections.ts";
 import type { EncodingLimits } from "../encoding-limits.ts";
 import type { TextRows } from "../stored-rows.ts";
@@ -20,11 +23,12 @@ import type { StoredList } from "../types/list.ts";
 import type { StoredSet } from "../types/set.ts";
 import type { StoredSortedSet } from "../types/sorted-set.ts";
 import type { StoredStream } from "../types/stream.ts";
-import type { CollectionView } from "../types/view.ts";
+import { asBuffer, type CollectionView } from "../types/view.ts";
 import { RehearsedChanges } from "./changes.ts";
-import { type Pending, RenamedKeys } from "./renamed.ts";
+import { nameOf, type Pending, RenamedKeys } from "./renamed.ts";
 import {
   RehearsedHash,
+  type RehearsedKey,
   RehearsedList,
   RehearsedSet,
   RehearsedSortedSet,
@@ -33,14 +37,41 @@ import {
 
 const ignored = (): boolean => true;
 
+/** The internal database has no such key. */
+const noKey = Buffer.alloc(0);
+
+const viewNames = {
+  hash: "hash",
+  list: "list",
+  set: "set",
+  stream: "stream",
+  zset: "sortedSet",
+} as const;
+
+/** A database that also tells the size of a record. */
+type RealDatabase = Database & {
+  residentLength(buffer: Buffer, start: number, end: number): number;
+};
+
+interface RealKeyspace extends Keyspace {
+  readonly internal: RealDatabase;
+  database(number: number): RealDatabase;
+}
+
 class RehearsalDatabase implements Database {
   readonly number: number;
-  private readonly real: Database;
+  private readonly real: RealDatabase;
+  private readonly internal: Database;
   private readonly pending: Pending;
   private readonly renamed: RenamedKeys;
   private readonly changes: RehearsedChanges;
 
-  constructor(real: Database, pending: Pending, { renamed, changes }: RehearsalKeyspace) {
+  constructor(
+    real: RealDatabase,
+    pending: Pending,
+    { renamed, changes, real: all }: RehearsalKeyspace,
+  ) {
+    this.internal = all.internal;
     this.changes = changes;
     this.real = real;
     this.pending = pending;
@@ -51,12 +82,18 @@ class RehearsalDatabase implements Database {
   get nowMs(): number {
     return this.real.nowMs;
   }
+  get budget(): Budget {
+    return this.real.budget;
+  }
   private named(key: Uint8Array): Uint8Array {
+    this.changes.reads(nameOf(this.number, key));
     return this.renamed.find(this.number, key);
   }
   prefetch(): void {}
   exists(key: Uint8Array): boolean {
-    return this.real.exists(this.named(key));
+    const carried = this.changes.find(nameOf(this.number, key));
+    const exists = this.real.exists(this.named(key));
+    return carried === null ? exists : carried.bytes > 0 || (exists && !carried.isReplaced);
   }
   typeOf(key: Uint8Array): ValueType | null {
     return this.real.typeOf(this.named(key));
@@ -83,65 +120,142 @@ class RehearsalDatabase implements Database {
     return this.real.stringLength(this.named(key));
   }
   hash(key: Uint8Array): HashView {
-    const view = this.real.hash(this.named(key)) as StoredHash;
-    return new RehearsedHash(view, this.pending, this.changes);
+    const view = this.open("hash", key) as StoredHash;
+    return new RehearsedHash(view, this.keyOf(key));
   }
   set(key: Uint8Array): SetView {
-    const view = this.real.set(this.named(key)) as StoredSet;
-    return new RehearsedSet(view, this.pending, this.changes);
+    const view = this.open("set", key) as StoredSet;
+    return new RehearsedSet(view, this.keyOf(key));
   }
   list(key: Uint8Array): ListView {
-    const view = this.real.list(this.named(key)) as StoredList;
-    return new RehearsedList(view, this.pending, this.changes);
+    const view = this.open("list", key) as StoredList;
+    return new RehearsedList(view, this.keyOf(key));
   }
   sortedSet(key: Uint8Array): SortedSetView {
-    const view = this.real.sortedSet(this.named(key)) as StoredSortedSet;
-    return new RehearsedSortedSet(view, this.pending, this.changes);
+    const view = this.open("sortedSet", key) as StoredSortedSet;
+    return new RehearsedSortedSet(view, this.keyOf(key));
   }
   stream(key: Uint8Array): StreamView {
-    const view = this.real.stream(this.named(key)) as StoredStream;
-    return new RehearsedStream(view, this.pending, this.changes);
+    const view = this.open("stream", key) as StoredStream;
+    return new RehearsedStream(view, this.keyOf(key));
+  }
+
+  /** A key that the command has replaced is empty. Its present value may even be damaged. */
+  private open(type: (typeof viewNames)[keyof typeof viewNames], key: Uint8Array): unknown {
+    return this.changes.replaces ? this.internal[type](noKey) : this.real[type](this.named(key));
+  }
+
+  private keyOf(key: Uint8Array): RehearsedKey {
+    const { budget, pending, changes } = this;
+    const name = nameOf(this.number, key);
+    let isCounted = false;
+    const rewrite = (): void => {
+      if (!isCounted) this.rewrite(key, this.recordBytes(key));
+      isCounted = true;
+    };
+    return { name, budget, pending, changes, rewrite };
+  }
+
+  /** Length of the value in a key's record: a string, a small collection, or a root. */
+  private recordBytes(key: Uint8Array): number {
+    const present = asBuffer(this.renamed.find(this.number, key));
+    return this.real.residentLength(present, 0, present.length);
+  }
+
+  /** Counts a key's record, unless the request has counted it with this length already. */
+  private rewrite(key: Uint8Array, length: number): void {
+    const { budget, changes } = this;
+    if (changes.replaces) return;
+    const name = nameOf(this.number, key);
+    const counted = changes.rewritten.get(name) ?? -keyOverheadBytes - key.length;
+    if (length <= counted) return;
+    changes.rewritten.set(name, length);
+    budget.change(length - counted);
+    budget.check();
+  }
+
+  /** Counts a whole new value, and carries its size to later commands. */
+  private store(key: Uint8Array, size: ValueSize): void {
+    const { budget, changes } = this;
+    const name = nameOf(this.number, key);
+    budget.charge(keyUnits(key.length) + size.units);
+    budget.change(keyOverheadBytes + key.length + size.bytes);
+    budget.check();
+    changes.replace(name, size);
+    changes.rewritten.set(name, size.bytes);
+  }
+
+  /** The result may be as large as a source that earlier commands of the request have made. */
+  reserve(key: Uint8Array, size: ValueSize): void {
+    const { read } = this.changes;
+    this.store(key, read !== null && read.bytes > size.bytes ? read : size);
+    this.changes.replaces = true;
   }
 
   /** Needs no record that the key's preload has not loaded. */
-  delete(): boolean {
-    this.changes.replaces = true;
+  delete(key: Uint8Array): boolean {
+    this.budget.charge(keyUnits(key.length));
+    if (!this.changes.replaces) this.changes.replace(nameOf(this.number, key), new ValueSize());
     return true;
   }
-  setExpireAt(): boolean {
+  setExpireAt(key: Uint8Array): boolean {
+    this.budget.charge(keyUnits(key.length));
+    this.rewrite(key, this.recordBytes(key));
     return true;
   }
   rename(from: Uint8Array, to: Uint8Array): boolean {
+    const { changes } = this;
+    const carried = changes.find(nameOf(this.number, from));
+    // A string moves its bytes. The pages of a collection stay where they are.
+    const isString = carried?.isReplaced === true && carried.units === 0;
+    const bytes = isString ? carried.bytes : this.recordBytes(from);
+    this.budget.charge(2 * keyUnits(from.length));
+    this.budget.change(keyOverheadBytes + to.length + bytes);
+    const name = nameOf(this.number, to);
+    changes.rewritten.set(name, bytes);
+    if (carried !== null)
+      Object.assign(changes.growing(name), { ...carried, write: this.pending.written });
     this.renamed.note(this.number, from, to);
     return true;
   }
   replyWithString(reply: BulkReply, buffer: Buffer, start: number, end: number): void {
     this.real.replyWithString(reply, buffer, start, end);
   }
-  setPlain(): void {}
-  setString(): void {}
-  editString(_key: Uint8Array, length: number): Buffer {
+  setPlain(buffer: Buffer, key: number, keyEnd: number, value: number, valueEnd: number): void {
+    this.writeString(buffer.subarray(key, keyEnd), valueEnd - value);
+  }
+  setString(key: Uint8Array, value: Uint8Array): void {
+    this.writeString(key, value.length);
+  }
+  editString(key: Uint8Array, length: number): Buffer {
+    const carried = this.changes.find(nameOf(this.number, key));
+    this.writeString(key, Math.max(length, carried?.bytes ?? 0));
     return Buffer.alloc(length);
+  }
+  private writeString(key: Uint8Array, length: number): void {
+    if (this.changes.replaces) return;
+    this.budget.charge(keyUnits(key.length));
+    this.rewrite(key, length);
+    this.changes.replace(nameOf(this.number, key), ValueSize.ofString(length));
   }
   notify(): void {}
   wake(): void {}
   setAccesses(): void {}
 
   /** A copy reads all elements, those of a sorted set in both orders. */
-  copy(key: Uint8Array): boolean {
+  copy(key: Uint8Array, target: Database, to: Uint8Array): boolean {
     const { real } = this;
     const from = this.named(key);
     const type = real.typeOf(from);
-    if (type === null || type === "string") return type !== null;
-    const view = {
-      hash: "hash",
-      list: "list",
-      set: "set",
-      stream: "stream",
-      zset: "sortedSet",
-    } as const;
-    const elements = real[view[type]](from);
-    this.changes.add((elements as unknown as CollectionView).pagesBytes);
+    const carried = this.changes.find(nameOf(this.number, key));
+    const elements = type === null || type === "string" ? null : real[viewNames[type]](from);
+    const pagesBytes = (elements as CollectionView | null)?.pagesBytes ?? 0;
+    const present = carried?.isReplaced === true ? 0 : this.recordBytes(key) + pagesBytes;
+    const size = ValueSize.ofString(present + (carried?.bytes ?? 0));
+    // Only a string has no units.
+    if (elements !== null || (carried?.units ?? 0) > 0) size.units = keyUnits(0);
+    (target as RehearsalDatabase).store(to, size);
+    if (elements === null || carried?.isReplaced === true) return true;
     elements.visit(0, elements.length, ignored);
     if ("score" in elements) elements.scan(0n, elements.length, ignored);
     return true;
@@ -151,15 +265,16 @@ class RehearsalDatabase implements Database {
 export class RehearsalKeyspace implements Keyspace {
   counting = false;
   readonly accesses = { noting: false };
-  private readonly real: Keyspace;
+  readonly real: Keyspace;
   private readonly databases: readonly Database[];
   readonly internal: Database;
   readonly renamed: RenamedKeys;
-  readonly changes = new RehearsedChanges();
+  readonly changes: RehearsedChanges;
 
-  constructor(real: Keyspace, pending: Pending) {
+  constructor(real: RealKeyspace, pending: Pending) {
     this.real = real;
     this.renamed = new RenamedKeys(pending);
+    this.changes = new RehearsedChanges(pending);
     this.internal = new RehearsalDatabase(real.internal, pending, this);
     this.databases = Array.from(
       { length: real.databaseCount },
@@ -185,13 +300,12 @@ export class RehearsalKeyspace implements Keyspace {
   database(number: number): Database {
     return this.databases[number];
   }
-  get work(): number {
-    return this.real.work;
+  get budget(): Budget {
+    return this.real.budget;
   }
-  set work(value: number) {
-    this.real.work = value;
+  beginCommand(): void {
+    this.changes.beginCommand();
   }
-  beginCommand(): void {}
   /** The numbers that the write will get are not known yet. */
   random(): number {
     return 0;

@@ -3,6 +3,7 @@
  * stored under the old one, and a damaged page must refuse that write, too.
  * @module
  */
+import { asBuffer } from "../types/view.ts";
 
 /** Writes that are submitted and not applied yet. */
 export interface Pending {
@@ -20,8 +21,11 @@ interface Renaming {
 
 const namesMax = 1000;
 
-const nameOf = (database: number, key: Uint8Array): string =>
-  `${database} ${Buffer.from(key).toString("latin1")}`;
+/** Keys that differ only after so many bytes count as one. */
+const nameBytesMax = 4096;
+
+export const nameOf = (database: number, key: Uint8Array): string =>
+  `${database} ${key.length} ${asBuffer(key).toString("latin1", 0, nameBytesMax)}`;
 
 export class RenamedKeys {
   private readonly pending: Pending;

@@ -1,8 +1,9 @@
 /**
  * Views of collections that change nothing. Instead of a change, they load the pages that the
- * change would need, and count those that it would make dirty.
+ * change would need, and charge the budget as the change will.
  * @module
  */
+import type { Budget } from "../budget.ts";
 import type {
   FieldVisitor,
   HashView,
@@ -13,7 +14,6 @@ import type {
   SortedSetView,
   StreamView,
 } from "../collections.ts";
-import { scatteredBytes } from "../types/changed-pages.ts";
 import type { StoredHash } from "../types/hash.ts";
 import type { StoredList } from "../types/list.ts";
 import type { StoredSet } from "../types/set.ts";
@@ -26,8 +26,6 @@ import type { Pending } from "./renamed.ts";
 /** Most elements that are loaded for pending writes. */
 const aheadMax = 10_000;
 const aheadInBothOrdersMax = 100;
-/** Size of the record of a deleted page, compared with the page. */
-const deletedShare = 1 / 16;
 
 interface Loadable {
   readonly length: number;
@@ -48,43 +46,68 @@ function loadRemoved(view: Loadable, from: number, count: number, aheadWanted: n
   if (view.load(farthest, 1)) view.load(first, ahead);
 }
 
+/** The key of a view, and the state of the rehearsal. */
+export interface RehearsedKey {
+  readonly name: string;
+  readonly budget: Budget;
+  readonly pending: Pending;
+  readonly changes: RehearsedChanges;
+  /** Counts the record of the key, once in a request. */
+  rewrite(): void;
+}
+
 class RehearsedView<View extends CollectionView> {
   protected readonly view: View;
-  protected readonly pending: Pending;
-  protected readonly changes: RehearsedChanges;
-  /** Bytes of pages that were counted for this collection. */
-  private counted = 0;
+  protected readonly key: RehearsedKey;
 
-  constructor(view: View, pending: Pending, changes: RehearsedChanges) {
+  constructor(view: View, key: RehearsedKey) {
     this.view = view;
-    this.pending = pending;
-    this.changes = changes;
+    this.key = key;
   }
 
   get length(): number {
     return this.view.length;
   }
+  needChanges(count: number): void {
+    this.view.needChanges(count);
+  }
+  needRemoval(count: number): void {
+    this.view.needRemoval(count);
+  }
 
-  /** Counts changes of elements at any places. */
-  protected change(elements: number): void {
-    const { changes, view } = this;
-    const bytes = Math.min(elements * scatteredBytes, view.pagesBytes - this.counted);
-    if (changes.replaces || bytes <= 0) return;
-    this.counted += bytes;
-    changes.add(bytes);
+  /**
+   * Counts the change of one element. Parameters as of `CollectionView.countChange`.
+   * @returns false if the view shows a value that the command has replaced.
+   * @throws OverBudget
+   */
+  protected change(bytes: number, isAdjacent = false): boolean {
+    const { key, view } = this;
+    if (key.changes.replaces) return false;
+    if (key.changes.find(key.name)?.isReplaced === true) view.countElement(bytes);
+    else {
+      key.rewrite();
+      view.countChange(bytes, isAdjacent);
+    }
+    if (bytes >= 0) key.changes.growing(key.name).add(bytes, view.trees);
+    key.budget.check();
+    return true;
   }
 
   /** Counts the removal of an element if it exists. */
   protected remove(exists: boolean): boolean {
-    if (exists) this.change(1);
+    if (exists) this.change(-1);
     return exists;
   }
 
-  /** Counts the removal of neighbours. Each of their pages leaves a short record behind. */
-  protected removeRange(elements: number): void {
-    const { length, pagesBytes } = this.view;
-    this.change(1);
-    if (length > 0) this.changes.add(pagesBytes * deletedShare * Math.min(1, elements / length));
+  /** Counts the removal of neighbours. @returns whether it needs their pages. */
+  protected removeRange(from: number, count: number, isAdjacent: boolean): boolean {
+    const { key, view } = this;
+    const removed = Math.min(count, view.length - from);
+    if (removed <= 0 || key.changes.replaces) return false;
+    key.rewrite();
+    view.countRemoval(removed, isAdjacent);
+    key.budget.check();
+    return !view.dropsAll(removed);
   }
 }
 
@@ -102,9 +125,8 @@ export class RehearsedHash extends RehearsedView<StoredHash> implements HashView
     return this.view.scan(cursor, count, visitor);
   }
   beginSets(): void {}
-  set(field: Uint8Array): boolean {
-    this.change(1);
-    return this.view.valueLength(field) < 0;
+  set(field: Uint8Array, value: Uint8Array): boolean {
+    return !this.change(field.length + value.length) || this.view.valueLength(field) < 0;
   }
   delete(field: Uint8Array): boolean {
     return this.remove(this.view.valueLength(field) >= 0);
@@ -122,9 +144,7 @@ export class RehearsedSet extends RehearsedView<StoredSet> implements SetView {
     return this.view.scan(cursor, count, visitor);
   }
   add(member: Uint8Array): boolean {
-    this.change(1);
-    this.changes.add(member.length);
-    return !this.view.has(member);
+    return !this.change(member.length) || !this.view.has(member);
   }
   delete(member: Uint8Array): boolean {
     return this.remove(this.view.has(member));
@@ -141,18 +161,18 @@ export class RehearsedList extends RehearsedView<StoredList> implements ListView
   visitBackwards(from: number, count: number, visitor: MemberVisitor): void {
     this.view.visitBackwards(from, count, visitor);
   }
-  set(index: number): void {
-    this.change(1);
+  set(index: number, value: Uint8Array): void {
+    this.change(value.length);
     this.view.load(index, 1);
   }
   /** The element goes to the page of one of its neighbours. */
   insert(index: number, value: Uint8Array): void {
-    this.changes.add(value.length);
-    this.view.load(Math.max(0, index - 1), 2);
+    const isAdjacent = index === 0 || index === this.length;
+    if (this.change(value.length, isAdjacent)) this.view.load(Math.max(0, index - 1), 2);
   }
   delete(index: number, count: number): void {
-    this.removeRange(count);
-    const ahead = Math.min(this.pending.writes * count, aheadMax);
+    if (!this.removeRange(index, count, index === 0 || index + count >= this.length)) return;
+    const ahead = Math.min(this.key.pending.writes * count, aheadMax);
     loadRemoved(this.view, index, count, ahead);
   }
 }
@@ -180,8 +200,7 @@ export class RehearsedSortedSet extends RehearsedView<StoredSortedSet> implement
     return this.view.scan(cursor, count, visitor);
   }
   set(member: Uint8Array, score: number): boolean {
-    this.change(1);
-    this.changes.add(2 * member.length);
+    if (!this.change(member.length)) return true;
     const isNew = this.view.rank(member) < 0;
     this.view.countBefore(score, member);
     return isNew;
@@ -190,14 +209,11 @@ export class RehearsedSortedSet extends RehearsedView<StoredSortedSet> implement
     return this.remove(this.view.rank(member) >= 0);
   }
   deleteRange(from: number, count: number): void {
-    // The members are neighbours in only one of the two trees.
-    this.change(count);
-    const ahead = Math.min(this.pending.writes * count, aheadInBothOrdersMax);
+    if (!this.removeRange(from, count, false)) return;
+    const ahead = Math.min(this.key.pending.writes * count, aheadInBothOrdersMax);
     loadRemoved(this.view, from, count, ahead);
   }
 }
-
-const visited = (): boolean => true;
 
 export class RehearsedStream extends RehearsedView<StoredStream> implements StreamView {
   get(section: number, key: Uint8Array): Buffer | null {
@@ -212,14 +228,13 @@ export class RehearsedStream extends RehearsedView<StoredStream> implements Stre
   visitBackwards(from: number, count: number, visitor: FieldVisitor): void {
     this.view.visitBackwards(from, count, visitor);
   }
-  set(section: number, key: Uint8Array): boolean {
-    return this.view.get(section, key) === null;
+  set(section: number, key: Uint8Array, value: Uint8Array): boolean {
+    return !this.change(key.length + value.length, true) || !this.view.has(section, key);
   }
   delete(section: number, key: Uint8Array): boolean {
-    return this.remove(this.view.get(section, key) !== null);
+    return this.remove(this.view.has(section, key));
   }
   deleteRange(from: number, count: number): void {
-    this.removeRange(count);
-    this.view.visit(from, count, visited);
+    if (this.removeRange(from, count, true)) this.view.load(from, count);
   }
 }

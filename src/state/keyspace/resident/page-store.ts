@@ -111,10 +111,6 @@ export class ResidentPages implements PageStore {
     this.resident.markDeleted(id === 0 ? this.create(page, 0) : id);
   }
 
-  visited(count: number): void {
-    this.resident.work += count;
-  }
-
   open(id: number): void {
     const { entries } = this.resident;
     const buffer = id < 0 ? this.passing[~id] : entries.buffer(id);

@@ -5,7 +5,9 @@
  * their contents.
  * @module
  */
+
 import { assert } from "../../../base/assert.ts";
+import { Budget } from "../budget.ts";
 import { DeletionFilter } from "../deletions.ts";
 import { treesForm } from "../pages/page/layout.ts";
 import { RecentMisses } from "./admission.ts";
@@ -39,15 +41,10 @@ export class ResidentSet {
   /** Log position of the current entry. Stamped on every key that the entry changes. */
   index = 0;
   ordinal = 0;
-  /**
-   * Bytes of the values that the current entry has created or edited so far, without plain SETs.
-   * The count does not depend on which keys are resident, so every replica gets the same number.
-   */
-  entryBytes = 0;
+  /** Counts the current command. Whoever runs a request puts its budget here for that time. */
+  budget = new Budget();
   /** `all` records of the store are in memory, or they are being loaded. Evictions end both. */
   holds: "some" | "loading" | "all" = "some";
-  /** Elements that were visited, and blocks of 64 bytes that were read, on every replica. */
-  work = 0;
   dirty = new IdList();
   /** Estimated size of a flush of the dirty set, in bytes. */
   dirtyBytes = 0;
@@ -216,14 +213,27 @@ export class ResidentSet {
 
   /** Call this before a change that keeps or edits the value. */
   beforeUpdate(id: number): void {
-    const { entries } = this;
-    if (entries.index(id) !== this.index) this.entryBytes += entries.valueLength(id);
+    this.budget.change(this.unchangedBytes(id));
     this.markChanged(id);
+  }
+
+  /** Length of a value, or 0 if the current log entry has changed it already. */
+  unchangedBytes(id: number): number {
+    const { entries } = this;
+    return entries.index(id) === this.index ? 0 : entries.valueLength(id);
+  }
+
+  /** Length of a key's value if the current log entry has written it; else 0. Loads nothing. */
+  changedBytes(keyspace: number, buffer: Buffer, start: number, end: number): number {
+    const { entries } = this;
+    const hash = entries.hashOf(keyspace, buffer, start, end);
+    const id = entries.find(hash, keyspace, buffer, start, end);
+    return id === 0 ? 0 : entries.valueLength(id) - this.unchangedBytes(id);
   }
 
   /** Changes the length of a value that is being edited. */
   stretch(id: number, length: number): void {
-    this.entryBytes += Math.max(0, length - this.entries.valueLength(id));
+    this.budget.change(Math.max(0, length - this.entries.valueLength(id)));
     this.resize(id, length);
   }
 
@@ -251,7 +261,7 @@ export class ResidentSet {
 
   /**
    * Call this before any change of an entry. A frozen entry is encoded first. Does not count for
-   * `entryBytes`.
+   * the budget.
    */
   markChanged(id: number): void {
     const entries = this.entries;

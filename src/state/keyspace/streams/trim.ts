@@ -59,3 +59,12 @@ function shrinkNode(stream: Stream, node: StreamNode, entries: number): void {
   node.deleted += entries;
   stream.saveNode(node);
 }
+
+/**
+ * Call it before the first change of a command that trims.
+ * @throws OverBudget if the request cannot afford the removal.
+ */
+export function needTrim(stream: Stream, trim: Trim): void {
+  const count = Math.min(wanted(stream, trim), trim.limit > 0 ? trim.limit : stream.length);
+  stream.records.needRemoval(count);
+}

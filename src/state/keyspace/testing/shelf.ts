@@ -211,6 +211,10 @@ export class Shelf implements RecordSource, FrozenEntryObserver, KeyCatalog {
     return this.names(database).length;
   }
 
+  unexpired(database: number): number {
+    return this.count(database);
+  }
+
   expiring(database: number): number {
     const view = this.data.database(database);
     return this.names(database).filter((key) => view.expireAt(key) > 0).length;

@@ -1,19 +1,22 @@
 /**
  * Counts the bytes of pages that the changes of one log entry make dirty. The count decides when an
  * entry has changed too much, so it must be the same on every replica. It therefore follows from
- * elements alone, never from the pages that a replica has.
+ * elements alone, never from the pages that a replica has. The rehearsal counts in the same way.
  * @module
  */
+import { type Budget, type CountedPages, elementBytes } from "../budget.ts";
 import { contentBytesOffset, elementsOffset, treeBytes, treesOffset } from "../pages/root.ts";
 import type { EntryTable } from "../resident/entries.ts";
-import { hasPages, type ResidentSet } from "../resident/resident.ts";
+import { hasPages } from "../resident/resident.ts";
 
 /** A change at any place makes a leaf and an inner page dirty. */
-export const scatteredBytes = 3072;
+const scatteredBytes = 3072;
 /** A change next to the previous one shares its pages. */
 const adjacentBytes = 32;
-/** The slot and the lengths of an element. */
-const elementBytes = 8;
+/** Size of the record of a deleted page, compared with the page. */
+const deletedShare = 1 / 16;
+/** The same for one element, whose long value has a page of its own. */
+const deletedBytesMax = 128;
 /** Pages that have just been split are half full. */
 const slack = 2;
 
@@ -32,32 +35,38 @@ export function allPagesBytes(entries: EntryTable, root: number): number {
   return slack * bytes;
 }
 
-export class ChangedPages {
-  private readonly resident: ResidentSet;
-  /** The log entry to which `counted` belongs. */
-  private index = 0;
-  /** Bytes by the entry of a root. A changed root keeps its entry until it is flushed. */
-  private readonly counted = new Map<number, number>();
-
-  constructor(resident: ResidentSet) {
-    this.resident = resident;
+/** The counts of a collection with pages. */
+export function countedPages(budget: Budget, entries: EntryTable, root: number): CountedPages {
+  let pages = budget.pages.get(root);
+  if (pages === undefined) {
+    pages = { all: allPagesBytes(entries, root), counted: 0, members: 0 };
+    budget.pages.set(root, pages);
   }
+  return pages;
+}
 
-  /**
-   * Counts the change of one element in a collection with pages.
-   * @param isAdjacent - The change is at an end of a list, or in a stream.
-   */
-  count(root: number, isAdjacent: boolean): void {
-    const { resident, counted } = this;
-    if (this.index !== resident.index) counted.clear();
-    this.index = resident.index;
-    const before = counted.get(root) ?? 0;
-    let bytes = adjacentBytes;
-    if (before === 0) bytes = scatteredBytes;
-    else if (!isAdjacent)
-      bytes = Math.min(scatteredBytes, allPagesBytes(resident.entries, root) - before);
-    if (bytes <= 0) return;
-    counted.set(root, before + bytes);
-    resident.entryBytes += bytes;
-  }
+/**
+ * The bytes that `count` more changes make dirty.
+ * @param isAdjacent - The changes are at an end of a list, or in a stream.
+ */
+export function changeBytes(pages: CountedPages, count: number, isAdjacent: boolean): number {
+  const first = pages.counted === 0 && count > 0 ? scatteredBytes : 0;
+  const bytes = isAdjacent ? first + count * adjacentBytes : count * scatteredBytes;
+  return Math.min(bytes, pages.all - pages.counted);
+}
+
+/**
+ * The bytes that the removal of neighbours makes dirty. Their pages only leave short records.
+ * @param bytes - Of the pages that hold these `count` elements.
+ */
+export function removalBytes(count: number, bytes: number): number {
+  return Math.min(bytes * deletedShare, count * deletedBytesMax);
+}
+
+/**
+ * The bytes that `count` members make dirty when they leave the first tree of a sorted set. They
+ * are neighbours only in the second tree. Each tree has half of the pages.
+ */
+export function membersBytes({ all, counted, members }: CountedPages, count: number): number {
+  return Math.min(count * scatteredBytes, all / 2 - members, all - counted);
 }

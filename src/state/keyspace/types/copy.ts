@@ -2,17 +2,11 @@
  * Copies a collection that has pages. The copy gets pages of its own, with the same numbers.
  * @module
  */
-import { StrongroomError } from "../../../base/errors.ts";
-import { CommandError } from "../errors.ts";
 import { Collection } from "../pages/collection.ts";
 import { DroppedPages } from "../pages/reclaim.ts";
 import { collectionOffset } from "../pages/root.ts";
 import { ResidentPages } from "../resident/page-store.ts";
 import type { ResidentSet } from "../resident/resident.ts";
-import { allPagesBytes } from "./changed-pages.ts";
-
-/** Bytes of pages that one command may change. They stay in memory until the next flush. */
-export const commandChangeMax = 512 << 20;
 
 function opened(resident: ResidentSet, id: number): Collection {
   const collection = new Collection(new ResidentPages(resident));
@@ -25,16 +19,10 @@ export function contentBytesOf(resident: ResidentSet, id: number): number {
   return opened(resident, id).contentBytes;
 }
 
-/** @throws CommandError before any change if the collection is too large. */
-export function checkCopy(resident: ResidentSet, id: number): void {
-  if (allPagesBytes(resident.entries, id) > commandChangeMax)
-    throw new CommandError(`ERR ${new StrongroomError("COMMAND_CHANGES_TOO_MUCH").explain()}`);
-}
-
 /** Gives entry `to` pages of its own. Its value is a copy of the root in entry `from`. */
 export function copyPages(resident: ResidentSet, from: number, to: number): void {
   const { entries } = resident;
-  const { store: source, tree, scores, contentBytes } = opened(resident, from);
+  const { store: source } = opened(resident, from);
   const root = Buffer.from(source.buffer.subarray(source.start, source.start + source.length));
   const target = new ResidentPages(resident);
   target.open(to);
@@ -46,6 +34,4 @@ export function copyPages(resident: ResidentSet, from: number, to: number): void
     target.open(target.create(page, source.length));
     source.buffer.copy(target.buffer, target.start, source.start, source.start + source.length);
   }
-  source.visited(tree.count + scores.count);
-  resident.entryBytes += contentBytes;
 }

@@ -14,7 +14,10 @@ export class StoredList extends CollectionView implements ListView {
 
   get(index: number): Buffer | null {
     if (index < 0 || index >= this.length) return null;
-    return bytesOf(this.collection.tree.at(index).value);
+    this.chargeSearch(0);
+    const element = this.collection.tree.at(index);
+    this.chargeVisit(element);
+    return bytesOf(element.value);
   }
 
   set(index: number, value: Uint8Array): void {
@@ -30,7 +33,8 @@ export class StoredList extends CollectionView implements ListView {
 
   delete(index: number, count: number): void {
     if (count <= 0 || index >= this.length) return;
-    this.beginChange(0, index === 0 || index + count >= this.length);
+    const rest = this.length - index;
+    if (!this.beginRemoval(Math.min(count, rest), index === 0 || count >= rest)) return;
     this.collection.tree.removeAt(index, count);
     this.endRemoval();
     this.keepOpen();
@@ -49,15 +53,20 @@ export class StoredList extends CollectionView implements ListView {
   }
 
   visit(from: number, count: number, visitor: MemberVisitor): void {
-    if (from < this.length) this.visiting(({ tree }) => tree.walk(from, count, visitorOf(visitor)));
+    if (from < this.length)
+      this.visiting(({ tree }) => tree.walk(from, count, this.visitorOf(visitor)));
   }
 
   visitBackwards(from: number, count: number, visitor: MemberVisitor): void {
     if (from < this.length)
-      this.visiting(({ tree }) => tree.walkBack(from, count, visitorOf(visitor)));
+      this.visiting(({ tree }) => tree.walkBack(from, count, this.visitorOf(visitor)));
   }
-}
 
-function visitorOf(visitor: MemberVisitor): (element: Element) => unknown {
-  return ({ value }) => visitor(value.buffer, value.start, value.end);
+  private visitorOf(visitor: MemberVisitor): (element: Element) => unknown {
+    return (element) => {
+      this.chargeVisit(element);
+      const { value } = element;
+      return visitor(value.buffer, value.start, value.end);
+    };
+  }
 }

@@ -12,7 +12,6 @@ import { NumberKey } from "../pages/order.ts";
 import type { AccessRecorder } from "../resident/access.ts";
 import { ResidentPages } from "../resident/page-store.ts";
 import type { ResidentSet } from "../resident/resident.ts";
-import { ChangedPages } from "./changed-pages.ts";
 
 const sharedMax = 16;
 
@@ -39,7 +38,6 @@ export class OpenCollections {
   /** Orders members by their hashes, in the same way on every replica. */
   readonly secret: HashSecret;
   readonly owner: ViewOwner;
-  readonly changed: ChangedPages;
   /** For sort keys that are used at once. */
   readonly number = new NumberKey();
   private readonly open: OpenCollection[] = [];
@@ -51,7 +49,6 @@ export class OpenCollections {
     this.resident = resident;
     this.owner = owner;
     this.secret = secret;
-    this.changed = new ChangedPages(resident);
   }
 
   /** Returns a collection that no visit uses. The caller must open its key. */

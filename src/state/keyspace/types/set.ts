@@ -17,6 +17,7 @@ export class StoredSet extends CollectionView implements SetView {
   protected readonly newKind = treeKind.compactSet;
 
   has(member: Uint8Array): boolean {
+    this.chargeSearch(member.length);
     if (this.id === 0) return false;
     const bytes = asBuffer(member);
     const { tree } = this.collection;
@@ -49,7 +50,7 @@ export class StoredSet extends CollectionView implements SetView {
 
   delete(member: Uint8Array): boolean {
     if (!this.has(member)) return false;
-    this.beginChange(0);
+    this.beginChange(-1);
     this.collection.tree.removeFound();
     this.endRemoval();
     return true;
@@ -68,6 +69,10 @@ export class StoredSet extends CollectionView implements SetView {
 
   private visitorOf(visitor: MemberVisitor): (element: Element) => unknown {
     const offset = this.isConverted ? 0 : memberOffset;
-    return ({ key }) => visitor(key.buffer, key.start + offset, key.end);
+    return (element) => {
+      this.chargeVisit(element);
+      const { key } = element;
+      return visitor(key.buffer, key.start + offset, key.end);
+    };
   }
 }

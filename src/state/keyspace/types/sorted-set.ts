@@ -17,8 +17,12 @@ import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 /** A score as it is stored beside a member. */
 const scoreBytes = Buffer.alloc(8);
 
+/** Units for each member that the search in a single page passes. */
+const comparedUnits = 4;
+
 export class StoredSortedSet extends CollectionView implements SortedSetView {
   readonly type = typeSortedSet;
+  override readonly trees = 2;
   protected readonly newKind = treeKind.compactSet;
 
   /** The tree in the order of scores. */
@@ -28,6 +32,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
 
   /** Goes to the member in `tree`. */
   private find(member: Buffer): boolean {
+    this.chargeSearch(member.length);
     if (this.id === 0) return false;
     const { tree } = this.collection;
     if (this.isConverted) return tree.find(this.hashOf(member), member, 0, member.length);
@@ -47,6 +52,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
       if (!found) position++;
       return !found;
     });
+    this.resident.budget.charge(position * comparedUnits);
     return found ? position : -1;
   }
 
@@ -105,7 +111,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     const bytes = asBuffer(member);
     if (!this.find(bytes)) return false;
     const score = this.foundScore();
-    this.beginChange(0);
+    this.beginChange(-1);
     this.remove(bytes, score);
     this.endRemoval();
     return true;
@@ -120,9 +126,8 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
 
   deleteRange(from: number, count: number): void {
     const removed = Math.min(count, this.length - from);
-    if (removed <= 0) return;
+    if (removed <= 0 || !this.beginRemoval(removed, false)) return;
     for (let left = removed; left > 0; left--) {
-      this.beginChange(0);
       const element = this.ordered.at(from);
       this.remove(Buffer.from(bytesOf(element.key, memberOffset)), scoreOf(element));
     }
@@ -131,6 +136,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
 
   rank(member: Uint8Array): number {
     const bytes = asBuffer(member);
+    this.chargeSearch(bytes.length);
     if (!this.isConverted) return this.id === 0 ? -1 : this.compactPosition(bytes);
     if (!this.find(bytes)) return -1;
     const { number: sortKey } = this.shared;
@@ -152,9 +158,12 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   load(from: number, count: number): boolean {
     const { entries } = this.resident;
     const before = entries.count;
-    this.visit(from, count, (buffer, start, end) => {
-      if (this.isConverted) this.find(buffer.subarray(start, end));
-    });
+    const loadMember = ({ key }: Element): void => {
+      const member = bytesOf(key, memberOffset);
+      this.collection.tree.find(this.hashOf(member), member, 0, member.length);
+    };
+    if (this.isConverted && from < this.length)
+      this.visiting(() => this.ordered.walk(from, count, loadMember));
     return entries.count > before;
   }
 
@@ -167,6 +176,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   }
 
   countBelow(score: number, orEqual: boolean): number {
+    this.chargeSearch(0);
     if (this.id === 0) return 0;
     const { number: sortKey } = this.shared;
     if (orEqual) sortKey.setAfterScore(score);
@@ -175,6 +185,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   }
 
   countBelowMember(member: Uint8Array, orEqual: boolean): number {
+    this.chargeSearch(member.length);
     if (this.id === 0) return 0;
     const { ordered } = this;
     const { number: sortKey } = this.shared;
@@ -184,12 +195,13 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   }
 
   visit(from: number, count: number, visitor: ScoredVisitor): void {
-    if (from < this.length) this.visiting(() => this.ordered.walk(from, count, visitorOf(visitor)));
+    if (from < this.length)
+      this.visiting(() => this.ordered.walk(from, count, this.visitorOf(visitor)));
   }
 
   visitBackwards(from: number, count: number, visitor: ScoredVisitor): void {
     if (from < this.length)
-      this.visiting(() => this.ordered.walkBack(from, count, visitorOf(visitor)));
+      this.visiting(() => this.ordered.walkBack(from, count, this.visitorOf(visitor)));
   }
 
   scan(cursor: bigint, count: number, visitor: ScoredVisitor): bigint {
@@ -198,15 +210,19 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
       this.visit(0, this.length, visitor);
       return 0n;
     }
-    const visit = ({ key, value }: Element): unknown =>
-      visitor(key.buffer, key.start, key.end, value.buffer.readDoubleBE(value.start));
+    const visit = (element: Element): unknown => {
+      this.chargeVisit(element);
+      const { key, value } = element;
+      return visitor(key.buffer, key.start, key.end, value.buffer.readDoubleBE(value.start));
+    };
     return this.visiting((collection) => BigInt(scan(collection, Number(cursor), count, visit)));
   }
-}
 
-function visitorOf(visitor: ScoredVisitor): (element: Element) => unknown {
-  return (element) => {
-    const { buffer, start, end } = element.key;
-    return visitor(buffer, start + memberOffset, end, scoreOf(element));
-  };
+  private visitorOf(visitor: ScoredVisitor): (element: Element) => unknown {
+    return (element) => {
+      this.chargeVisit(element);
+      const { buffer, start, end } = element.key;
+      return visitor(buffer, start + memberOffset, end, scoreOf(element));
+    };
+  }
 }

@@ -5,16 +5,32 @@
 import type { FieldVisitor, StreamView } from "../collections.ts";
 import { treeKind } from "../pages/kinds.ts";
 import { typeStream } from "../resident/resident.ts";
-import { asBuffer, bytesOf, CollectionView, visitorOf } from "./view.ts";
+import { asBuffer, bytesOf, CollectionView } from "./view.ts";
+
+/** A record may hold a field in every two bytes, and a reply looks at each field. */
+const bytePrice = 1 / 2;
 
 export class StoredStream extends CollectionView implements StreamView {
   readonly type = typeStream;
   protected readonly newKind = treeKind.stream;
 
   get(section: number, key: Uint8Array): Buffer | null {
-    if (this.id === 0) return null;
-    const { tree } = this.collection;
-    return tree.find(section, asBuffer(key), 0, key.length) ? bytesOf(tree.element.value) : null;
+    if (!this.has(section, key)) return null;
+    const { element } = this.collection.tree;
+    this.chargeVisit(element, bytePrice);
+    return bytesOf(element.value);
+  }
+
+  /** Goes to a record without loading its value. */
+  has(section: number, key: Uint8Array): boolean {
+    this.chargeSearch(key.length);
+    return this.id !== 0 && this.collection.tree.find(section, asBuffer(key), 0, key.length);
+  }
+
+  /** Loads the pages of `count` records, except those of long values. */
+  load(from: number, count: number): void {
+    if (from >= 0 && from < this.length)
+      this.visiting(({ tree }) => tree.walk(from, count, () => true));
   }
 
   set(section: number, key: Uint8Array, value: Uint8Array): boolean {
@@ -24,14 +40,15 @@ export class StoredStream extends CollectionView implements StreamView {
   }
 
   delete(section: number, key: Uint8Array): boolean {
-    if (this.get(section, key) === null) return false;
-    this.beginChange(0);
+    if (!this.has(section, key)) return false;
+    this.beginChange(-1);
     this.collection.tree.removeFound();
     this.endRemoval();
     return true;
   }
 
   countBelow(section: number, key: Uint8Array, orEqual = false): number {
+    this.chargeSearch(key.length);
     if (this.id === 0) return 0;
     const { tree } = this.collection;
     const found = tree.find(section, asBuffer(key), 0, key.length);
@@ -40,18 +57,20 @@ export class StoredStream extends CollectionView implements StreamView {
 
   deleteRange(from: number, count: number): void {
     if (count <= 0 || from >= this.length) return;
-    this.beginChange(0, true);
+    if (!this.beginRemoval(Math.min(count, this.length - from), true)) return;
     this.collection.tree.removeAt(from, count);
     this.endRemoval();
   }
 
   visit(from: number, count: number, visitor: FieldVisitor): void {
     if (from >= 0 && from < this.length)
-      this.visiting(({ tree }) => tree.walk(from, count, visitorOf(visitor)));
+      this.visiting(({ tree }) => tree.walk(from, count, this.fieldVisitor(visitor, bytePrice)));
   }
 
   visitBackwards(from: number, count: number, visitor: FieldVisitor): void {
     if (from >= 0 && from < this.length)
-      this.visiting(({ tree }) => tree.walkBack(from, count, visitorOf(visitor)));
+      this.visiting(({ tree }) =>
+        tree.walkBack(from, count, this.fieldVisitor(visitor, bytePrice)),
+      );
   }
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { type CountedPages, keyOverheadBytes, price, storedBytes } from "../budget.ts";
 import type { FieldVisitor } from "../collections.ts";
 import { compactBytesMax, type EncodingLimits } from "../encoding-limits.ts";
 import type { Collection } from "../pages/collection.ts";
@@ -11,8 +12,19 @@ import { hashOf } from "../pages/order.ts";
 import type { Element, Field } from "../pages/page/element.ts";
 import { flag } from "../resident/entries.ts";
 import type { ResidentSet } from "../resident/resident.ts";
-import { allPagesBytes } from "./changed-pages.ts";
+import {
+  allPagesBytes,
+  changeBytes,
+  countedPages,
+  membersBytes,
+  removalBytes,
+} from "./changed-pages.ts";
 import type { OpenCollection, OpenCollections } from "./open-collections.ts";
+
+/** Units for an element that leaves together with its neighbours. */
+const neighbourUnits = 4;
+/** A longer collection that loses all its elements is deleted like a key, in the background. */
+const removedSinglyMax = 10_000;
 
 export abstract class CollectionView {
   protected readonly resident: ResidentSet;
@@ -22,6 +34,8 @@ export abstract class CollectionView {
   abstract readonly type: number;
   /** Kind of the tree of a new key. */
   protected abstract readonly newKind: number;
+  /** Number of trees that hold each element. */
+  readonly trees: 1 | 2 = 1;
   /** Entry of the key; 0 if it does not exist. */
   protected id = 0;
   private keyspace = 0;
@@ -48,10 +62,30 @@ export abstract class CollectionView {
     if (this.id !== 0) this.shared.keep(this.used as OpenCollection);
   }
 
+  /** Charges the search for an element whose name has this length. */
+  protected chargeSearch(bytes: number): void {
+    this.resident.budget.charge(price.search + bytes * price.examinedByte);
+  }
+
+  /** Charges an element that is read. Call it before its bytes are loaded. */
+  protected chargeVisit({ key, value }: Element, bytePrice: number = price.copiedByte): void {
+    this.resident.budget.charge(price.visit + (key.length + value.length) * bytePrice);
+  }
+
+  /** Passes the key and the value of each element to `visitor`. */
+  protected fieldVisitor(visitor: FieldVisitor, bytePrice?: number): (element: Element) => unknown {
+    return (element) => {
+      this.chargeVisit(element, bytePrice);
+      const { key, value } = element;
+      return visitor(key.buffer, key.start, key.end, value.buffer, value.start, value.end);
+    };
+  }
+
   /** Runs a visit. The visitor may use other views, which must not take this collection. */
   protected visiting<Result>(visit: (collection: Collection) => Result): Result {
     const { collection } = this;
     const used = this.used as OpenCollection;
+    this.resident.budget.charge(price.search);
     used.visits++;
     try {
       return visit(collection);
@@ -103,32 +137,128 @@ export abstract class CollectionView {
     entries.setFlags(this.id, entries.flags(this.id) | flag.raw);
   }
 
+  /** Null unless the collection has pages. */
+  private get counted(): CountedPages | null {
+    if (this.id === 0 || this.collection.isSinglePage) return null;
+    return countedPages(this.resident.budget, this.resident.entries, this.id);
+  }
+
+  private countPages(pages: CountedPages, bytes: number): void {
+    pages.counted += bytes;
+    this.resident.budget.change(bytes);
+  }
+
+  needChanges(count: number): void {
+    const { counted } = this;
+    const units = count * (2 * price.search + this.trees * price.change);
+    this.resident.budget.need(units, counted === null ? 0 : changeBytes(counted, count, false));
+  }
+
   /**
-   * Must precede each change. Creates the key if it does not exist.
-   * @param bytes - New data.
+   * Counts the change of one element.
+   * @param bytes - Of a new element or value; -1 for a removal.
    * @param isAdjacent - Changes of this kind are next to each other, and so share their pages.
    */
+  countChange(bytes: number, isAdjacent = false): void {
+    const { counted } = this;
+    this.countElement(bytes);
+    // New elements beside each other fill new pages, which `countElement` counts.
+    const isCovered = isAdjacent && bytes >= 0 && counted?.counted !== 0;
+    if (counted !== null && !isCovered)
+      this.countPages(counted, changeBytes(counted, 1, isAdjacent));
+  }
+
+  /** The same without the existing pages. */
+  countElement(bytes: number): void {
+    const { budget } = this.resident;
+    budget.charge(this.trees * price.change);
+    if (bytes >= 0) budget.change(this.trees * storedBytes(bytes));
+  }
+
+  /** True if the removal of `count` elements only deletes the key. */
+  dropsAll(count: number): boolean {
+    return count > removedSinglyMax && count >= this.length;
+  }
+
+  /** The bytes of the pages that hold `count` elements of average size. */
+  private shareOf(count: number): number {
+    return Math.floor(this.pagesBytes * (count / this.length));
+  }
+
+  private removalUnits(count: number): number {
+    if (this.trees === 1) return price.change + count * neighbourUnits;
+    return count * 2 * price.change + this.shareOf(count) * price.copiedByte;
+  }
+
+  needRemoval(count: number): void {
+    // The check before each command covers a single element.
+    if (count <= 1 || this.length === 0 || this.dropsAll(count)) return;
+    const { counted, trees } = this;
+    const members = counted === null || trees === 1 ? 0 : membersBytes(counted, count);
+    const bytes = members + removalBytes(count, this.shareOf(count) / trees);
+    this.resident.budget.need(this.removalUnits(count), bytes);
+  }
+
+  /** Counts the removal of `count` neighbours, which must exist. */
+  countRemoval(count: number, isAdjacent: boolean): void {
+    if (this.dropsAll(count)) return;
+    const { counted, trees } = this;
+    this.resident.budget.charge(this.removalUnits(count));
+    if (counted === null) return;
+    const edges = trees === 1 ? changeBytes(counted, 1, isAdjacent) : membersBytes(counted, count);
+    if (trees === 2) counted.members += edges;
+    this.countPages(counted, edges);
+    if (count === 1) return;
+    const deleted = removalBytes(count, this.shareOf(count) / trees);
+    this.countPages(counted, Math.min(deleted, counted.all - counted.counted));
+  }
+
+  /**
+   * Must precede the removal of `count` neighbours.
+   * @returns false if they were all elements, and the key is deleted already.
+   */
+  protected beginRemoval(count: number, isAdjacent: boolean): boolean {
+    if (this.dropsAll(count)) {
+      this.resident.markDeleted(this.id);
+      this.used = null;
+      this.removed();
+      return false;
+    }
+    this.countRemoval(count, isAdjacent);
+    this.beginUpdate();
+    return true;
+  }
+
+  /** Must precede each change of one element. Parameters as of `countChange`. */
   protected beginChange(bytes: number, isAdjacent = false): void {
+    this.countChange(bytes, isAdjacent);
+    this.beginUpdate();
+  }
+
+  /** Marks the key as changed. Creates it if it does not exist. */
+  private beginUpdate(): void {
     const { resident, collection, keyspace, key } = this;
-    resident.entryBytes += bytes;
     if (this.id === 0) {
       const { owner } = this.shared;
       if (owner.listener !== null) owner.implied.createdCollection(keyspace, key);
       this.id = resident.replace(keyspace, key, 0, key.length, this.type, 0);
       resident.entries.setExpireAt(this.id, 0);
+      resident.budget.change(keyOverheadBytes + key.length);
+      resident.budget.pages.delete(this.id);
       this.shared.owner.accesses.note(this.id, this.nowMs);
       collection.create(keyspace, this.id, this.newKind);
     } else if (collection.isSinglePage) resident.beforeUpdate(this.id);
-    else {
-      resident.markChanged(this.id);
-      this.shared.changed.count(this.id, isAdjacent);
-    }
+    else resident.markChanged(this.id);
   }
 
   /** Must follow each removal. The key disappears with its last element, and so have its pages. */
   protected endRemoval(): void {
     if (this.collection.tree.count > 0) return;
     this.resident.markMoved(this.id);
+    this.removed();
+  }
+
+  private removed(): void {
     this.id = 0;
     const { owner } = this.shared;
     if (owner.listener !== null) owner.implied.deleted(this.keyspace, this.key);
@@ -146,10 +276,4 @@ export type { Element };
 export function asBuffer(bytes: Uint8Array): Buffer {
   if (Buffer.isBuffer(bytes)) return bytes;
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-/** Passes the key and the value of each element to `visitor`. */
-export function visitorOf(visitor: FieldVisitor): (element: Element) => unknown {
-  return ({ key, value }) =>
-    visitor(key.buffer, key.start, key.end, value.buffer, value.start, value.end);
 }

@@ -32,7 +32,7 @@ export class Runner {
     const writer = new RespWriter();
     const { call } = this;
     const host: ScriptHost = {
-      call: (args, reply) => call(args, reply),
+      call: (args, reply, left) => call(args, reply, left),
       mayCall: () => true,
     };
     try {

@@ -28,7 +28,6 @@ import type { ScriptDenial } from "../script-permissions.ts";
 import type { Waiter } from "../waiting/waiter.ts";
 import { stateHash } from "./state-hash.ts";
 
-const scriptFuel = 2_000_000;
 /** One interpreter for all machines, which must not affect each other. */
 const scripts = openScripts();
 
@@ -50,7 +49,7 @@ export function commandOf(
   const isBlocking = named?.blocking?.isMeant(Args.of(...args)) === true;
   const spec = isBlocking ? named.blocking.spec : named;
   if (spec === undefined || spec.code === 0) throw new Error(`${name} is not a write command`);
-  const logged = loggedArgs(spec, Args.of(...args), { fuel: scriptFuel, user });
+  const logged = loggedArgs(spec, Args.of(...args), { indexRecords: 100, user });
   const parts = Array.from({ length: logged.count }, (_, n) => logged.bytes(n));
   return { code: spec.code, database, args: parts };
 }
@@ -137,6 +136,8 @@ export class Rig {
   readonly databases: Databases;
   readonly machine: StateMachine;
   readonly sink = new RecordingSink();
+  /** Units of work for each request. */
+  budget = 2_000_000;
   /** Control entries: index, session, opcode and body. */
   readonly controls: [number, bigint, number, string][] = [];
   readonly header: EntryHeader = { keyId: 7, session: 9n, seq: 1, previous: noLogDigest };
@@ -168,7 +169,7 @@ export class Rig {
 
   batch(time: number | BatchTime, ...items: BatchItem[]): string[] {
     const at = typeof time === "number" ? { ms: time, logical: 0 } : time;
-    return this.payload(opcode.batch, writeBatch(at, items));
+    return this.payload(opcode.batch, writeBatch({ budget: this.budget, ...at }, items));
   }
 
   /** Applies a batch without its last `bytes`. A negative number appends zeros instead. */

@@ -5,7 +5,9 @@
  * already received.
  * @module
  */
+
 import type { CommandSpec } from "../../commands/command.ts";
+import { price } from "../../keyspace/budget.ts";
 import type { Databases } from "../../keyspace/databases.ts";
 import type { KeyObserver } from "../../keyspace/resident/ports.ts";
 import { fieldOf, readWaiter, rowOf, type Waiter } from "./waiter.ts";
@@ -147,6 +149,7 @@ export class WaitingQueue implements KeyObserver {
    * restart.
    */
   private swapped(one: number, other: number): void {
+    this.databases.budget.charge(this.places.size * price.kept);
     for (const name of [...this.places.keys()].sort()) {
       const { place } = this.places.get(name) as Awaited;
       const isMoved = place.database === one || place.database === other;

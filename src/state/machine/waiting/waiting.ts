@@ -5,15 +5,19 @@
  * clock.
  * @module
  */
+
 import { getSafe64 } from "../../../base/bytes.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { Args } from "../../commands/args.ts";
 import { serveFirst } from "../../commands/blocking.ts";
 import type { CommandContext } from "../../commands/command.ts";
+import { payForArguments } from "../../commands/dispatch.ts";
 import { arityFits, wrongArity } from "../../commands/errors.ts";
+import { price } from "../../keyspace/budget.ts";
 import type { Databases } from "../../keyspace/databases.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import type { EntryBudget } from "../entry-budget.ts";
 import type { BatchSink } from "../ports.ts";
 import { type Place, WaitingQueue } from "./queue.ts";
 import { type Waiter, type WaitingSpec, waiterFieldBytes } from "./waiter.ts";
@@ -25,8 +29,10 @@ export class Waiting {
   readonly queue: WaitingQueue;
   private readonly databases: Databases;
   private readonly contexts: readonly CommandContext[];
+  private readonly budget: EntryBudget;
 
-  constructor(databases: Databases, contexts: readonly CommandContext[]) {
+  constructor(databases: Databases, contexts: readonly CommandContext[], budget: EntryBudget) {
+    this.budget = budget;
     this.databases = databases;
     this.contexts = contexts;
     this.queue = new WaitingQueue(databases);
@@ -51,6 +57,7 @@ export class Waiting {
     try {
       if (!arityFits(spec.arity, args.count)) throw wrongArity(spec.name);
       this.databases.beginCommand(false);
+      payForArguments(this.databases.budget, spec, args);
       if (serveFirst(spec.waits, context, spec.parse(args), reply)) return null;
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
@@ -62,6 +69,7 @@ export class Waiting {
     const parsed = spec.parse(own);
     const waiter = { node, number, index, ordinal, database, spec, args: own, parsed };
     this.queue.add(waiter);
+    this.budget.pause();
     sink.parked(waiter);
     return null;
   }
@@ -90,6 +98,7 @@ export class Waiting {
     const { queue } = this;
     for (let place = queue.nextReady(); place !== null; place = queue.nextReady())
       this.serveAt(place, nowMs, sink);
+    this.budget.pause();
   }
 
   private serveAt(place: Place, nowMs: number, sink: BatchSink): void {
@@ -97,10 +106,12 @@ export class Waiting {
     const db = databases.database(place.database);
     databases.nowMs = nowMs;
     databases.beginCommand(false);
+    this.budget.resume();
     const type = db.typeOf(place.key);
     const unserved = new Set<string>();
     for (const waiter of this.queue.at(place)) {
       const { waits } = waiter.spec;
+      databases.budget.charge(waits.isServed === undefined ? price.visit : price.command);
       const isServed =
         waits.isServed === undefined
           ? waits.type === type
@@ -110,6 +121,7 @@ export class Waiting {
       // A client that was answered may have run reads, which change the time.
       databases.nowMs = nowMs;
       databases.beginCommand(false);
+      this.budget.resume();
       // Clients take all elements of a list, but none of a stream.
       if (waits.isServed === undefined && !db.exists(place.key)) return;
     }
@@ -133,7 +145,10 @@ export class Waiting {
     const { spec, database, parsed } = waiter;
     this.queue.remove(waiter);
     this.databases.beginCommand(false);
+    this.budget.pause();
     const reply = sink.replyToWaiter(waiter);
+    this.budget.beginWaiter();
+    this.budget.resume();
     try {
       const context = this.contexts[database];
       this.databases.implied.writing = true;
@@ -143,6 +158,8 @@ export class Waiting {
       reply.error(error.message);
     }
     this.databases.implied.writing = false;
+    this.budget.pause();
+    this.budget.end();
     sink.waiterServed(waiter);
   }
 }

@@ -154,6 +154,10 @@ export class SegmentStore implements Store {
     return this.storeState.index.keyspaceCounts.live(keyspace);
   }
 
+  get indexRecords(): number {
+    return this.storeState.index.shards.total;
+  }
+
   expiring(keyspace: number): number {
     return this.storeState.index.keyspaceCounts.expiring(keyspace);
   }

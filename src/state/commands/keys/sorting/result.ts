@@ -4,13 +4,14 @@
  * by byte, as by a Redis in the locale C.
  * @module
  */
+import { keptViewUnits, sortingUnits } from "../../../keyspace/budget.ts";
 import type { ListView, SetView, SortedSetView } from "../../../keyspace/collections.ts";
 import { CommandError, wrongType } from "../../../keyspace/errors.ts";
 import type { CommandContext } from "../../command.ts";
 import { withoutHits } from "../../counted.ts";
 import type { SortCall } from "./options.ts";
 import { patternValue } from "./patterns.ts";
-import { weightIn } from "./weights.ts";
+import { weightBytesMax, weightIn } from "./weights.ts";
 
 interface Row {
   readonly element: Buffer;
@@ -45,12 +46,18 @@ const byWeight = (a: Row, b: Row): number => {
 /** @throws CommandError if a weight is not a number. */
 function sort(context: CommandContext, call: SortCall, elements: readonly Buffer[]): Buffer[] {
   const { by, alpha, descending } = call;
+  const { budget } = context.db;
+  let bytes = 0;
   const rows = elements.map((element): Row => {
     const text = by === null ? element : patternValue(context, by, element);
+    const length = text?.length ?? 0;
+    bytes += alpha ? length : element.length;
+    budget.pay(alpha ? 0 : Math.min(length, weightBytesMax) * 2);
     return { element, weight: alpha || text === null ? 0 : weightIn(text), text };
   });
   if (rows.some(({ weight }) => Number.isNaN(weight)))
     throw new CommandError("ERR One or more scores can't be converted into double");
+  budget.pay(sortingUnits(rows.length, bytes) * 2);
   const compare = alpha ? byText : byWeight;
   rows.sort(descending ? (a, b) => -compare(a, b) : compare);
   return rows.map(({ element }) => element);
@@ -69,6 +76,7 @@ function elementsOf(context: CommandContext, given: SortCall): Buffer[] {
   const count = call.count < 0 ? length - from : Math.min(call.count, length - from);
   const found: Buffer[] = [];
   const add = (buffer: Buffer, start: number, end: number): void => {
+    context.db.budget.pay(keptViewUnits(end - start));
     found.push(buffer.subarray(start, end));
   };
   if (call.sorted) {
@@ -86,9 +94,17 @@ function elementsOf(context: CommandContext, given: SortCall): Buffer[] {
  * @throws CommandError
  */
 export function sortedValues(context: CommandContext, call: SortCall): (Buffer | null)[] {
-  const elements = elementsOf(context, call);
-  if (call.get.length === 0) return elements;
-  return elements.flatMap((element) =>
-    call.get.map((pattern) => pattern && patternValue(context, pattern, element)),
-  );
+  const { budget } = context.db;
+  return budget.reading(() => {
+    const elements = elementsOf(context, call);
+    if (call.get.length === 0) return elements;
+    budget.pay(elements.length * call.get.length * keptViewUnits(0));
+    return elements.flatMap((element) =>
+      call.get.map((pattern) => {
+        const value = pattern && patternValue(context, pattern, element);
+        budget.pay(keptViewUnits(value?.length ?? 0) - keptViewUnits(0));
+        return value;
+      }),
+    );
+  });
 }

@@ -6,7 +6,7 @@
 import { parseDouble, shortDouble } from "../../doubles.ts";
 
 /** Longer text is not parsed. */
-const textBytesMax = 5 * 1024;
+export const weightBytesMax = 5 * 1024;
 /** Smaller numbers are out of range, because they lose precision. */
 const normalMin = 2 ** -1022;
 
@@ -14,8 +14,8 @@ const normalMin = 2 ** -1022;
 export function weightIn(bytes: Buffer): number {
   const short = shortDouble(bytes, 0, bytes.length);
   if (!Number.isNaN(short)) return short;
-  const [text = ""] = bytes.toString("latin1", 0, textBytesMax + 1).split("\0", 1);
-  if (text.length > textBytesMax) return Number.NaN;
+  const [text = ""] = bytes.toString("latin1", 0, weightBytesMax + 1).split("\0", 1);
+  if (text.length > weightBytesMax) return Number.NaN;
   if (text === "") return 0;
   const value = parseDouble(text.replace(/^[\t-\r ]+/, "")) ?? Number.NaN;
   return value !== 0 && Math.abs(value) < normalMin ? Number.NaN : value;

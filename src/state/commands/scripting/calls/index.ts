@@ -6,6 +6,7 @@
 
 import type { Reply } from "../../../../resp/reply.ts";
 import type { Keyspace } from "../../../keyspace/api.ts";
+import { keptTextUnits } from "../../../keyspace/budget.ts";
 import type { Args } from "../../args.ts";
 import type { InnerCommands } from "../../command.ts";
 import { wrongArity } from "../../errors.ts";
@@ -28,12 +29,16 @@ export interface SessionCommand {
   run(session: ScriptSession, args: Args, reply: Reply): void;
 }
 
+const publishingUnits = 1000;
+
 /** The number of subscribers depends on the node, so the reply is always 0. */
 function publishing(isShard: boolean): SessionCommand {
   return {
     arity: 3,
     publishes: true,
-    run({ inner }, args, reply) {
+    run({ inner, keyspace }, args, reply) {
+      // The message stays in memory until the entry is applied.
+      keyspace.budget.pay(publishingUnits + keptTextUnits(args.length(0) + args.length(1)));
       inner.publish(Buffer.from(args.bytes(0)), Buffer.from(args.bytes(1)), isShard);
       reply.integer(0);
     },

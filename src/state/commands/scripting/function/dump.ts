@@ -7,7 +7,7 @@
  */
 import { defineCommand } from "../../command.ts";
 import { sealParts } from "../../rdb/payload.ts";
-import { encodeString } from "../../rdb/strings.ts";
+import { encodeString, encodingUnits } from "../../rdb/strings.ts";
 import { innerOf } from "../evaluate.ts";
 import { allLibraries } from "../libraries.ts";
 
@@ -27,6 +27,7 @@ export const dump = defineCommand<null>({
   parse: () => null,
   run(context, _parsed, reply) {
     const libraries = allLibraries(context.keyspace, innerOf(context).scripts);
+    for (const { source } of libraries) context.keyspace.budget.pay(encodingUnits(source.length));
     const parts = libraries.flatMap(({ source }) => [
       Buffer.of(libraryOpcode),
       encodeString(source),

@@ -17,7 +17,7 @@ export const kill = defineCommand<null>({
   tips: ["request_policy:all_shards", "response_policy:one_succeeded"],
   group: "scripting",
   since: "7.0.0",
-  summary: "Always fails: a function stops when its fuel is used up",
+  summary: "Always fails: a function stops when its work budget is used up",
   complexity: "O(1)",
   parse: () => null,
   run() {

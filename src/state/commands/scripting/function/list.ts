@@ -9,7 +9,7 @@
 import type { Reply } from "../../../../resp/reply.ts";
 import { CommandError } from "../../../keyspace/errors.ts";
 import { defineCommand } from "../../command.ts";
-import { globMatches } from "../../glob.ts";
+import { paidMatch } from "../../glob.ts";
 import { innerOf } from "../evaluate.ts";
 import { allLibraries, type Library } from "../libraries.ts";
 
@@ -67,7 +67,8 @@ export const list = defineCommand<Parsed>({
   },
   run(context, { pattern, withCode }, reply) {
     const found = allLibraries(context.keyspace, innerOf(context).scripts).filter(
-      ({ name }) => pattern === null || globMatches(pattern, Buffer.from(name)),
+      ({ name }) =>
+        pattern === null || paidMatch(context.keyspace.budget, pattern, Buffer.from(name)),
     );
     reply.array(found.length);
     for (const library of found) writeLibrary(library, withCode, reply);

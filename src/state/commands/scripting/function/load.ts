@@ -38,7 +38,7 @@ export const load = defineCommand<Parsed>({
   },
   run(context, { source, replaces }, reply) {
     const { scripts } = innerOf(context);
-    const library = readLibrary(scripts, source);
+    const library = readLibrary(context.keyspace, scripts, source);
     addLibraries(context.keyspace, scripts, [library], replaces ? "replace" : "append");
     reply.bulkText(library.name);
   },

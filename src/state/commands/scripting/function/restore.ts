@@ -5,6 +5,7 @@
  * https://redis.io/docs/latest/commands/function-restore/
  * @module
  */
+import type { Budget } from "../../../keyspace/budget.ts";
 import { CommandError } from "../../../keyspace/errors.ts";
 import { defineCommand } from "../../command.ts";
 import { subcommandSyntax } from "../../container.ts";
@@ -23,7 +24,8 @@ interface Parsed {
 }
 
 /** The sources in a payload. @throws CommandError */
-function sourcesOf(payload: Buffer): Buffer[] {
+function sourcesOf(budget: Budget, payload: Buffer): Buffer[] {
+  budget.pay(payload.length / 2);
   if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
   const content = payload.subarray(0, payload.length - footerBytes);
   const reader = new RdbReader(content, 0);
@@ -31,7 +33,9 @@ function sourcesOf(payload: Buffer): Buffer[] {
   while (reader.at < content.length) {
     if (reader.take(1)?.[0] !== libraryOpcode)
       throw new CommandError("ERR given type is not a function");
+    const { room } = reader;
     const source = reader.string();
+    budget.pay(room - reader.room);
     if (source === null) throw new CommandError("ERR Failed loading library data");
     sources.push(source);
   }
@@ -62,7 +66,9 @@ export const restore = defineCommand<Parsed>({
   },
   run(context, { payload, policy }, reply) {
     const { scripts } = innerOf(context);
-    const added = sourcesOf(payload).map((source) => readLibrary(scripts, source));
+    const added = sourcesOf(context.keyspace.budget, payload).map((source) =>
+      readLibrary(context.keyspace, scripts, source),
+    );
     addLibraries(context.keyspace, scripts, added, policy);
     reply.ok();
   },

@@ -32,6 +32,7 @@ export const flush = defineCommand<null>({
     removeScripts(context.keyspace);
     // EVALSHA_RO also finds scripts that are only in memory.
     innerOf(context).scripts.forgetScripts();
+    context.keyspace.budget.forgetCompiled();
     reply.ok();
   },
 });

@@ -28,7 +28,7 @@ export const load = defineCommand<Buffer>({
     const { scripts } = innerOf(context);
     const name = scripts.sha1(source);
     isReadOnly(source);
-    loadScript(scripts, name, source);
+    loadScript(context, name, source);
     storeScript(context.keyspace, name, source, true);
     reply.bulkText(name);
   },

@@ -26,6 +26,7 @@ export const delconsumer = defineCommand<ConsumerCall>({
   run({ db }, call, reply) {
     const group = existingGroup(db, call);
     const consumer = group.consumer(call.consumer);
+    if (consumer !== null) group.stream.records.needChanges(group.pendingCount(consumer.number));
     reply.integer(consumer === null ? 0 : group.deleteConsumer(consumer));
     if (consumer !== null) db.notify("t", "xgroup-delconsumer", call.key);
   },

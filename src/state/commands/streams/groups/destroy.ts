@@ -26,6 +26,7 @@ export const destroy = defineCommand<GroupCall>({
   preload: preloadKey,
   run({ db }, { key, name }, reply) {
     const group = groupOf(streamOrError(db, key), name);
+    group?.stream.records.needRemoval(2 * group.pendingCount() + group.consumerCount);
     reply.integer(group === null ? 0 : 1);
     if (group === null) return;
     group.delete();

@@ -127,8 +127,6 @@ export class ShelfPages implements PageStore {
     this.shelf = shelf;
   }
 
-  visited(): void {}
-
   select(keyspace: number, buffer: Buffer, at: number): void {
     this.keyspace = keyspace;
     for (let n = 0; n < 12; n++) this.key[n] = buffer[at + n];

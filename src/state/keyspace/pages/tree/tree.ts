@@ -102,10 +102,7 @@ export class Tree extends TreeState {
       const end = step === 1 ? view.getUint16(start + countOffset) : -1;
       for (let slot = path.slot; slot !== end; slot += step) {
         found.read(buffer, view, start, slot);
-        if (visit(found) === false || --left === 0) {
-          store.visited(count - left);
-          return;
-        }
+        if (visit(found) === false || --left === 0) return;
       }
       if (!(step === 1 ? path.nextLeaf() : path.previousLeaf())) return;
     }

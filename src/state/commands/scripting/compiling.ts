@@ -1,0 +1,41 @@
+/**
+ * Pays for the compilation of scripts and libraries. Whether a node has the code in memory differs
+ * between replicas, so the price cannot depend on it. A log entry pays once for each source, as
+ * long as the code of its sources surely fits into memory.
+ * @module
+ */
+import type { Budget } from "../../keyspace/budget.ts";
+import { CommandError } from "../../keyspace/errors.ts";
+import { ScriptError } from "../../lua/engine.ts";
+import { imageBytes, type MemoryImage } from "../../lua/image.ts";
+import { keptBytesMax } from "../../lua/runtime.ts";
+
+/** Bytes of code that are copied for one unit. */
+const bytesPerUnit = 8;
+
+/**
+ * @param digest - SHA-1 of the source.
+ * @param load - Compiles the source, or finds its code in memory.
+ * @throws CommandError if the source is invalid; OverBudget.
+ */
+export function compiled<Code extends { readonly image: MemoryImage }>(
+  budget: Budget,
+  digest: string,
+  load: () => Code,
+): Code {
+  let code: Code;
+  try {
+    code = load();
+  } catch (error) {
+    if (!(error instanceof ScriptError)) throw error;
+    budget.pay(error.fuel);
+    throw new CommandError(`ERR ${error.message}`);
+  }
+  if (budget.compiled.has(digest)) return code;
+  const bytes = imageBytes(code.image);
+  budget.pay(code.image.fuel + bytes / bytesPerUnit);
+  if (budget.compiledBytes + bytes > keptBytesMax / 2) budget.forgetCompiled();
+  budget.compiled.add(digest);
+  budget.compiledBytes += bytes;
+  return code;
+}

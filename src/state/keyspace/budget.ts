@@ -1,0 +1,245 @@
+/**
+ * Measures and limits what requests do: their work, and the bytes that they change. Hazard: a
+ * write is logged before it runs, so a write without an end would also block every later start.
+ *
+ * Both counts decide replies, so they must be the same on every replica. They follow from
+ * arguments, keys and elements, never from pages, the cache, replies or events. Only databases,
+ * views and commands charge. docs/decisions/0103-work-budget.md.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import { CommandError } from "./errors.ts";
+
+/** The greatest budget of a request, and the default: about ten seconds. */
+export const budgetMax = 2 ** 31 - 1;
+
+/**
+ * Prices in units of work. A unit is one call or one pass of a loop in Lua, about 5 ns. The prices
+ * are part of the meaning of a log entry.
+ */
+export const price = {
+  command: 100,
+  argument: 20,
+  /** The look-up of a key. */
+  key: 150,
+  /** The search for an element by its name or position. */
+  search: 60,
+  /** A step to the next element. */
+  visit: 12,
+  /** An element that is added, replaced or removed. */
+  change: 150,
+  /** An element that a command collects in memory. One request gets fewer than 2^24 of them. */
+  kept: 160,
+  /** A comparison while elements are sorted. */
+  comparison: 8,
+  /** A byte that is copied, or read from the store. */
+  copiedByte: 1 / 16,
+  /** A byte that JavaScript looks at. */
+  examinedByte: 1 / 4,
+  /** A byte in a text of JavaScript. This keeps the texts of one request below 1 GiB. */
+  textByte: 2,
+} as const;
+
+/** Units to find a key with a name of this length. */
+export const keyUnits = (length: number): number => price.key + 2 * length * price.examinedByte;
+
+/** Bytes that a key takes in memory and in a flush, besides its name and value. */
+export const keyOverheadBytes = 64;
+
+/** Units to look up an element in a Map, and more to keep it there if it is new. */
+export const mapUnits = (length: number): number => price.search + length * price.examinedByte;
+export const keptTextUnits = (length: number): number => price.kept + length * price.textByte;
+/** Units to keep a view of an element, and so the page that it lies in. */
+export const keptViewUnits = (length: number): number => price.kept + length / 2;
+
+/** Units to sort `count` elements that have `bytes` together. */
+export function sortingUnits(count: number, bytes: number): number {
+  return (32 - Math.clz32(count)) * (count * price.comparison + (bytes * price.copiedByte) / 4);
+}
+
+type Limit =
+  | ("REQUEST_TOO_LONG" | "ENTRY_TOO_LONG")
+  | ("COMMAND_CHANGES_TOO_MUCH" | "ENTRY_CHANGES_TOO_MUCH");
+
+const explanations = new Map<Limit, string>();
+
+/** A request has reached a limit. The command that gets it has changed nothing. */
+export class OverBudget extends CommandError {
+  readonly limit: Limit;
+  /** The message without "ERR". */
+  readonly explanation: string;
+
+  constructor(limit: Limit) {
+    const explanation = explanations.get(limit) ?? new StrongroomError(limit).explain();
+    explanations.set(limit, explanation);
+    super(`ERR ${explanation}`);
+    this.limit = limit;
+    this.explanation = explanation;
+  }
+}
+
+/** The bytes of a collection's pages that were counted as changed. */
+export interface CountedPages {
+  /** Of all pages before the first change. The count cannot get larger. */
+  readonly all: number;
+  counted: number;
+  /** Part of `counted`: members that range removals took from a sorted set's first tree. */
+  members: number;
+}
+
+/** The counts of one log entry, one rehearsal, or one read. A new budget has no limits. */
+export class Budget {
+  /** Units of work. */
+  used = 0;
+  /** Bytes of values and pages that were changed. They stay in memory until the next flush. */
+  changed = 0;
+  /**
+   * True while the command may be stopped at any place: in a read, and inside `reading`. Otherwise
+   * `charge` only counts, because a write must not end between two changes.
+   */
+  isStrict = false;
+  /** By the entry of a collection's root. A changed root keeps its entry until it is flushed. */
+  readonly pages = new Map<number, CountedPages>();
+  /** Digests of the scripts whose compilation was paid, and the bytes of their code. */
+  readonly compiled = new Set<string>();
+  compiledBytes = 0;
+  /** The limit that has stopped a command last. */
+  reached: OverBudget | null = null;
+  private usedMax = Number.POSITIVE_INFINITY;
+  private changedMax = Number.POSITIVE_INFINITY;
+  private tooLong: Limit = "REQUEST_TOO_LONG";
+  private readonly tooLarge: Limit;
+
+  /** @param tooLarge - The error for a change that would fit without the earlier ones. */
+  constructor(tooLarge: Limit = "COMMAND_CHANGES_TOO_MUCH") {
+    this.tooLarge = tooLarge;
+  }
+
+  /** Forgets all counts. */
+  reset(): void {
+    this.used = this.changed = 0;
+    this.reached = null;
+    if (this.pages.size > 0) this.pages.clear();
+    if (this.compiledBytes > 0) this.forgetCompiled();
+  }
+
+  forgetCompiled(): void {
+    this.compiled.clear();
+    this.compiledBytes = 0;
+  }
+
+  /** Lets the next request use `units` more. */
+  allow(units: number, tooLong: Limit = "REQUEST_TOO_LONG"): void {
+    this.usedMax = this.used + units;
+    this.tooLong = tooLong;
+  }
+
+  /** Sets the limit of `changed`. */
+  allowChanges(bytesMax: number): void {
+    this.changedMax = bytesMax;
+  }
+
+  /** False for the budget that counts the work outside of all requests. */
+  get hasLimits(): boolean {
+    return this.changedMax !== Number.POSITIVE_INFINITY;
+  }
+
+  /** Units that the request may still use. */
+  get left(): number {
+    return Math.max(0, this.usedMax - this.used);
+  }
+
+  /** Counts work. @throws OverBudget if the budget is spent and `isStrict`. */
+  charge(units: number): void {
+    if (this.isStrict) this.pay(units);
+    else this.used += units;
+  }
+
+  /**
+   * Counts work before the first change of a command. If the budget does not suffice, the rest of
+   * it is spent, so that the count does not depend on the order of the payments.
+   * @throws OverBudget
+   */
+  pay(units: number): void {
+    if (this.used + units > this.usedMax) {
+      this.used = Math.max(this.used, this.usedMax);
+      this.stop(this.tooLong);
+    }
+    this.used += units;
+  }
+
+  /** Counts changed bytes, and the work to write them. Never throws. */
+  change(bytes: number): void {
+    this.changed += bytes;
+    this.used += bytes * price.copiedByte;
+  }
+
+  /**
+   * Checks that the request can afford the changes that follow. Call it before the first change
+   * and the first byte of the reply. It counts nothing: the changes do.
+   * @param units - Without the work to write `bytes`.
+   * @throws OverBudget
+   */
+  need(units: number, bytes: number): void {
+    if (bytes > 0 && this.changed + bytes > this.changedMax)
+      this.stop(bytes > this.changedMax ? "COMMAND_CHANGES_TOO_MUCH" : this.tooLarge);
+    if (this.used + units + bytes * price.copiedByte > this.usedMax) this.stop(this.tooLong);
+  }
+
+  /** @throws OverBudget if a count has passed its limit. */
+  check(): void {
+    if (this.changed > this.changedMax) this.stop(this.tooLarge);
+    if (this.used > this.usedMax) this.stop(this.tooLong);
+  }
+
+  /**
+   * Runs the part of a write that neither changes data nor replies.
+   * @throws OverBudget as soon as the budget is spent.
+   */
+  reading<Result>(read: () => Result): Result {
+    const { isStrict } = this;
+    this.isStrict = true;
+    try {
+      return read();
+    } finally {
+      this.isStrict = isStrict;
+    }
+  }
+
+  private stop(limit: Limit): never {
+    this.reached = new OverBudget(limit);
+    throw this.reached;
+  }
+}
+
+/** Longer elements have a page of their own, which they fill. */
+const inlineBytesMax = 512;
+/** The slot and the lengths of an element. */
+export const elementBytes = 8;
+/** Pages are about two thirds full. */
+const slack = 1.5;
+
+/** The bytes of pages that a new element takes in one tree. */
+export function storedBytes(bytes: number): number {
+  return bytes > inlineBytesMax ? bytes + 128 : (bytes + elementBytes) * slack;
+}
+
+/** The cost of a new value, before it is stored. */
+export class ValueSize {
+  /** Without the work to write `bytes`. */
+  units = 0;
+  bytes = 0;
+
+  /** Adds an element. @param trees - 2 for a member of a sorted set. */
+  add(bytes: number, trees = 1): this {
+    this.units += trees * (price.change + bytes * price.examinedByte);
+    this.bytes += trees * storedBytes(bytes);
+    return this;
+  }
+
+  static ofString(bytes: number): ValueSize {
+    const size = new ValueSize();
+    size.bytes = bytes;
+    return size;
+  }
+}

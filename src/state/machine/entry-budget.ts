@@ -1,0 +1,102 @@
+/**
+ * Divides the work of one log entry among its requests. A request is a command outside a
+ * transaction, a whole transaction, or a script. The node does nothing else while it applies an
+ * entry, and clients can put thousands of requests into one.
+ *
+ * A request gets its limits when it starts, and is refused whole if the entry has no room for it.
+ * @module
+ */
+import { Budget, OverBudget } from "../keyspace/budget.ts";
+import type { ResidentSet } from "../keyspace/resident/resident.ts";
+
+/** A request starts only while its entry has changed at most so many bytes beyond its own size. */
+const changeMax = 256 << 20;
+/** The last defence: no command takes an entry beyond this multiple of `changeMax`. */
+const lastChanges = 3;
+/**
+ * After an entry has used one budget, its single commands still share this part of another one. So
+ * an endless script does not make the INCR of another client fail.
+ */
+const spareShare = 1 / 8;
+/** After so many budgets, no request starts. Only clients that are served can get that far. */
+const budgetsMax = 3;
+
+export class EntryBudget {
+  /** Must be the same on every replica. Tests may change it. */
+  changeMax = changeMax;
+  /** Called after each request that has started, with the units that it has used. For tests. */
+  measured: ((units: number, budget: number) => void) | null = null;
+  private readonly budget = new Budget("ENTRY_CHANGES_TOO_MUCH");
+  private readonly resident: ResidentSet;
+  /** The budget for all work that is not part of a request. It has no limits. */
+  private readonly idle: Budget;
+  private units = 0;
+  private spareUnits = 0;
+  private bytes = 0;
+  private usedBefore = 0;
+
+  constructor(resident: ResidentSet) {
+    this.resident = resident;
+    this.idle = resident.budget;
+  }
+
+  /** Units that the current or last entry has used. */
+  get used(): number {
+    return this.budget.used;
+  }
+
+  /** @param units - The budget in the header of the batch. @param bytes - Size of the entry. */
+  beginEntry(units: number, requests: number, bytes: number): void {
+    this.units = units;
+    this.spareUnits = (units * spareShare) / requests;
+    this.bytes = bytes;
+    this.idle.reset();
+    this.budget.reset();
+    this.budget.allowChanges(bytes + lastChanges * this.changeMax);
+  }
+
+  /** The error for a request if the entry has changed too much; else null. */
+  get changeRefusal(): OverBudget | null {
+    const isFull = this.budget.changed > this.bytes + this.changeMax;
+    return isFull ? new OverBudget("ENTRY_CHANGES_TOO_MUCH") : null;
+  }
+
+  /**
+   * Begins a request. `end` must follow unless it is refused.
+   * @param isSingle - It is one command and no script, so a limit cannot stop it halfway.
+   * @returns the error if the request must not start; else null.
+   */
+  begin(isSingle: boolean): OverBudget | null {
+    const { budget, units } = this;
+    this.usedBefore = budget.used;
+    if (budget.used < units) budget.allow(units);
+    else if (isSingle && budget.used < budgetsMax * units)
+      budget.allow(this.spareUnits, "ENTRY_TOO_LONG");
+    else return new OverBudget("ENTRY_TOO_LONG");
+    return this.changeRefusal;
+  }
+
+  /** Begins to serve a client that waits. It has the whole budget, whatever the entry has used. */
+  beginWaiter(): void {
+    this.usedBefore = this.budget.used;
+    this.budget.allow(this.units);
+  }
+
+  end(): void {
+    this.measured?.(this.budget.used - this.usedBefore, this.units);
+  }
+
+  /**
+   * Counts the work from now on. No sink may be called before `pause`: the reads that it runs
+   * happen on one node only.
+   */
+  resume(): void {
+    this.budget.isStrict = false;
+    this.resident.budget = this.budget;
+  }
+
+  pause(): void {
+    this.idle.isStrict = false;
+    this.resident.budget = this.idle;
+  }
+}
