@@ -19,6 +19,7 @@ import { openAclFile } from "../servers/net/acl-file.ts";
 import { type ListenOptions, serveRedis } from "../servers/net/listen.ts";
 import { ClusterConnections } from "../servers/peers/cluster.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
+import { applyGroupSettings } from "../servers/redis/config/group.ts";
 import type { ServerOptions, TlsPaths } from "../servers/redis/config/options.ts";
 import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
 import { commands } from "../state/commands/table.ts";
@@ -82,7 +83,7 @@ export async function listen(
   logger: Logger,
   audit: Audit,
 ): Promise<Listening> {
-  if (node.cluster === null) await shareSettings(node, settings, logger);
+  if (node.cluster?.leads !== false) await shareSettings(node, settings, logger);
   const options = redisSettings(settings);
   if (options.aclFile !== undefined) await loadAclFile(node, options.aclFile, logger);
   const cluster =
@@ -112,6 +113,7 @@ export async function listen(
     await listening.close();
     throw new StrongroomError("CONFIG_INVALID", `notify-keyspace-events: ${refusal}`);
   }
+  applyGroupSettings(listening.redis);
   return {
     port: listening.port,
     measures: () => commandMetrics(listening.redis),

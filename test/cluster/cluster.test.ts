@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { checkCaches } from "../support/caches.ts";
 import { LocalCluster } from "../support/cluster.ts";
+import { Client } from "../support/resp.ts";
 
 let cluster: LocalCluster;
 
@@ -72,6 +73,24 @@ test("cluster: ACL users are the same on every node, and every node enforces the
   }
   expect(await admin.call("ACL", "DELUSER", "ann")).toBe(1);
   admin.disconnect();
+});
+
+test("cluster: a password and other protective settings hold at every node at once", async () => {
+  const leader = await cluster.leader();
+  const follower = cluster.nodes.find(({ name }) => name !== leader.name) ?? leader;
+  const admin = await Client.open({ port: follower.port });
+  await admin.call("AUTH", "default", "any");
+  await admin.call("CONFIG", "SET", "requirepass", "old");
+  await admin.call("CONFIG", "SET", "requirepass", "new", "min-slaves-to-write", "3");
+  for (const { port } of cluster.nodes) {
+    const client = await Client.open({ port });
+    await expect.poll(async () => String(await client.send("AUTH", "old"))).toMatch(/WRONGPASS/);
+    await client.call("AUTH", "new");
+    expect(String(await client.send("SET", "k", "v"))).toMatch(/NOREPLICAS/);
+    client.close();
+  }
+  await admin.call("CONFIG", "SET", "requirepass", "", "min-replicas-to-write", "0");
+  admin.close();
 });
 
 test("cluster: no acknowledged write is lost or repeated when processes die", async () => {

@@ -233,7 +233,7 @@ export interface EngineObserver {
   hold?(): () => void;
   /** The node has taken the data of another node. Later commands go to this engine. */
   replaced?(engine: Engine): void;
-  /** The rules of a user have changed, or the user was deleted. */
+  /** A row of `users` has changed: mostly the rules of a user, who may be deleted. */
   userChanged?(name: string): void;
   /** The table or a row of `slots` has changed. */
   slotsChanged?(): void;

@@ -242,6 +242,8 @@ export interface SettingChange {
 export interface ConfigParameters {
   readonly names: readonly string[];
   get(name: string): string | null;
+  /** True if a change of the parameter is a write in the log. */
+  isReplicated(name: string): boolean;
   /** @returns null, or the error text. */
   set(name: string, value: string): string | null;
   /**

@@ -1,6 +1,7 @@
 /**
  * The ACL users of this node. Their rules are replicated. Only `requirepass` belongs to the node:
- * it replaces the passwords of the user "default" until a rule changes that user.
+ * it replaces the passwords of the user "default" until a rule changes that user. Rows whose names
+ * have a space are no users. They keep settings that must change together with users.
  * @module
  */
 
@@ -11,8 +12,13 @@ import { mergeSelectors, User, type UserOptions, withDigest } from "./user.ts";
 
 export const defaultName = "default";
 const defaultRules = "on nopass ~* &* +@all";
-/** The row with the digest of the ACL file that was last loaded or saved. No user has this name. */
+/** The row with the digest of the ACL file that was last loaded or saved. */
 const fileRow = "acl file";
+/** The row with the digests of start passwords that a later change has replaced, newest first. */
+const replacedRow = "replaced passwords";
+const replacedMax = 32;
+/** Precedes the name of a CONFIG parameter. The text of such a row is "=" and the value. */
+export const parameterRows = "config ";
 const usersMax = 10_000;
 /** Attempts to change a user that others change at the same time. */
 const attemptsMax = 100;
@@ -48,6 +54,8 @@ export class UserDirectory {
   private readonly users = new Map<string, User>();
   /** Digest of `requirepass` ("": no password); null if the stored passwords count. */
   private required: string | null = null;
+  /** In a cluster: digest of the `requirepass` with which this node was started. */
+  private started: string | null = null;
   /** Digest of an ACL file whose rules do not hold yet; null if there is none. */
   private awaitedFile: string | null = null;
   /** Belongs to the engine. Called with the name of a user who was changed or deleted. */
@@ -97,7 +105,7 @@ export class UserDirectory {
 
   private read(name: string): void {
     const rules = this.shared.all.get(name);
-    const user = rules === undefined || name === fileRow ? null : User.parse(name, rules);
+    const user = rules === undefined || name.includes(" ") ? null : User.parse(name, rules);
     if (user === null) this.users.delete(name);
     else this.users.set(name, user);
   }
@@ -133,6 +141,40 @@ export class UserDirectory {
   require(digest: Buffer | null): void {
     this.required = digest?.toString("hex") ?? "";
     this.refresh(defaultName);
+  }
+
+  /**
+   * As `require`, at the start of a node of a cluster. It has no effect if the group has replaced
+   * this password: otherwise a restart would bring it back at this node.
+   */
+  requireAtStart(digest: Buffer): void {
+    this.started = digest.toString("hex");
+    if (!this.replaced.includes(this.started)) this.require(digest);
+  }
+
+  private get replaced(): string[] {
+    return this.shared.all.get(replacedRow)?.split(" ") ?? [];
+  }
+
+  /** The values of `configure`, by the names of their parameters. */
+  get configured(): [name: string, value: string][] {
+    return [...this.shared.all]
+      .filter(([name]) => name.startsWith(parameterRows))
+      .map(([name, text]) => [name.slice(parameterRows.length), text.slice(1)]);
+  }
+
+  /**
+   * Stores CONFIG parameters for all replicas.
+   * @param password - The only password of the user "default" from now on; "": it needs none.
+   * @throws CommandError if the node does not accept writes.
+   */
+  configure(values: ReadonlyMap<string, string>, password?: string): Promise<void> {
+    return this.commit(undefined, () => {
+      const rows = [...values].map(([name, value]) => this.row(parameterRows + name, `=${value}`));
+      if (password === undefined) return rows;
+      const rules = password === "" ? ["nopass"] : ["resetpass", `>${password}`];
+      return [...rows, ...this.rowsOf(new Map([[defaultName, this.changed(defaultName, rules)]]))];
+    });
   }
 
   /** Null if the user does not exist or is off, or if the password is wrong. */
@@ -203,8 +245,7 @@ export class UserDirectory {
   }
 
   private fileChange(text: string): RowChange {
-    const to = this.host.sha256(Buffer.from(text, "latin1")).toString("hex");
-    return { name: fileRow, from: this.shared.all.get(fileRow) ?? "", to };
+    return this.row(fileRow, this.host.sha256(Buffer.from(text, "latin1")).toString("hex"));
   }
 
   /**
@@ -237,10 +278,14 @@ export class UserDirectory {
   }
 
   private rowsOf(users: ReadonlyMap<string, User | null>): RowChange[] {
-    const { all } = this.shared;
-    return [...users].map(([name, user]) => {
-      return { name, from: all.get(name) ?? "", to: user?.toString() ?? "" };
-    });
+    const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
+    if (this.started === null || !users.has(defaultName)) return rows;
+    const replaced = [...new Set([this.started, ...this.replaced])].slice(0, replacedMax);
+    return [...rows, this.row(replacedRow, replaced.join(" "))];
+  }
+
+  private row(name: string, to: string): RowChange {
+    return { name, from: this.shared.all.get(name) ?? "", to };
   }
 
   private async commit(write: SharedUsers["change"] | undefined, rows: () => RowChange[]) {

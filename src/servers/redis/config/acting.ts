@@ -45,7 +45,9 @@ function ofClients(server: ServerContext, options: ServerOptions): Acting[] {
   const password = done((text) => {
     server.users.require(digestOf(text, "latin1"));
   });
-  if (options.requirepass) server.users.require(digestOf(options.requirepass, "utf8"));
+  const started = digestOf(options.requirepass ?? "", "utf8");
+  if (started !== null)
+    server.users[server.cluster === null ? "require" : "requireAtStart"](started);
   const limit = (key: "bulkBytesMax" | "queryBytesMax") =>
     done((text) => {
       server.limits[key] = Number(text);

@@ -7,6 +7,7 @@
 import type { ConfigParameters, ServerContext, SettingChange } from "../context.ts";
 import { type Act, acting } from "./acting.ts";
 import { immutable, only } from "./fixed.ts";
+import { isOfGroup } from "./group.ts";
 import { anything, choice, type Kind, port } from "./kinds.ts";
 import { type ServerOptions, type TlsPaths, tlsNames } from "./options.ts";
 import { aliases, inert, inertOfReplicas, shared, sharedKind } from "./parameters.ts";
@@ -49,9 +50,16 @@ class Parameters implements ConfigParameters {
   get(name: string): string | null {
     const { settings } = this.server.engine;
     if (settings.names.includes(name)) return settings.get(name);
+    // Another node may have set it.
+    if (name === "requirepass" && this.server.cluster !== null)
+      return this.server.users.default.nopass ? "" : shownValue(name, "set");
     if (sharedKind(name) !== undefined)
       return this.server.engine.sharedSettings.get(aliases[name] ?? name);
     return this.own.get(aliases[name] ?? name)?.value ?? null;
+  }
+
+  isReplicated(name: string): boolean {
+    return sharedKind(name) !== undefined || isOfGroup(this.server, name);
   }
 
   share(values: readonly SettingChange[]): Promise<void> {

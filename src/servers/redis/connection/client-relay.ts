@@ -88,9 +88,8 @@ export class ClientRelay implements RelayEvents {
 
   /** True if CONFIG SET names a parameter that all nodes share. */
   private changesShared(args: Args): boolean {
-    const { names } = this.server.engine.sharedSettings;
     for (let i = 0; i < args.count; i += 2)
-      if (names.includes(args.beginning(i, 64).toLowerCase())) return true;
+      if (this.server.settings.isReplicated(args.beginning(i, 64).toLowerCase())) return true;
     return false;
   }
 

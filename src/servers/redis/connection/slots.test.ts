@@ -116,3 +116,12 @@ test("slots: with one group there are no checks", () => {
   expect(client.call("mset foo 1 bar 2")).toBe("+OK\r\n");
   expect(client.call("select 1")).toBe("+OK\r\n");
 });
+
+test("slots: a subscription to a shard channel ends when its slot moves", () => {
+  const { server, own } = serverWith({});
+  const client = server.connect();
+  client.call("ssubscribe hello", "ssubscribe bar");
+  own("0-999");
+  expect(client.call("ping")).toMatch(/^\*3\r\n\$12\r\nsunsubscribe\r\n\$3\r\nbar\r\n:1\r\n\*2/);
+  expect(server.connect().call("pubsub shardchannels")).toBe("*1\r\n$5\r\nhello\r\n");
+});

@@ -3,6 +3,9 @@
  * when it has taken the data of another node. The clients stay connected.
  * @module
  */
+import { parameterRows } from "../../../state/acl/directory.ts";
+import { slotOf } from "../../../state/commands/slot.ts";
+import { applyGroupSettings } from "../config/group.ts";
 import { classesIn } from "../config/kinds.ts";
 import { presentSlotError } from "../connection/slots.ts";
 import type { ConnectionServer } from "../connection-api.ts";
@@ -21,7 +24,9 @@ interface ObservingServer extends Omit<ConnectionServer, "engine"> {
 /** The observer that stays attached while the server runs. */
 export function serverObserver(server: ObservingServer): EngineObserver {
   const slotsChanged = (): void => {
-    server.isDivided = server.engine.slots.table !== null;
+    const { table } = server.engine.slots;
+    server.isDivided = table !== null;
+    if (table !== null) endMovedSubscriptions(server, table);
   };
   return {
     ready: () => server.engineReady(),
@@ -30,7 +35,10 @@ export function serverObserver(server: ObservingServer): EngineObserver {
       server.engine = engine;
       slotsChanged();
     },
-    userChanged: (name) => applyUserChange(server, name),
+    userChanged(name) {
+      if (name.startsWith(parameterRows)) applyGroupSettings(server);
+      else applyUserChange(server, name);
+    },
     slotsChanged,
     measured(event, ms) {
       if (event === "expire-cycle") server.stats.expiryMs += ms;
@@ -43,6 +51,25 @@ export function serverObserver(server: ObservingServer): EngineObserver {
     },
     scriptPublished: (message) => publish(server, message),
   };
+}
+
+/** Ends the subscriptions to shard channels of other groups. Clients then subscribe there. */
+function endMovedSubscriptions({ clients, pubsub }: ConnectionServer, owned: Uint8Array): void {
+  for (const client of clients.values()) {
+    const { shardChannels } = client.session;
+    for (const name of [...shardChannels]) {
+      if (owned[slotOf(Buffer.from(name, "latin1"))] === 1) continue;
+      pubsub.unsubscribe(client, "shardChannels", name);
+      client.reply.unmuted((out) => {
+        out.push(3);
+        out.bulkText("sunsubscribe");
+        out.bulk(Buffer.from(name, "latin1"));
+        out.integer(shardChannels.size);
+      });
+      client.refresh();
+      client.wake();
+    }
+  }
 }
 
 /** Publishes the keyspace events of a `notify-keyspace-events` value. */

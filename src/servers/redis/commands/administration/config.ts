@@ -2,9 +2,11 @@
  * CONFIG GET pattern ..., SET name value ..., RESETSTAT, REWRITE.
  * @module
  */
+
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { globMatches } from "../../../../state/commands/glob.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { awaitFollowers, isOfGroup, setForGroup } from "../../config/group.ts";
 import { sharedKind } from "../../config/parameters.ts";
 import type { Call, SettingChange } from "../../context.ts";
 import { adminFlags, bulkLatin1, command, container } from "../define.ts";
@@ -89,6 +91,10 @@ function setAll(call: Call): Promise<void> | null {
   const all = changesOf(call);
   const shared = all.filter(({ name }) => isShared(name));
   checkShared(shared);
+  const ofGroup = all.filter(({ name }) => isOfGroup(call.server, name));
+  const own = all.find((change) => !shared.includes(change) && !ofGroup.includes(change));
+  if (own !== undefined && call.client.relayed)
+    throw failed(own.name, "it belongs to one node, so set it with a command of its own");
   // Set the password last: setting it cannot fail, and the old password could not be restored.
   const changes = all.filter(({ name }) => name !== "requirepass" && !isShared(name));
   const before = changes.map(({ name }) => settings.get(name) ?? "");
@@ -110,11 +116,19 @@ function setAll(call: Call): Promise<void> | null {
   const setPassword = (): void => {
     for (const { name, value } of all) if (name === "requirepass") settings.set(name, value);
   };
-  if (shared.length > 0)
-    return settings.share(shared).then(setPassword, (error) => {
-      restore(changes.length);
-      throw error;
-    });
+  const store = async (): Promise<void> => {
+    await settings.share(shared);
+    if (ofGroup.length > 0) await setForGroup(call.server, ofGroup);
+    else setPassword();
+  };
+  if (shared.length + ofGroup.length > 0)
+    return store().then(
+      () => awaitFollowers(call.server),
+      (error) => {
+        restore(changes.length);
+        throw error;
+      },
+    );
   setPassword();
   return null;
 }
@@ -133,8 +147,9 @@ const set = command({
     for (let i = 0; i < args.count; i += 2) given.add(args.beginning(i, 64).toLowerCase());
     return { parameters: server.settings.names.filter((name) => given.has(name)) };
   },
-  answersLater(args) {
-    for (let i = 0; i < args.count; i += 2) if (isShared(args.text(i).toLowerCase())) return true;
+  answersLater(args, server) {
+    for (let i = 0; i < args.count; i += 2)
+      if (server.settings.isReplicated(args.text(i).toLowerCase())) return true;
     return false;
   },
   run(call) {

@@ -3,6 +3,7 @@
  * users that existed.
  * @module
  */
+import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command } from "../../define.ts";
 
 export const deluser = command({
@@ -17,7 +18,11 @@ export const deluser = command({
   answersLater: () => true,
   run: async ({ server, client, args, reply }) => {
     const names = Array.from({ length: args.count }, (_, n) => args.text(n));
-    reply.integer(await server.users.delete(names));
-    if (names.includes(client.session.user.name)) client.closeAfterReplies();
+    const count = await server.users.delete(names);
+    // The connection of a deleted user ends at once.
+    const isOwn = names.includes(client.session.user.name);
+    if (!isOwn) await awaitFollowers(server);
+    reply.integer(count);
+    if (isOwn) client.closeAfterReplies();
   },
 });

@@ -5,6 +5,7 @@
 
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { parseFile } from "../../../acl-file.ts";
+import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command } from "../../define.ts";
 import { fileOf, withFile } from "./save.ts";
 
@@ -28,7 +29,9 @@ export const load = command({
     if (found.errors.length > 0)
       throw new CommandError(`ERR ${[...found.errors, unchanged].join(" ")}`);
     await users.load(found.users, text);
+    const isDeleted = users.get(client.session.user.name) === undefined;
+    if (!isDeleted) await awaitFollowers(server);
     reply.ok();
-    if (users.get(client.session.user.name) === undefined) client.closeAfterReplies();
+    if (isDeleted) client.closeAfterReplies();
   },
 });

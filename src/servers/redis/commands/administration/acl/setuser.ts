@@ -3,6 +3,7 @@
  * durable.
  * @module
  */
+import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command } from "../../define.ts";
 
 export const setuser = command({
@@ -18,6 +19,7 @@ export const setuser = command({
   run: async ({ server, args, reply }) => {
     const [name = "", ...rules] = Array.from({ length: args.count }, (_, n) => args.text(n));
     await server.users.set(name, rules);
+    await awaitFollowers(server);
     reply.ok();
   },
 });

@@ -1,0 +1,54 @@
+/**
+ * Parameters that protect data or change results. In a cluster, CONFIG SET changes them for the
+ * whole group, and they survive restarts. Otherwise a client could evade them at another node.
+ * @module
+ */
+import { countFollowers } from "../cluster-api.ts";
+import type { ServerContext, SettingChange } from "../context.ts";
+import { aliases } from "./parameters.ts";
+
+const groupNames = new Set([
+  "acl-pubsub-default",
+  "lfu-decay-time",
+  "lfu-log-factor",
+  "lua-fuel-max",
+  "maxmemory",
+  "maxmemory-policy",
+  "min-replicas-max-lag",
+  "min-replicas-to-write",
+  "notify-keyspace-events",
+  "protected-mode",
+  "proto-max-bulk-len",
+  "requirepass",
+]);
+
+/** A follower that takes longer applies the change before it runs any later write. */
+const followersMsMax = 1000;
+
+/** @param name - In lower case. */
+export function isOfGroup({ cluster }: Pick<ServerContext, "cluster">, name: string): boolean {
+  return cluster !== null && groupNames.has(aliases[name] ?? name);
+}
+
+/**
+ * Stores checked values for the group, in one write.
+ * @throws CommandError if the node does not accept writes.
+ */
+export function setForGroup(server: ServerContext, all: readonly SettingChange[]): Promise<void> {
+  const values = new Map(all.map(({ name, value }) => [aliases[name] ?? name, value]));
+  const password = values.get("requirepass");
+  values.delete("requirepass");
+  return server.users.configure(values, password);
+}
+
+/** Applies the values that are stored for the group. They take precedence over start options. */
+export function applyGroupSettings({ users, settings, cluster }: ServerContext): void {
+  if (cluster !== null) for (const [name, value] of users.configured) settings.set(name, value);
+}
+
+/** Waits briefly until the followers enforce a change of users or parameters, too. */
+export async function awaitFollowers({ cluster, engine }: ServerContext): Promise<void> {
+  const count = countFollowers(cluster);
+  if (count > 0)
+    await cluster?.applied(engine.status().appliedIndex, count, followersMsMax, () => false);
+}
