@@ -215,7 +215,7 @@ export class GroupEngine implements Engine {
     const isReading = spec.readsNothing?.(parsed) !== true && this.proposes;
     if (isReading && this.loader.load(spec, parsed, db, args, this.readTime)) this.trim();
     if (spec.audited !== undefined) this.deps.proposer.audits({ spec, db });
-    const logged = spec.runsScripts ? this.loggedScript(spec, args, user) : args;
+    const logged = spec.runsScripts ? this.loggedScript(client, spec, args, user) : args;
     if (spec.waits === undefined) this.deps.proposer.write(client, spec.code, db, logged);
     else this.blocked.submit(client, spec, db, args);
   }
@@ -228,8 +228,14 @@ export class GroupEngine implements Engine {
     if (machine.databases.resident.holds !== "all") memoryLoader.step();
   }
 
-  private loggedScript(spec: CommandSpec, args: Args, user: string | null): Args {
-    return loggedArgs(spec, args, { indexRecords: this.deps.catalog.indexRecords, user });
+  private loggedScript(
+    { lacksReplicas }: Client,
+    spec: CommandSpec,
+    args: Args,
+    user: string | null,
+  ): Args {
+    const { indexRecords } = this.deps.catalog;
+    return loggedArgs(spec, args, { indexRecords, user, lacksReplicas });
   }
 
   get isTurnLong(): boolean {
@@ -402,7 +408,7 @@ export class GroupEngine implements Engine {
       const logged = commands.map((command) => {
         const { spec, args, user = null } = command;
         return spec?.runsScripts
-          ? { ...command, logged: this.loggedScript(spec, args, user) }
+          ? { ...command, logged: this.loggedScript(client, spec, args, user) }
           : command;
       });
       this.deps.proposer.transaction(client, logged, watches as readonly Token[]);

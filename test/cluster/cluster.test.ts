@@ -87,6 +87,9 @@ test("cluster: a password and other protective settings hold at every node at on
     await expect.poll(async () => String(await client.send("AUTH", "old"))).toMatch(/WRONGPASS/);
     await client.call("AUTH", "new");
     expect(String(await client.send("SET", "k", "v"))).toMatch(/NOREPLICAS/);
+    const script = (command: string) => client.send("EVAL", `return redis.call(${command})`, "0");
+    expect(String(await script("'set', 'k', 'v'"))).toMatch(/NOREPLICAS/);
+    expect(await script("'exists', 'k'")).toBe(0);
     client.close();
   }
   await admin.call("CONFIG", "SET", "requirepass", "", "min-replicas-to-write", "0");

@@ -37,6 +37,8 @@ export interface Client {
    * applies the next write of any client.
    */
   readonly hasDeferredReads: boolean;
+  /** True if scripts that the client submits now must not write: `min-replicas-to-write`. */
+  readonly lacksReplicas?: boolean;
   /**
    * Reports that the oldest `count` pending writes were answered; with `hasDeferredReads` one at a
    * time. The client may run reads and submit writes inside this call. A read sees the state

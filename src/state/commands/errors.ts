@@ -33,3 +33,6 @@ export const wrongArity = (command: string): CommandError => new CommandError(ar
 
 /** Begins the error of a transaction of which no command was executed. */
 export const transactionRefused = "EXECABORT Transaction discarded because of: ";
+
+/** The reply to a write while fewer nodes follow than `min-replicas-to-write` asks for. */
+export const noReplicas = "NOREPLICAS Not enough good replicas to write.";

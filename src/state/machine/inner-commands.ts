@@ -7,6 +7,8 @@ import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../commands/args.ts";
 import type { CommandContext, CommandSpec, InnerCommands } from "../commands/command.ts";
 import { runCommand } from "../commands/dispatch.ts";
+import { noReplicas } from "../commands/errors.ts";
+import type { ScriptLimits } from "../commands/scripting/limits.ts";
 import type { ScriptRuntime } from "../lua/runtime.ts";
 import { findCallable } from "./callable.ts";
 import type { BatchSink } from "./ports.ts";
@@ -17,6 +19,7 @@ export class EntryCommands implements InnerCommands {
   readonly isRead = false;
   readonly find: InnerCommands["find"] = findCallable;
   readonly permissions: ScriptPermissions;
+  private refusesWrites = false;
   private sink: BatchSink | null = null;
   private readonly contexts: readonly CommandContext[];
 
@@ -31,13 +34,16 @@ export class EntryCommands implements InnerCommands {
   }
 
   /** Called before each command that runs a script. */
-  begin(user: string | null, sink: BatchSink): void {
+  begin({ user, lacksReplicas }: ScriptLimits, sink: BatchSink): void {
+    this.refusesWrites = lacksReplicas === true;
     this.sink = sink;
     this.permissions.begin(user, sink);
   }
 
   run(spec: CommandSpec, database: number, args: Args, reply: Reply): string | null {
-    const error = runCommand(spec, this.contexts[database], args, reply);
+    const isRefused = this.refusesWrites && spec.flags.includes("write");
+    if (isRefused) reply.error(noReplicas);
+    const error = isRefused ? noReplicas : runCommand(spec, this.contexts[database], args, reply);
     this.sink?.ranInner(spec, database, error);
     return error;
   }

@@ -302,9 +302,9 @@ export class StateMachine {
   }
 
   private beginScript(args: Args, sink: BatchSink): void {
-    const { indexRecords, user } = takeLimits(args);
-    this.inner.begin(user, sink);
-    this.databases.scriptCatalog.indexRecords = indexRecords;
+    const limits = takeLimits(args);
+    this.inner.begin(limits, sink);
+    this.databases.scriptCatalog.indexRecords = limits.indexRecords;
     this.databases.isScripted = true;
   }
 

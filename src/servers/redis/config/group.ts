@@ -11,7 +11,7 @@ const groupNames = new Set([
   "acl-pubsub-default",
   "lfu-decay-time",
   "lfu-log-factor",
-  "lua-fuel-max",
+  "work-budget",
   "maxmemory",
   "maxmemory-policy",
   "min-replicas-max-lag",

@@ -137,6 +137,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.restricted ? this.session.user.name : null;
   }
 
+  get lacksReplicas(): boolean {
+    return this.server.lacksReplicas;
+  }
+
   mute(muted: boolean): void {
     this.writer.muted = muted;
   }
