@@ -3,6 +3,9 @@
  * headers of the Node that runs the product into native/build/strongroom.node, only when something
  * changed. Quiet; without a compiler it says so in one line and ends well, as everything works
  * without the addon. The OpenSSL symbols come from the node binary itself when it is loaded.
+ *
+ * With `--sanitize` it builds a second addon for the fuzzer, with AddressSanitizer and UBSan, and
+ * prints the path of the library that a process must preload for it. Then a failure is an error.
  */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -20,20 +23,27 @@ import { fileURLToPath } from "node:url";
 
 const here = dirname(fileURLToPath(import.meta.url));
 const sourceFolder = join(here, "src");
-const buildFolder = join(here, "build");
+const sanitizes = process.argv[2] === "--sanitize";
+const buildFolder = join(here, "build", sanitizes ? "sanitized" : "");
 const addon = join(buildFolder, "strongroom.node");
 const stamp = join(buildFolder, "strongroom.stamp");
 
+const sanitizerFlags = [
+  ...["-O1", "-g", "-fno-omit-frame-pointer", "-U_FORTIFY_SOURCE"],
+  ...["-fsanitize=address,undefined", "-fno-sanitize-recover=all"],
+];
 const flags = [
   ...["-std=gnu11", "-O3", "-fPIC", "-shared", "-fvisibility=hidden", "-Wall", "-Wextra"],
   // An error for newer compilers, whatever is said.
   "-Werror=implicit-function-declaration",
   ...["-fstack-protector-strong", "-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=2"],
   ...["-Wl,-z,relro", "-Wl,-z,now"],
+  ...(sanitizes ? sanitizerFlags : []),
 ];
 
 function say(text) {
   console.error(`strongroom: ${text}`);
+  if (sanitizes) process.exitCode = 1;
 }
 
 /** Headers of the pinned Node, else of the one that runs this. */
@@ -110,3 +120,5 @@ function main() {
 }
 
 main();
+if (sanitizes && process.exitCode !== 1)
+  spawnSync(findCompiler(), ["-print-file-name=libasan.so"], { stdio: "inherit" });

@@ -4,6 +4,7 @@
 // @module-tag etcd
 
 import { rmSync } from "node:fs";
+import { connect } from "node:net";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { pause, until } from "../../src/platform/testing/wait.ts";
@@ -153,6 +154,24 @@ test("cluster: messages reach the subscribers of every node", async () => {
   await until(() => received.length >= 9);
   expect(received).toEqual(Array.from({ length: 9 }, () => "hello"));
   for (const client of [...subscribers, ...publishers]) client.disconnect();
+});
+
+test("cluster: a client that leaves while it waits takes no element, at any node", async () => {
+  const admins = cluster.nodes.map(({ port }) => new Redis({ port }));
+  const blocked = async (): Promise<number> => {
+    const infos = await Promise.all(admins.map((admin) => admin.info("clients")));
+    return infos.reduce((sum, info) => sum + Number(/blocked_clients:(\d+)/.exec(info)?.[1]), 0);
+  };
+  for (const { port } of cluster.nodes) {
+    const socket = connect(port, "127.0.0.1").resume();
+    socket.write("BLPOP jobs 0\r\nSELECT 1\r\n");
+    await until(async () => (await blocked()) === 1);
+    socket.end();
+    await until(async () => socket.closed && (await blocked()) === 0);
+  }
+  await admins[0].rpush("jobs", "one");
+  expect(await admins[0].lpop("jobs")).toBe("one");
+  for (const admin of admins) admin.disconnect();
 });
 
 test("cluster: a client of a follower stays connected when the leader stops", async () => {

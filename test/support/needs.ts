@@ -41,6 +41,11 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
   ],
   redis: ["redis-server and redis-cli", "command -v redis-server && command -v redis-cli"],
   root: ["the user root", 'test "$(id -u)" = 0'],
+  sanitizers: [
+    "a C compiler with AddressSanitizer and UBSan",
+    'test "$STRONGROOM_NATIVE" != off && for name in asan ubsan; do ' +
+      'test -f "$(cc -print-file-name=lib$name.so)" || exit 1; done',
+  ],
   softhsm: ["softhsm2 and opensc", "command -v softhsm2-util && command -v pkcs11-tool"],
 };
 

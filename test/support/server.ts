@@ -5,9 +5,8 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { randomBytes, randomInt } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,6 +14,7 @@ import { afterAll } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
 import { connectAdmin, findNode } from "../../src/servers/admin/client.ts";
+import { freePort } from "./ports.ts";
 import { program } from "./program.ts";
 import { Client, ServerError } from "./resp.ts";
 
@@ -22,15 +22,6 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 const disk = new NodeDisk();
 const readyMsMax = 60_000;
 const stopMsMax = 60_000;
-/**
- * Below the range from which the system assigns ports, so that no other program gets one of these.
- */
-const portsFrom = 12_000;
-/** Each worker has its own ports, and uses them in turn. */
-const portCount = 1200;
-const ownPorts = portsFrom + (Number(process.env.VITEST_POOL_ID ?? 0) % 8) * portCount;
-let portsTaken = randomInt(portCount / 2);
-
 const running = new Set<ChildProcess>();
 const folders: string[] = [];
 
@@ -49,18 +40,7 @@ export function temporaryFolder(): string {
 /** The state directory of all processes of this test file, separate from the developer's. */
 export const stateDir = join(temporaryFolder(), "state");
 
-/** A loopback port that was free a moment ago. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = ownPorts + (portsTaken++ % portCount);
-    const probe = createServer();
-    const free = await new Promise<boolean>((resolve) => {
-      probe.once("error", () => resolve(false));
-      probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(true)));
-    });
-    if (free) return port;
-  }
-}
+export { freePort };
 
 export function writeKek(path: string, bytes: Buffer = randomBytes(32), mode = 0o600): Buffer {
   writeFileSync(path, bytes);

@@ -40,6 +40,17 @@ test("key events: a write reports an expired key, and its deletion does not", as
   await again.node.close();
 });
 
+test("key events: the internal database has none, and cannot halt the node", async () => {
+  const node = await openTestNode(new MemoryDisk());
+  await node.run("set", "a", "1");
+  await node.node.engine.evictAll();
+  const events = observe(node, "$gxn");
+  // TIME notes its last result in the internal database.
+  expect(await node.run("eval", "return #redis.call('time')", "0")).toBe(":2\r\n");
+  expect([events, node.alarms]).toEqual([[], []]);
+  await node.node.close();
+});
+
 test("key events: SET replaces a damaged record, which counts as existing", async () => {
   const node = await openTestNode(await damagedDisk());
   const events = observe(node, "$xn");

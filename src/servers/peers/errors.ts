@@ -16,7 +16,9 @@ export function encodeError(error: unknown): Buffer {
 }
 
 export function decodeError(payload: Buffer): StrongroomError {
-  const { code, detail } = JSON.parse(payload.toString()) as { code: string; detail: string };
+  const { code, detail } = JSON.parse(payload.toString()) ?? {};
+  if (typeof code !== "string" || typeof detail !== "string")
+    return new StrongroomError("PEER_REFUSED", "an error in an unknown format");
   // A node of a later version may send a code that this one does not know.
   if (isErrorCode(code)) return new StrongroomError(code, detail);
   return new StrongroomError("PEER_REFUSED", `${code}: ${detail}`);

@@ -21,7 +21,7 @@ export function encodeGreeting(from: string, to: string): Buffer {
 
 /** @throws PEER_REFUSED if the connection is not meant for the node `self`. */
 export function checkGreeting(payload: Buffer, self: string): void {
-  const greeting = JSON.parse(payload.toString()) as Greeting;
+  const greeting = (JSON.parse(payload.toString()) ?? {}) as Greeting;
   if (greeting.version !== version) {
     const detail = `it uses version ${greeting.version} of the protocol, this node ${version}`;
     throw new StrongroomError("PEER_REFUSED", detail);

@@ -138,6 +138,7 @@ export class PeerLink implements StreamLink {
   }
 
   private accept(server: LinkServer, id: number, payload: Buffer): void {
+    if (this.streams.has(id)) throw new StrongroomError("PEER_REFUSED", "it opened a stream twice");
     const stream = new PeerStream(this, id);
     this.streams.set(id, stream);
     stream.events = server.open(payload[0] ?? 0, payload.subarray(1), stream);

@@ -14,6 +14,9 @@ import { pause, until } from "../../platform/testing/wait.ts";
 import type { GroupKeys, PeerCalls, PeerKeys } from "../../replica/api/peer-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { aheadBytesMax } from "./calls.ts";
+import { decodeError } from "./errors.ts";
+import { frameTypes } from "./frames.ts";
+import { checkGreeting } from "./greeting.ts";
 import { PeerConnections } from "./network.ts";
 import { windowBytes } from "./stream.ts";
 import { PeerTls } from "./tls.ts";
@@ -241,6 +244,27 @@ test("a recorded connection shows no content, and sending it again has no effect
   again.write(bytes);
   await new Promise((resolve) => again.on("close", resolve).resume());
   expect(proposals).toBe(1);
+});
+
+test.each([
+  ["a request that its service cannot read", frameTypes.open, 2, "\x64{"],
+  ["a second stream with the same number", frameTypes.open, 1, "\x64{}"],
+  ["an error that is no object", frameTypes.close, 0, "null"],
+])("%s ends only its connection", async (_, type, stream, payload) => {
+  const [a, b] = [await node("a", 22210), await node("b", 22211)];
+  const events = { message: () => {}, closed: () => {} };
+  b.serve(100, (request) => JSON.parse(request.toString()) && events);
+  const link = await a.linkTo(undefined, member("b", 22211));
+  link.open(100, Buffer.from("{}"), events);
+  link.send(type, stream, Buffer.from(payload));
+  await until(() => link.lost);
+  expect(await a.to(member("b", 22211)).durable()).toBe(7);
+});
+
+test("a greeting or an error with other types is refused", () => {
+  expect(() => checkGreeting(Buffer.from("null"), "b")).toThrow("PEER_REFUSED");
+  const error = decodeError(Buffer.from('{"code":"NODE_STOPPING","detail":{}}'));
+  expect(error.code).toBe("PEER_REFUSED");
 });
 
 test("a lost connection ends its calls, and the next call opens another one", async () => {

@@ -35,8 +35,8 @@ const nothing = Buffer.alloc(0);
 export class PeerStream {
   private readonly link: StreamLink;
   private readonly id: number;
-  /** Set before the first event. */
-  events!: StreamEvents;
+  /** Replaced before the first event, unless the service refuses the request by an exception. */
+  events: StreamEvents = { message: () => {}, closed: () => {} };
   private open = true;
   /** Bytes that may still be sent; below 0 after a long message. */
   private credit = windowBytes;

@@ -67,6 +67,8 @@ export interface Relay {
   send(commands: Buffer): void;
   /** Changes the session for the commands sent after it. */
   update(session: RelayedSession): void;
+  /** The client sends nothing more. The leader ends the wait of its blocking command. */
+  abandon(): void;
   /** Allows the leader to send as many more bytes of replies. */
   consumed(bytes: number): void;
   close(): void;

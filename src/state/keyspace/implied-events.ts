@@ -53,7 +53,7 @@ export class ImpliedEvents {
   /** The value of a key will be replaced, whatever it is. */
   replacing(database: number, buffer: Buffer, start: number, end: number): void {
     const { listener } = this.owner;
-    if (listener?.wants("n") !== true && listener?.wants("x") !== true) return;
+    if (database < 0 || (listener?.wants("n") !== true && listener?.wants("x") !== true)) return;
     if (this.isLive(database, buffer, start, end)) return;
     this.findExpired(database, buffer, start, end);
     this.created(database, buffer.subarray(start, end));

@@ -12,7 +12,14 @@ import { addRelayed, applySession } from "../../redis/server/leadership.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
 import type { Service } from "../services.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
-import { changedHead, encodeAnswered, partHead, repliesHead, toLeader } from "./messages.ts";
+import {
+  changedHead,
+  decodeSession,
+  encodeAnswered,
+  partHead,
+  repliesHead,
+  toLeader,
+} from "./messages.ts";
 import { Pieces } from "./pieces.ts";
 
 /** If the names of more changed keys wait for a slow client, it has to forget all values. */
@@ -38,6 +45,8 @@ class IncomingRelay implements Transport, StreamEvents {
   /** Received bytes that were not reported as processed. */
   private owed = 0;
   private ending = false;
+  /** The client has closed its side. A blocking command must not take an element for it. */
+  private isAbandoned = false;
 
   constructor(server: RedisServer, session: RelayedSession, stream: PeerStream) {
     this.server = server;
@@ -60,18 +69,21 @@ class IncomingRelay implements Transport, StreamEvents {
     this.owed += bytes.length;
     if (!this.paused) this.report();
     if (bytes[0] === toLeader.session) {
-      const session = JSON.parse(bytes.toString("utf8", 1)) as RelayedSession;
-      applySession(this.server, connection, session);
+      applySession(this.server, connection, decodeSession(bytes.subarray(1)));
       return;
     }
-    this.received++;
-    connection.receive(bytes, 1, bytes.length);
+    if (bytes[0] === toLeader.ended) this.isAbandoned = true;
+    else {
+      this.received++;
+      connection.receive(bytes, 1, bytes.length);
+    }
     this.acknowledge();
   }
 
-  /** Tells the other node when all its commands have their replies. */
+  /** Tells the other node when all its commands have their replies. Called after each progress. */
   private acknowledge(): void {
     const { connection, received } = this;
+    if (this.isAbandoned) connection.unblock("closed");
     if (this.answered === received || this.unsent.bytes > 0 || !connection.quiet) return;
     this.answered = received;
     this.stream.send(encodeAnswered(received, connection.session.db));
@@ -158,7 +170,7 @@ class IncomingRelay implements Transport, StreamEvents {
 /** The service that accepts clients of other nodes. A node that does not lead refuses them. */
 export function relayService(server: RedisServer): Service {
   return (request, stream) => {
-    const session = JSON.parse(request.toString()) as RelayedSession;
+    const session = decodeSession(request);
     if (!server.relays) return new IncomingRelay(server, session, stream);
     stream.close(new StrongroomError("PEER_UNREACHABLE", "this node does not lead"));
     return { message: () => {}, closed: () => {} };

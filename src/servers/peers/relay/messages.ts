@@ -2,6 +2,7 @@
 //
 //   to the leader    commands  0 | complete commands, perhaps in several messages
 //                    session   1 | a RelayedSession in JSON, for the commands that follow
+//                    ended     2 | the client has closed its side: it waits for nothing any more
 //   to the follower  replies   0 | replies, or the end of one
 //                    answered  1 | number of `commands` messages u32 | database u16
 //                    part      2 | parts of replies; more follows
@@ -9,11 +10,15 @@
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**
- * The format in which a client's commands and replies travel between two nodes.
+ * The format in which a client's commands and replies travel between two nodes. Hazard: a wrong
+ * value in a session would fail only later, perhaps inside the apply loop. So each is checked here.
  * @module
  */
+import { StrongroomError } from "../../../base/errors.ts";
+import { databaseCount } from "../../../state/keyspace/databases.ts";
+import type { RelayedSession, TrackedReads } from "../../redis/cluster-api.ts";
 
-export const toLeader = { commands: 0, session: 1 } as const;
+export const toLeader = { commands: 0, session: 1, ended: 2 } as const;
 export const toFollower = { replies: 0, answered: 1, part: 2, changed: 3 } as const;
 
 /** Larger commands and replies are divided, so that other clients need not wait for them. */
@@ -21,6 +26,7 @@ export const pieceBytesMax = 64 * 1024;
 
 export const commandsHead = Uint8Array.of(toLeader.commands);
 export const sessionHead = Uint8Array.of(toLeader.session);
+export const endedHead = Uint8Array.of(toLeader.ended);
 export const repliesHead = Uint8Array.of(toFollower.replies);
 export const partHead = Uint8Array.of(toFollower.part);
 export const changedHead = Uint8Array.of(toFollower.changed);
@@ -31,4 +37,49 @@ export function encodeAnswered(count: number, db: number): Buffer {
   bytes.writeUInt32BE(count >>> 0, 1);
   bytes.writeUInt16BE(db, 5);
   return bytes;
+}
+
+const refused = (what: string): StrongroomError =>
+  new StrongroomError("PEER_REFUSED", `it sent invalid ${what} of a client`);
+
+const isTexts = (value: unknown): value is string[] =>
+  Array.isArray(value) && value.every((item) => typeof item === "string");
+
+const isDatabase = (db: number): boolean => Number.isInteger(db) && db >= 0 && db < databaseCount;
+
+function isTracking(tracking: TrackedReads | undefined): boolean {
+  return (
+    tracking !== undefined &&
+    ["all", "optin", "optout", "broadcast"].includes(tracking.mode) &&
+    isTexts(tracking.prefixes) &&
+    typeof tracking.ignoresOwn === "boolean" &&
+    (tracking.caching === null || typeof tracking.caching === "boolean")
+  );
+}
+
+/** @throws PEER_REFUSED; SyntaxError if it is not JSON. */
+export function decodeSession(json: Buffer): RelayedSession {
+  const session: RelayedSession = JSON.parse(json.toString()) ?? {};
+  const { user, address, localAddress, name, db, protocol, tracking } = session;
+  const isValid =
+    isTexts([user, address, localAddress, name]) &&
+    isDatabase(db) &&
+    (protocol === 2 || protocol === 3) &&
+    (tracking === null || isTracking(tracking));
+  if (!isValid) throw refused("settings");
+  return session;
+}
+
+/** The keys of a message `changed`. @throws PEER_REFUSED; SyntaxError if it is not JSON. */
+export function decodeChanged(message: Buffer): string[] | null {
+  const keys: unknown = JSON.parse(message.toString("utf8", 1));
+  if (keys !== null && !isTexts(keys)) throw refused("keys");
+  return keys;
+}
+
+/** @throws PEER_REFUSED; RangeError if the message is too short. */
+export function decodeAnswered(message: Buffer): { count: number; db: number } {
+  const db = message.readUInt16BE(5);
+  if (!isDatabase(db)) throw refused("settings");
+  return { count: message.readUInt32BE(1), db };
 }

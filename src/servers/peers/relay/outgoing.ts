@@ -10,7 +10,14 @@ import type { Relay, RelayEvents, RelayedSession } from "../../redis/cluster-api
 import type { PeerLink } from "../link.ts";
 import { serviceNumbers } from "../services.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
-import { commandsHead, sessionHead, toFollower } from "./messages.ts";
+import {
+  commandsHead,
+  decodeAnswered,
+  decodeChanged,
+  endedHead,
+  sessionHead,
+  toFollower,
+} from "./messages.ts";
 import { Pieces } from "./pieces.ts";
 
 /** A new leader usually takes over within 3 s. */
@@ -113,6 +120,10 @@ export class OutgoingRelay implements Relay, StreamEvents {
     this.stream?.send(sessionHead, Buffer.from(JSON.stringify(session)));
   }
 
+  abandon(): void {
+    this.stream?.send(endedHead);
+  }
+
   consumed(bytes: number): void {
     this.stream?.consumed(bytes);
   }
@@ -124,7 +135,7 @@ export class OutgoingRelay implements Relay, StreamEvents {
     }
     this.stream?.consumed(bytes.length);
     if (bytes[0] === toFollower.changed) {
-      this.events.changed(JSON.parse(bytes.toString("utf8", 1)) as string[] | null);
+      this.events.changed(decodeChanged(bytes));
       return;
     }
     if (!this.accepted) {
@@ -133,8 +144,8 @@ export class OutgoingRelay implements Relay, StreamEvents {
       return;
     }
     const { sent, bytes: waiting } = this.commands;
-    const idle = waiting === 0 && bytes.readUInt32BE(1) === sent >>> 0;
-    if (idle) this.events.answered(bytes.readUInt16BE(5));
+    const { count, db } = decodeAnswered(bytes);
+    if (waiting === 0 && count === sent >>> 0) this.events.answered(db);
   }
 
   writable(): void {

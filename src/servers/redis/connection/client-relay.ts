@@ -192,7 +192,16 @@ export class ClientRelay implements RelayEvents {
     requests.addParsed(args.buffer, args.starts, args.ends, args.first + args.count);
     this.begin();
     if (entry !== null) this.note(entry.name);
+    // As at the leader, the socket goes on reading, so that it notices when the client leaves.
+    const mayWait = entry?.spec != null && specFor(entry, args).waits !== undefined;
+    if (mayWait && !this.transaction) this.client.pause(pauseReasons.blocked);
     if (requests.length >= collectedBytesMax) this.flush();
+  }
+
+  /** Called when the client closes its side while a command may wait at the leader. */
+  abandon(): void {
+    this.flush();
+    if (this.inFlight) this.relay?.abandon();
   }
 
   /** CLIENT CACHING is valid for one command, also at the leader. */

@@ -397,7 +397,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   closeAfterReplies(): void {
     if (this.pausedBy === ended) return;
-    if (this.pausedBy === blocked) this.unblock("closed");
+    if (this.pausedBy === blocked && !this.unblock("closed")) this.relay?.abandon();
     this.pausedBy = ended;
     this.waiting = null;
     this.pauseReading();
