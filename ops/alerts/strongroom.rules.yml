@@ -211,6 +211,14 @@ groups:
         annotations:
           summary: 'A node needs the data of another one again and again'
           description: 'It falls behind the log. Check its disk, CPU and network, and the quota of etcd. See docs/operations/etcd.md'
+      - alert: StrongroomEtcdRecordRefused
+        expr: 'increase(strongroom_alarms_total{event=~"document-refused|life-refused"}[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A node has refused a keyring document or a process in etcd'
+          description: 'Read the reason in the log, and find out who can write to etcd. See docs/threat-model.md'
       - alert: StrongroomEtcdAlmostFull
         expr: 'strongroom_cluster_etcd_used_ratio > 0.4'
         for: 5m

@@ -330,8 +330,9 @@ export class Replica implements ApplyObserver {
     this.proposer.hold(true);
     this.proposer.refuse(null);
     const ended = this.endOldWaits();
+    const mayBeAlone = this.node.cluster?.groups?.own === 0 && this.machine.timeMs > 0;
     // A failure is no problem: the next leader tries again.
-    this.engine.slots.claim().catch(() => {});
+    this.engine.slots.claim(mayBeAlone).catch(() => {});
     this.role.refusal = null;
     this.onRole();
     return ended;

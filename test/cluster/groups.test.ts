@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { settingsInToken } from "../../src/cli/cluster/token.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { KeyringInfo } from "../../src/replica/api/key-api.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
@@ -108,6 +109,23 @@ test("groups: one node changes the keys of all groups", async () => {
     (one, n) => one.keys.find(({ id }) => id === old[n])?.state,
   );
   expect(states.map((state) => state === "retired")).toEqual([false, true]);
+  for (const name of names) expect(await client.get(name)).toBe(name);
+});
+
+test("groups: a lockout replaces the keys of all groups, once the KEK is out of use", async () => {
+  const asked = cluster.named("node-2") as ListedProcess;
+  const lockout = (kek: string) => administer(asked, "keys", "lockout", "--leaked", kek);
+  const inUse = `file:${join(cluster.folder, "state/kek")}`;
+  await expect(lockout(inUse)).rejects.toThrow(/LOCKOUT_REFUSED.* wraps key/);
+  const output = await lockout("local:0123456789abcdef");
+  expect(output).toContain("does not name local:0123456789abcdef");
+  const tokens = output.match(/join1\.\S+/g)?.map(settingsInToken);
+  expect(tokens).toMatchObject(["0", "1"].map((group) => ({ group, peerKeyMin: "5003" })));
+  const { groups } = JSON.parse(await administer(asked, "keys", "status", "--json"));
+  for (const { active, keys } of groups as KeyringInfo[]) {
+    expect(active).toMatchObject({ log: 5, storage: 6, peer: 5003 });
+    expect(keys.find(({ id }) => id === 2)?.state).toBe("fenced");
+  }
   for (const name of names) expect(await client.get(name)).toBe(name);
 });
 

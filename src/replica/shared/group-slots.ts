@@ -16,7 +16,7 @@ export class GroupSlots implements SlotOwnership {
   private readonly onChange: () => void;
   private readonly stored: StoredRows;
   private readonly proposer: Proposer;
-  private readonly first: string | null;
+  private first: string | null;
   /** The slots that remain after each change that is under way. */
   private readonly remaining = new Set<Uint8Array>();
   private current: Uint8Array | null = null;
@@ -56,9 +56,18 @@ export class GroupSlots implements SlotOwnership {
     this.onChange();
   }
 
-  /** Records the first slots in the log, if they are not there yet. */
-  async claim(): Promise<void> {
+  /**
+   * Records the first slots in the log, if they are not there yet.
+   * @param mayBeAlone - True for group 0 once it has applied a write. The record comes before all
+   *   writes. If it is missing, the group began alone, whatever the shared storage says now.
+   */
+  async claim(mayBeAlone = false): Promise<void> {
     if (this.first === null || this.rows.has("owned")) return;
+    if (mayBeAlone) {
+      this.first = null;
+      this.update();
+      return;
+    }
     await this.change([{ name: "owned", from: "", to: this.first }]);
   }
 

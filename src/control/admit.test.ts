@@ -1,0 +1,44 @@
+// Goal: in a shared log, no entry passes without being authenticated or bound to the keyring.
+// Method: real entries of an encrypted log, and the entries that somebody without keys can write.
+import { expect, test } from "vitest";
+import { controlOpcodes } from "../formats/codec/control.ts";
+import { type EntryHeader, entryHeaderBytes, opcode } from "../formats/codec/log-entry.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { needHonestEntry } from "./admit.ts";
+import { ControlState } from "./state.ts";
+import { deps, TestKek, TestNode, testRandom } from "./testing/world.ts";
+
+const setup = { disk: new MemoryDisk(), random: testRandom(1), keks: [new TestKek(7)] };
+const { state, keeper } = await TestNode.start(setup);
+const [session] = state.current.values();
+
+function entryOf(header: Partial<EntryHeader>, code = 0) {
+  const bytes = Buffer.alloc(entryHeaderBytes + 1, code);
+  const next = { keyId: session.dek, session: session.session, seq: session.lastSeq + 1 };
+  return { ...next, previous: state.logDigest, ...header, bytes, isControl: code !== 0 };
+}
+
+test("shared log: an entry that would have no effect halts", () => {
+  const check = (...entry: Parameters<typeof entryOf>) => {
+    return () => needHonestEntry(state, entryOf(...entry), 9, keeper.document);
+  };
+  expect(check({})).not.toThrow();
+  for (const header of [{ seq: 77 }, { keyId: 1 }, { keyId: 99 }, { keyId: 0 }])
+    expect(check(header)).toThrow(/LOG_ENTRY_FORGED/);
+  expect(check({ keyId: 0 }, controlOpcodes.bootstrap)).toThrow(/a second bootstrap/);
+});
+
+test("shared log: a node with keys applies no unencrypted beginning", () => {
+  const empty = new ControlState(deps, keeper.document.cluster);
+  for (const code of [opcode.keyring, opcode.bootstrap]) {
+    const entry = entryOf({ keyId: 0, previous: empty.logDigest }, code);
+    expect(() => needHonestEntry(empty, entry, 1, keeper.document)).toThrow(/LOG_ENTRY_FORGED/);
+  }
+});
+
+test("shared log: it must lead to the entry from which the node has its keys", () => {
+  const ahead = { ...keeper.document, appliedIndex: 9, logDigest: state.logDigest };
+  expect(() => needHonestEntry(state, entryOf({}), 9, ahead)).not.toThrow();
+  const other = { ...ahead, logDigest: Buffer.alloc(32, 1) };
+  expect(() => needHonestEntry(state, entryOf({}), 9, other)).toThrow(/LOG_HISTORY_BROKEN/);
+});
