@@ -47,7 +47,7 @@ test("document: it is valid only at its place, for its cluster and from the floo
   expect(await verdict(encodeKeyringFile(document, macSource(keystore, primitives)))).toBe(refused);
 });
 
-test("document: every changed byte and every truncation is refused with an error code", async () => {
+test("document: each changed byte and each truncation gets an error code", async () => {
   for (let at = 0; at < bytes.length; at++) {
     const changed = Buffer.from(bytes);
     changed[at] ^= 1 << (at % 7);

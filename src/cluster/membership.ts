@@ -9,6 +9,7 @@ import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog, ClusterRoot, Member } from "../storage/log/cluster-log.ts";
 import { listChanges, readGroupList } from "./group-list.ts";
+import { Introductions } from "./introductions.ts";
 import { KeyringPublisher } from "./keyring.ts";
 import { Leadership } from "./leadership.ts";
 import { GroupCalls } from "./slots/group-calls.ts";
@@ -52,6 +53,7 @@ export class Membership {
   private hasList = false;
   /** True while a change of that list is under way. */
   private listing = false;
+  private readonly introductions: Introductions;
   /** This node's incarnation when it enrolled last. */
   private enrolled: string;
   private readonly changed: () => void;
@@ -86,6 +88,7 @@ export class Membership {
     this.registration = new StorageRegistration(replica, log, peers);
     this.publisher = new KeyringPublisher(root, replica.node);
     replica.shareKeyring = () => this.publisher.published();
+    this.introductions = new Introductions((group) => this.slotsOf(group), replica.node.clock);
     const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
     this.groupCalls = new GroupCalls(groups, peers, replica.node.scheduler);
@@ -153,7 +156,9 @@ export class Membership {
     const { slots } = engine;
     this.trust.useList(readGroupList(slots.rows));
     if (!this.leadership.serves || this.listing) return;
-    const changes = listChanges(slots.rows, this.trust.accepted);
+    const { accepted } = this.trust;
+    this.introductions.tick(accepted.keys(), () => this.trust.known);
+    const changes = listChanges(slots.rows, accepted);
     if (changes.length === 0) return;
     this.listing = true;
     // After a failure the next tick, or the next leader, tries again.

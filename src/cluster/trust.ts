@@ -130,6 +130,11 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     return new Map([...this.groups].filter(([group]) => group !== this.own));
   }
 
+  /** The list, with the own group and the newest floors. */
+  get known(): GroupList {
+    return new Map([...(this.list ?? []), ...this.groups]);
+  }
+
   get listed(): readonly number[] {
     return [...(this.list?.keys() ?? [])];
   }
@@ -211,7 +216,9 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     } catch (error) {
       // The operator may still add the KEK of that group.
       if (isRefusal(error) && !error.code.startsWith("KEK_")) reading.judged = bytes;
-      throw error;
+      if (!isStrongroomError(error, "CLUSTER_OTHER")) throw error;
+      const detail = "its cluster id has changed: a group that is created anew needs a new number";
+      throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail, { cause: error });
     }
   }
 

@@ -79,6 +79,24 @@ test("hostile etcd: no node takes a forged document, and the leader rewrites it"
   }
 });
 
+test("hostile etcd: after a migration, the unencrypted document and key are useless", async () => {
+  await (await cluster.open("a", { encryption: "off" })).node.close();
+  const migrate = { encryption: "migrate" } as const;
+  const nodes = [await cluster.open("a", migrate), await cluster.open("b", migrate)];
+  await until(async () => /"applied_index": 1,/.test(`${await cluster.get("0/keyring")}`));
+  const clear = (await cluster.get("0/keyring")) as Buffer;
+  // The follower loses its connection to the leader with the first keys.
+  const leader = await leaderOf(nodes);
+  const { keys } = (nodes.find((one) => one !== leader) as TestNode).node;
+  await keys.bootstrap(fresh());
+  await keys.enableStorage(fresh());
+  await Promise.all(nodes.map(({ node }) => node.close()));
+  await cluster.put("0/keyring", clear.toString().replace(/(?<="generation": )0/, "99"));
+  const again = await cluster.open("a", migrate);
+  await alarmed(again, /^document-refused: .*it has no MAC/);
+  expect([...(replicaOf(again).node.trust?.keysOf()?.secrets.keys() ?? [])]).toEqual([5001]);
+});
+
 test("hostile etcd: a node refuses to start in the group of another database", async () => {
   await (await cluster.open("a")).node.close();
   await cluster.open("b", { group: 1 });
@@ -94,6 +112,7 @@ test("hostile etcd: a forged life is no member, and moves the clock by five minu
   await cluster.put(`0/life/${"cd".repeat(16)}`, own);
   await cluster.put(`0/life/${stranger}`, lifeOf({ clockMs: Date.now() + 315e9, validMs: 1e9 }));
   await alarmed(node, /^clock: .*CLUSTER_CLOCK_AHEAD/);
+  await alarmed(node, /^life-refused/);
   expect(membersOf(node)).toEqual(["a"]);
   await cluster.put("0/leader", stranger);
   await until(() => node.node.cluster?.leads === false);
@@ -206,8 +225,14 @@ test("hostile etcd: a replaced peer key opens no link, no life and no group", as
   const status = await back.node.cluster?.statusOf(groupsOf(back)[1].leader as never, 1);
   expect(status?.active.peer).toBe(5002);
 
-  await Promise.all([other, back].map(({ node }) => node.close()));
-  await until(() => groupsOf(a)[1].members.length === 0);
+  // A new group learns the floors from the others, even if etcd hides a group from it.
+  await other.node.close();
+  await cluster.delete("1/keyring");
+  const added = await cluster.open("e", { group: 9 });
+  await until(() => added.node.engine.slots.rows.get("group:1") === listed());
+  await until(() => a.node.engine.slots.rows.has("group:9"));
+  await Promise.all([added, back].map(({ node }) => node.close()));
+  await until(() => groupsOf(a).flatMap(({ members }) => members).length === 1);
   await cluster.put("1/keyring", replay);
   await cluster.put(oldName, oldLife);
   await cluster.put("2/keyring", twin);
@@ -231,6 +256,7 @@ test("hostile etcd: a replaced peer key opens no link, no life and no group", as
     expect(seen).toEqual([
       [0, "0-16383", 2],
       [1, "none", 0],
+      [9, "none", 0],
     ]);
     expect([2, 3].map((group) => trust?.keysOf(group))).toEqual([null, null]);
   }

@@ -16,6 +16,8 @@ export interface LifeRecord extends LocalMember {
   readonly clockMs: number;
 }
 
+export type LifeVerdict = "valid" | "invalid" | "unsigned";
+
 /** No life delays a takeover for longer than a renewal with this `validMs`. */
 export const validMsMax = 30_000;
 const lifeBytesMax = 4096;
@@ -59,10 +61,14 @@ export function decodeLife(value: Buffer): LifeRecord {
   return { ...(found as LifeRecord), empty: empty === true, validMs: bounded };
 }
 
-/** True if a holder of a current peer key has written this value for this key. */
-export function isAuthenticLife(key: Buffer, value: Buffer, keys: LifeKeys): boolean {
+/**
+ * Checks that a holder of a current peer key has written this value for this key. An honest node
+ * can have an `invalid` life while the nodes learn of a rotation, but only an empty node
+ * has an `unsigned` one.
+ */
+export function checkLife(key: Buffer, value: Buffer, keys: LifeKeys): LifeVerdict {
   const found = value.length > lifeBytesMax ? null : macFields.exec(value.toString("latin1"));
-  if (found === null) return false;
+  if (found === null) return "unsigned";
   const mac = { keyId: Number(found[1]), tag: Buffer.from(found[2], "hex") };
-  return keys.isValid(signedText(key, value.subarray(0, found.index)), mac);
+  return keys.isValid(signedText(key, value.subarray(0, found.index)), mac) ? "valid" : "invalid";
 }

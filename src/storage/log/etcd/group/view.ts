@@ -11,7 +11,7 @@ import type { Clock } from "../../../../base/ports.ts";
 import type { LifeKeys, Member } from "../../cluster-log.ts";
 import type { KeyValue } from "../client/responses.ts";
 import { nameIn } from "../format/keys.ts";
-import { decodeLife, isAuthenticLife, type LifeRecord } from "../format/life.ts";
+import { checkLife, decodeLife, type LifeRecord } from "../format/life.ts";
 
 export interface SeenLife extends LifeRecord {
   readonly createRevision: number;
@@ -82,14 +82,15 @@ export class GroupView {
     const record = decodeLife(value);
     const seenMs = isKnown ? before.seenMs : this.clock.monotonicMs();
     const { keys } = this;
-    const isProved = keys === null ? record.nodeId !== "" : isAuthenticLife(key, value, keys);
+    const verdict = keys && checkLife(key, value, keys);
+    const isProved = keys === null ? record.nodeId !== "" : verdict === "valid";
     const provedMs = isProved ? seenMs : (before?.provedMs ?? seenMs);
     const mayRotate = seenMs - provedMs < rotationMs + (before ?? record).validMs;
     const stays = !isProved && mayRotate && before?.isMember === true;
     const seen = { createRevision, modRevision, seenMs, provedMs, isMember: isProved || stays };
     // Nothing that a client or an operator sees comes from a value without a valid MAC.
     this.lives.set(incarnation, { ...(stays ? before : record), ...seen });
-    if (!isProved && !mayRotate && record.empty !== true)
+    if (verdict === "unsigned" ? record.empty !== true : !isProved && !mayRotate)
       keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `life ${incarnation}`));
     if (incarnation !== this.self.incarnation) this.noteClock(incarnation, record);
   }
