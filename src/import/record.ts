@@ -7,6 +7,14 @@ import type { RedisClient } from "./client.ts";
 
 export const recordKey = "strongroom:import";
 
+/** The part of a change that the target has. */
+export interface PartialChange {
+  /** Number of its commands that are complete. */
+  readonly commands: number;
+  /** Number of the next command's elements that are done. */
+  readonly elements: number;
+}
+
 export interface ImportRecord {
   /** Identifies the source. */
   readonly source: string;
@@ -23,6 +31,8 @@ export interface ImportRecord {
   readonly database: number;
   /** Id of the source's stream of changes. */
   readonly stream: string;
+  /** Set while the change at `position` is applied in steps, because it is too large for one. */
+  readonly partial?: PartialChange | undefined;
 }
 
 export function recordText(record: ImportRecord): string {

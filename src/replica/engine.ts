@@ -214,6 +214,7 @@ export class GroupEngine implements Engine {
     if (spec.runsScripts) this.beginScripts(user);
     const isReading = spec.readsNothing?.(parsed) !== true && this.proposes;
     if (isReading && this.loader.load(spec, parsed, db, args, this.readTime)) this.trim();
+    if (spec.runsScripts) this.deps.proposer.expect(0, this.deps.machine.budget.scriptUnits);
     if (spec.audited !== undefined) this.deps.proposer.audits({ spec, db });
     const logged = spec.runsScripts ? this.loggedScript(client, spec, args, user) : args;
     if (spec.waits === undefined) this.deps.proposer.write(client, spec.code, db, logged);

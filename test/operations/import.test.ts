@@ -109,6 +109,32 @@ test.each([
   await expectEqual();
 });
 
+test("import: changes that the node refuses as too large arrive in steps", async () => {
+  const url = `redis://127.0.0.1:${redis.port}`;
+  const numbers = Array.from({ length: 6000 }, (_, n) => String(n));
+  await source.call("FLUSHALL");
+  await source.call("SELECT", "5");
+  await source.call("ZADD", "scores", ...numbers.flatMap((n) => [n, `m${n}`]));
+  for (const key of ["ranks", "ends"]) await source.call("COPY", "scores", key);
+  await source.call("SADD", "set", ...numbers);
+  const following = importer(url, "--flush");
+  await says(following, "follows the source");
+  await target.call("CONFIG", "SET", "work-budget", "1000000");
+  await source.call("ZREMRANGEBYSCORE", "scores", "(100", "5000");
+  await source.call("SPOP", "set", "5000");
+  await source.call("MULTI");
+  await source.call("ZREMRANGEBYRANK", "ranks", "-5500", "-200");
+  await source.call("INCR", "count");
+  await source.call("ZPOPMAX", "ends", "5000");
+  await source.call("SELECT", "0");
+  for (const n of numbers.slice(0, 2000)) void source.send(words("RPUSH", "list", n));
+  await source.call("EXEC");
+  await completed(url, "--finish");
+  await following.ended;
+  await target.call("CONFIG", "SET", "work-budget", "2147483647");
+  await expectEqual();
+});
+
 test("import: an RDB file arrives, and a truncated one changes nothing", async () => {
   await source.call("FLUSHALL");
   await write(new Choices(3), 5000);

@@ -5,12 +5,26 @@
  */
 import type { Word } from "../../resp/requests.ts";
 
+interface Threshold {
+  /** MAXLEN; else MINID. */
+  readonly isLength: boolean;
+  readonly value: Word;
+  /** Position of the word behind it. */
+  readonly end: number;
+}
+
+const isWord = (word: Word | undefined, ...texts: string[]): boolean =>
+  word !== undefined && texts.includes(String(word).toLowerCase());
+
 /** XTRIM key and XADD key [NOMKSTREAM], then MAXLEN | MINID [= | ~] threshold [LIMIT count] */
+export function thresholdOf(words: readonly Word[]): Threshold | null {
+  const at = isWord(words[2], "nomkstream") ? 3 : 2;
+  if (!isWord(words[at], "maxlen", "minid")) return null;
+  const end = at + (isWord(words[at + 1], "=", "~") ? 3 : 2);
+  return { isLength: isWord(words[at], "maxlen"), value: words[end - 1], end };
+}
+
 export function withoutLimit(words: readonly Word[]): readonly Word[] {
-  const is = (at: number, ...texts: string[]): boolean =>
-    at < words.length && texts.includes(String(words[at]).toLowerCase());
-  let at = is(2, "nomkstream") ? 3 : 2;
-  if (!is(at, "maxlen", "minid")) return words;
-  at += is(at + 1, "=", "~") ? 3 : 2;
-  return is(at, "limit") ? words.toSpliced(at, 2) : words;
+  const end = thresholdOf(words)?.end;
+  return end !== undefined && isWord(words[end], "limit") ? words.toSpliced(end, 2) : words;
 }

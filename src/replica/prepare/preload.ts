@@ -168,7 +168,8 @@ export class WritePreloader implements KeyPreload {
     const { changed, used } = this.budget;
     const unrehearsed = isWide(spec) && this.paged === 0 ? this.namedBytes : 0;
     const units = used + Math.min(unrehearsed, unrehearsedRangeBytesMax) * unitsPerByteMax;
-    if (units > 0) this.pending.expect(changed, units);
+    const expanded = spec.unitsMax?.(parsed) ?? 0;
+    if (units + expanded > 0) this.pending.expect(changed, units + expanded);
     estimateChange(this.pending.changeEstimate, this.databases, spec, db, args, parsed);
     return entries.count > before;
   }
@@ -306,7 +307,7 @@ export class WritePreloader implements KeyPreload {
   private run(spec: CommandSpec, args: Args, db: number): void {
     const { databases, rehearsal, budget } = this;
     databases.nowMs = this.nowMs;
-    databases.counting = false;
+    databases.counting = databases.accesses.noting = false;
     databases.collections.reset();
     rehearsal.beginCommand();
     try {

@@ -17,7 +17,7 @@ import { findCallable } from "../../state/machine/callable.ts";
 import type { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 
 /** A loop that waits for its own changes does not end here. */
-const rehearsalFuel = 10_000_000;
+const rehearsalFuel = 20_000_000;
 
 /** Loads the records for one command. @throws StrongroomError if one cannot be read. */
 export type LoadKeys = (spec: CommandSpec, parsed: unknown, database: number, args: Args) => void;

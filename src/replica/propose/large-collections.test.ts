@@ -131,6 +131,21 @@ test("large: a write that changes too many pages is refused before it is propose
   expect(subject.prepare(3 * bytesMax, "rpush list", members)).toBeGreaterThan(0);
 });
 
+test("large: a range of a sorted set counts the pages of one tree, and all of it nothing", () => {
+  const subject = new Large();
+  const all = subject.prepare(1 << 30, "copy sorted twin");
+  const most = subject.prepare(1 << 30, "zremrangebyrank sorted 0 14999");
+  expect(most / all).toBeGreaterThan(0.5);
+  expect(most / all).toBeLessThan(0.55);
+  expect(subject.prepare(1 << 30, "zremrangebyrank sorted 0 -1")).toBeLessThan(1000);
+  subject.run("zremrangebyrank sorted 0 14999");
+  expect(Math.abs(subject.resident.budget.changed - most)).toBeLessThan(1000);
+  expect(subject.run("zremrangebyscore sorted -inf +inf")).toBe(":5000\r\n");
+  expect(subject.run("ltrim list 1 0")).toBe("+OK\r\n");
+  expect(subject.run("rpush list again")).toBe(":1\r\n");
+  expect(subject.run("exists sorted")).toBe(":0\r\n");
+});
+
 test("large: the changes of one entry count at most the size of their collection", () => {
   const subject = new Large();
   for (const line of ["rpush list new", "hset hash KEY new", "zadd sorted 0 KEY"]) {

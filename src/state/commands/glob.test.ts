@@ -60,3 +60,10 @@ test("glob: more than 1000 nested stars match nothing", () => {
   expect(matches("*a".repeat(1000), "a".repeat(1000))).toBe(true);
   expect(matches("*a".repeat(1002), "a".repeat(1002))).toBe(false);
 });
+
+test("glob: outside of a budget, a match takes linear time or is a mismatch", () => {
+  const text = "a".repeat(200_000);
+  expect(matches(`*${text.slice(100_000)}b`, `${text}b`)).toBe(false);
+  expect(matches(`*[${"c".repeat(100_000)}b]`, `${text}b`)).toBe(false);
+  expect(matches("*aaaaaaaab", `${text}b`)).toBe(true);
+});

@@ -11,7 +11,7 @@ import { type Budget, OverBudget } from "../keyspace/budget.ts";
 const nestingMax = 1000;
 const stepUnits = 2;
 const matchUnits = 10;
-/** Steps of a match outside of any budget: for a start, and for each byte of pattern and text. */
+/** Steps of a match outside of any budget: for a start, and for each byte of the text. */
 const freeSteps = 1 << 16;
 const freeStepsPerByte = 32;
 
@@ -58,13 +58,13 @@ class Matcher {
 
   private afterStars(start: number): number {
     let p = start;
-    while (this.at(p) === 0x2a) p++;
-    this.stepsLeft -= p - start;
+    while (this.at(p) === 0x2a && --this.stepsLeft >= 0) p++;
     return p;
   }
 
   private star(patternAt: number, textAt: number, nesting: number): boolean {
     const p = this.afterStars(patternAt) - 1;
+    if (this.stepsLeft < 0) return false;
     if (p + 1 === this.pattern.length) return true;
     for (let t = textAt; t < this.text.length; t++) {
       if (this.match(p + 1, t, nesting + 1)) return true;
@@ -85,6 +85,7 @@ class Matcher {
     if (inverted) p++;
     let found = false;
     for (; ; p++) {
+      if (--this.stepsLeft < 0) return -1;
       if (p + 2 <= end && this.at(p) === 0x5c) {
         p++;
         if (this.at(p) === byte) found = true;
@@ -98,7 +99,6 @@ class Matcher {
         p += 2;
       } else if (this.at(p) === byte) found = true;
     }
-    this.stepsLeft -= p - start;
     return found === inverted ? -1 : p;
   }
 }
@@ -112,10 +112,10 @@ function inRange(byte: number, one: number, other: number): boolean {
 
 /**
  * True if the pattern matches the whole `text`. For channels, permissions and names of settings: a
- * match whose steps are not linear in both lengths ends as a mismatch.
+ * match whose steps are not linear in the length of the text ends as a mismatch.
  */
 export function globMatches(pattern: Uint8Array, text: Uint8Array): boolean {
-  const stepsMax = freeSteps + freeStepsPerByte * (pattern.length + text.length);
+  const stepsMax = freeSteps + freeStepsPerByte * text.length;
   return new Matcher(pattern, text, stepsMax).match(0, 0, 0);
 }
 

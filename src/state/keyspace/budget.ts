@@ -23,9 +23,9 @@ export const price = {
   /** The look-up of a key. */
   key: 150,
   /** The search for an element by its name or position. */
-  search: 60,
+  search: 100,
   /** A step to the next element. */
-  visit: 12,
+  visit: 16,
   /** An element that is added, replaced or removed. */
   change: 150,
   /** An element that a command collects in memory. One request gets fewer than 2^24 of them. */

@@ -239,10 +239,13 @@ export class ResidentDatabase implements Database {
     const into = target as ResidentDatabase;
     const paged = hasPages(resident.entries, id);
     const pagesBytes = allPagesBytes(resident.entries, id);
-    this.needRewrite(0, resident.entries.valueLength(id) + pagesBytes);
+    const pagesUnits = pagesBytes * price.examinedByte;
+    if (paged) resident.budget.need(pagesUnits, pagesBytes);
+    else this.needRewrite(0, resident.entries.valueLength(id));
     const made = this.copyValue(id, into, to);
     if (paged) copyPages(resident, id, made);
     resident.budget.change(pagesBytes);
+    resident.budget.charge(pagesUnits);
     return true;
   }
 

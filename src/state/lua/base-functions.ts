@@ -24,7 +24,7 @@ function toNumber(lua: LuaInstance, original: HostFunction): HostFunction {
     const base = lua.checkInt(L, 2);
     const at = lua.checkString(L, 1);
     if (base < 2 || base > 36) lua.raiseArgument(L, 2, "base out of range");
-    lua.charge(lua.length);
+    lua.charge(300 + 25 * lua.length);
     const value = parseInteger(lua.textAt(at, lua.length), base);
     if (value === null) api.lua_pushnil(L);
     else api.lua_pushnumber(L, value);

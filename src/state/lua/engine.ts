@@ -165,17 +165,18 @@ export class LuaEngine {
 
   /**
    * Compiles a script.
+   * @param fuel - The attempt fails after so much. It has no influence on a successful one.
    * @throws ScriptError
    */
-  load(name: string, source: Buffer): LoadedScript {
-    return this.loading(() => {
+  load(name: string, source: Buffer, fuel = fuelMax): LoadedScript {
+    return this.loading(fuel, () => {
       this.compile(source, sourceName, "Error compiling script (new function): ");
       const { api, main: L } = this.lua;
       const reference = api.luaL_ref(L, registryIndex);
       api.lua_settop(L, 0);
       return {
         name,
-        image: takeImage(this.lua, this.usedOf(compileFuel)),
+        image: takeImage(this.lua, this.usedOf(this.loadingFuel)),
         reference,
         isFunction: false,
       };
@@ -186,8 +187,8 @@ export class LuaEngine {
    * Runs the code of a library, which registers its functions.
    * @throws ScriptError
    */
-  loadLibrary(source: Buffer): LoadedLibrary {
-    return this.loading(() => {
+  loadLibrary(source: Buffer, fuel = fuelMax): LoadedLibrary {
+    return this.loading(fuel, () => {
       const { lua } = this;
       const { api, main: L } = lua;
       const registered: LibraryFunctions = new Map();
@@ -196,9 +197,9 @@ export class LuaEngine {
       this.setRedisField("register_function", this.register);
       api.lua_pushcclosure(L, this.handler, 0);
       this.compile(source, librarySourceName, "Error compiling function: ");
-      const compiling = this.usedOf(compileFuel);
-      this.loadingFuel = compiling + libraryFuel;
-      lua.fuel = libraryFuel;
+      const compiling = this.usedOf(this.loadingFuel);
+      this.loadingFuel = Math.min(compiling + libraryFuel, fuel);
+      lua.fuel = this.loadingFuel - compiling;
       if (api.lua_pcall(L, 0, 0, 1) !== 0) {
         if (lua.isType(L, -1, "table")) lua.pushRaw(L, -1, "err");
         throw new ScriptError(`Error registering functions: ${lua.text(L, -1)}`);
@@ -206,7 +207,7 @@ export class LuaEngine {
       if (registered.size === 0) throw new ScriptError("No functions registered");
       this.setRedisField("register_function", 0);
       api.lua_settop(L, 0);
-      return { image: takeImage(lua, compiling + this.usedOf(libraryFuel)), functions: registered };
+      return { image: takeImage(lua, this.usedOf(this.loadingFuel)), functions: registered };
     });
   }
 
@@ -226,10 +227,10 @@ export class LuaEngine {
     lua.pop(L);
   }
 
-  private loading<Result>(load: () => Result): Result {
+  private loading<Result>(fuel: number, load: () => Result): Result {
     assert(!this.isRunning, "a script loads another one");
-    this.loadingFuel = compileFuel;
-    this.restore(this.base, compileFuel);
+    this.loadingFuel = Math.min(compileFuel, fuel);
+    this.restore(this.base, this.loadingFuel);
     try {
       return load();
     } catch (error) {

@@ -27,6 +27,9 @@ const protectedDepth = 4;
 /** Bytes that a copy moves for one unit of fuel. */
 export const bytesPerFuel = 64;
 
+/** An exception of JavaScript takes as long as this many calls. */
+const longJumpFuel = 800;
+
 /** Thrown instead of `longjmp`. Not an Error, because creating one takes long. */
 const longJump = Symbol("longjmp");
 
@@ -78,6 +81,7 @@ export function importsFor(instance: Instance): object {
         const { fuel, depth } = instance.api;
         if (fuel.value < 0) throw new ScriptStopped("fuel");
         if (depth.value > depthMax) throw new ScriptStopped("depth");
+        charge(instance.api, longJumpFuel);
         throw longJump;
       },
       /** Calls a function that may end with `longjmp`. */

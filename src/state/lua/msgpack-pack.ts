@@ -38,7 +38,7 @@ class Packer {
     const { lua, out } = this;
     const { api } = lua;
     const type = api.lua_type(L, index);
-    lua.charge(1);
+    lua.charge(20);
     if (type === luaType.string) {
       const at = lua.stringAt(L, index);
       const { length } = lua;
@@ -140,7 +140,7 @@ class Packer {
     let count = 0;
     lua.api.lua_pushnil(L);
     while (lua.api.lua_next(L, -2) !== 0) {
-      lua.charge(1);
+      lua.charge(20);
       const key = lua.isType(L, -2, "number") ? lua.api.lua_tonumber(L, -2) : 0;
       if (!(key > 0 && Number.isInteger(key))) isArray = false;
       greatest = Math.max(greatest, key);

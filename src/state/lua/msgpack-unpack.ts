@@ -57,7 +57,7 @@ class Unpacker {
   value(L: number, depth: number): void {
     const { lua } = this;
     const { api, bytes } = lua;
-    lua.charge(1);
+    lua.charge(20);
     if (depth > nestingMax || api.lua_checkstack(L, 4) === 0) lua.raise(L, malformed);
     const code = bytes[this.take(L, 1)];
     const number = numbers[code];

@@ -145,7 +145,7 @@ function settings(lua: LuaInstance, { tape, sha1 }: RedisState): Record<string, 
     sha1hex(L) {
       if (api.lua_gettop(L) !== 1) lua.raiseReply(L, "ERR wrong number of arguments");
       const at = lua.stringAt(L, 1);
-      lua.charge(lua.length);
+      lua.charge(300 + lua.length);
       lua.pushText(L, sha1(at === 0 ? Buffer.alloc(0) : lua.bytes.subarray(at, at + lua.length)));
       return 1;
     },

@@ -96,13 +96,13 @@ export class ScriptRuntime {
    * @param name - SHA-1 of its source, in hexadecimal.
    * @throws ScriptError if the source cannot be compiled.
    */
-  load(name: string, source: () => Buffer): LoadedScript {
-    return this.scripts.get(name, () => this.engine.load(name, source()));
+  load(name: string, source: () => Buffer, fuel?: number): LoadedScript {
+    return this.scripts.get(name, () => this.engine.load(name, source(), fuel));
   }
 
   /** The same for a library of functions. @throws ScriptError */
-  loadLibrary(name: string, source: () => Buffer): LoadedLibrary {
-    return this.libraries.get(name, () => this.engine.loadLibrary(source()));
+  loadLibrary(name: string, source: () => Buffer, fuel?: number): LoadedLibrary {
+    return this.libraries.get(name, () => this.engine.loadLibrary(source(), fuel));
   }
 
   /** Runs a script and writes one reply. @returns the fuel that it has used. */

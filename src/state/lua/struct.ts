@@ -7,6 +7,9 @@ import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 import { FormatError, StructFormat } from "./struct-format.ts";
 
+/** Fuel for each item of a format. */
+const itemFuel = 10;
+
 const int64Mask = 2n ** 64n - 1n;
 
 /** Bits of a number after its conversion to a 64-bit integer, as on x86-64. */
@@ -28,7 +31,7 @@ class Structs {
     const { lua, out } = this;
     out.begin();
     for (let n = 2; format.next(out.at); ) {
-      lua.charge(1);
+      lua.charge(itemFuel);
       for (let left = format.padding; left > 0; left--) out.byte(0);
       const { option } = format;
       if (option === "x") out.byte(0);
@@ -86,7 +89,7 @@ class Structs {
     if (at < 0) lua.raiseArgument(L, 3, "offset must be 1 or greater");
     let count = 0;
     while (format.next(at)) {
-      lua.charge(1);
+      lua.charge(itemFuel);
       at += format.padding;
       if (format.option === "c" && format.size === 0) {
         format.size = this.sizeBefore(L, count);
@@ -160,7 +163,7 @@ export function structFunctions(lua: LuaInstance): Record<string, HostFunction> 
     (run: (L: number, format: StructFormat) => number): HostFunction =>
     (L) => {
       const at = lua.checkString(L, 1);
-      lua.charge(lua.length);
+      lua.charge(lua.length * itemFuel);
       try {
         return run(L, new StructFormat(lua.textAt(at, lua.length)));
       } catch (error) {

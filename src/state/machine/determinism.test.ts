@@ -221,6 +221,7 @@ test("determinism: eviction, reload, flush, reads and replay do not change the s
         };
         const calls = steady.batch(ms, ...made);
         expect(restless.rig.batch(ms, ...made)).toEqual(calls);
+        expect(restless.rig.machine.budget.used).toBe(steady.machine.budget.used);
         violated += calls.filter((call) => call.endsWith("violated")).length;
       }
       const hash = steady.hash();

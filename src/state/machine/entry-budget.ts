@@ -21,11 +21,19 @@ const spareShare = 1 / 8;
 /** After so many budgets, no request starts. Only clients that are served can get that far. */
 const budgetsMax = 3;
 
+/** The part of `scriptUnits` that remains after a shorter script. */
+const scriptMemory = 0.9;
+
 export class EntryBudget {
   /** Must be the same on every replica. Tests may change it. */
   changeMax = changeMax;
-  /** Called after each request that has started, with the units that it has used. For tests. */
+  /**
+   * For tests: called after each request that has started, with the units that it has used. They
+   * may exceed the budget by the changes of its last command.
+   */
   measured: ((units: number, budget: number) => void) | null = null;
+  /** The most units that recent scripts have used. The proposer expects as many of the next one. */
+  scriptUnits = 0;
   private readonly budget = new Budget("ENTRY_CHANGES_TOO_MUCH");
   private readonly resident: ResidentSet;
   /** The budget for all work that is not part of a request. It has no limits. */
@@ -82,8 +90,10 @@ export class EntryBudget {
     this.budget.allow(this.units);
   }
 
-  end(): void {
-    this.measured?.(this.budget.used - this.usedBefore, this.units);
+  end(ranScript = false): void {
+    const units = this.budget.used - this.usedBefore;
+    if (ranScript) this.scriptUnits = Math.max(units, this.scriptUnits * scriptMemory);
+    this.measured?.(units, this.units);
   }
 
   /**

@@ -275,7 +275,7 @@ export class StateMachine {
       return;
     }
     this.runCommand(spec, reply, sink, "alone");
-    budget.end();
+    budget.end(spec.runsScripts);
   }
 
   private runCommand(

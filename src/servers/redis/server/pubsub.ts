@@ -9,6 +9,9 @@ import type { ClientConnection, PubSub, SubscriptionKind } from "../context.ts";
 
 type Listeners = Map<string, Set<ClientConnection>>;
 
+/** One message is compared with patterns until they and its channel have added up to this size. */
+const matchedBytesMax = 64 << 20;
+
 function latin1(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
@@ -32,13 +35,18 @@ export class PubSubChannels implements PubSub {
 
   publish(channel: string, message: Buffer): number {
     let count = this.deliver("channels", "message", channel, message);
+    if (this.listeners.patterns.size === 0) return count;
+    const name = latin1(channel);
+    let bytes = 0;
     for (const [pattern, clients] of this.listeners.patterns) {
-      if (!globMatches(latin1(pattern), latin1(channel))) continue;
+      bytes += pattern.length + name.length;
+      if (bytes > matchedBytesMax) break;
+      if (!globMatches(latin1(pattern), name)) continue;
       count += sendTo(clients, (out) => {
         out.push(4);
         out.bulkText("pmessage");
         out.bulk(latin1(pattern));
-        out.bulk(latin1(channel));
+        out.bulk(name);
         out.bulk(message);
       });
     }

@@ -41,6 +41,7 @@ export const hincrbyfloat = defineCommand<Parsed>({
     return { key: args.bytes(0), field: args.bytes(1), by };
   },
   run({ db }, { key, field, by }, reply) {
+    db.budget.pay(sumUnits(by, longDoubleZero) / 2);
     const hash = db.hash(key);
     const value = hash.get(field);
     const old = value === null ? longDoubleZero : longDoubleIn(value);

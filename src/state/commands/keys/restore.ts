@@ -15,7 +15,10 @@ import { type CommandContext, defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
 import { expireAtMax } from "../expiry.ts";
 import { decodePaid, sizeOf, storeLoaded } from "../rdb/loading.ts";
-import { isPayload } from "../rdb/payload.ts";
+import { isPayload, rdbType } from "../rdb/payload.ts";
+
+/** The first byte of a compressed string in a payload. */
+const compressedMark = 0xc3;
 
 interface Parsed {
   readonly key: Buffer;
@@ -91,6 +94,12 @@ export const restore = defineCommand<Parsed>({
     "key@0 ttl:integer serialized-value replace=^3.0.0? absttl=^5.0.0? " +
     "seconds:integer=IDLETIME^5.0.0? frequency:integer=FREQ^5.0.0?",
   parse,
+  unitsMax({ args }) {
+    const payload = args.bytes(2);
+    // Only a collection gets many elements out of few compressed bytes.
+    const expands = payload[0] !== rdbType.string && payload.includes(compressedMark);
+    return payload.length * (expands ? 4000 : 200);
+  },
   preload({ db }, { key, replace }, needs) {
     // A time in the past deletes the key.
     if (replace) needs.deletes(db, key);

@@ -4,7 +4,7 @@
  * long as the code of its sources surely fits into memory.
  * @module
  */
-import type { Budget } from "../../keyspace/budget.ts";
+import { type Budget, budgetMax } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { ScriptError } from "../../lua/engine.ts";
 import { imageBytes, type MemoryImage } from "../../lua/image.ts";
@@ -15,23 +15,25 @@ const bytesPerUnit = 8;
 
 /**
  * @param digest - SHA-1 of the source.
- * @param load - Compiles the source, or finds its code in memory.
+ * @param load - Compiles the source with at most this fuel, or finds its code in memory. If the
+ *   fuel does not suffice, the payment fails in both cases.
  * @throws CommandError if the source is invalid; OverBudget.
  */
 export function compiled<Code extends { readonly image: MemoryImage }>(
   budget: Budget,
   digest: string,
-  load: () => Code,
+  load: (fuel: number) => Code,
 ): Code {
+  const isPaid = budget.compiled.has(digest);
   let code: Code;
   try {
-    code = load();
+    code = load(isPaid ? budgetMax : Math.floor(Math.min(budget.left, budgetMax)));
   } catch (error) {
     if (!(error instanceof ScriptError)) throw error;
     budget.pay(error.fuel);
     throw new CommandError(`ERR ${error.message}`);
   }
-  if (budget.compiled.has(digest)) return code;
+  if (isPaid) return code;
   const bytes = imageBytes(code.image);
   budget.pay(code.image.fuel + bytes / bytesPerUnit);
   if (budget.compiledBytes + bytes > keptBytesMax / 2) budget.forgetCompiled();

@@ -35,7 +35,7 @@ export function innerOf({ inner }: CommandContext): InnerCommands {
 /** Compiles a script if it is not in memory. @throws CommandError */
 export function loadScript(context: CommandContext, name: string, source: Buffer): LoadedScript {
   const { scripts } = innerOf(context);
-  const load = (): LoadedScript => scripts.load(name, () => withoutShebang(source));
+  const load = (fuel: number) => scripts.load(name, () => withoutShebang(source), fuel);
   return compiled(context.keyspace.budget, name, load);
 }
 

@@ -15,9 +15,14 @@ import { arityFits } from "../errors.ts";
 import { type ScriptSession, type SessionCommand, sessionCommands } from "./calls/index.ts";
 
 /** Units for a call, for each value of its reply, and for an error, besides the command's own. */
-const callUnits = 100;
-const valueUnits = 10;
+const callUnits = 300;
+const valueUnits = 30;
 const errorUnits = 2000;
+/**
+ * The prices of commands are low, so that one command can handle millions of elements. A script
+ * repeats commands until its budget is spent, and pays a multiple that matches their time.
+ */
+const commandFactor = 3;
 /** More than the interpreter lets a script owe, so that it ends at once. */
 const stoppingUnits = 10_000;
 const nameBytesMax = 32;
@@ -77,11 +82,16 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
   call(given: CallArguments, reply: ReplyTape, fuel: number): number {
     const { budget } = this.keyspace;
     this.settle(fuel);
-    const before = budget.used;
+    const { used: before, left } = budget;
     const args = this.begin(given);
     const bytes = bytesOf(args);
+    budget.allow(left / commandFactor);
     this.perform(args, reply);
+    const units = Math.ceil((budget.used - before) * commandFactor);
     budget.isStrict = false;
+    budget.used = before;
+    budget.allow(left);
+    budget.charge(units);
     budget.charge(
       callUnits + (bytes + reply.dataEnd) * price.copiedByte + reply.count * valueUnits,
     );

@@ -63,7 +63,7 @@ function load(
   source: Buffer,
 ): LoadedLibrary {
   const code = (): Buffer => source.subarray(source.indexOf(line));
-  return compiled(budget, `library ${digest}`, () => scripts.loadLibrary(digest, code));
+  return compiled(budget, `library ${digest}`, (fuel) => scripts.loadLibrary(digest, code, fuel));
 }
 
 /** Checks and runs the source of a new library. @throws CommandError */

@@ -76,7 +76,7 @@ export function deliverAgain(db: Database, delivery: Delivery, after: Buffer): F
 }
 
 /** Units and bytes of one entry that becomes pending, or gets another owner. */
-const deliveryUnits = 3 * price.change + 6 * price.search;
+const deliveryUnits = 3 * price.change + 10 * price.search;
 const deliveryBytes = 200;
 
 /** @throws OverBudget if the request cannot afford to deliver or claim so many entries. */

@@ -110,7 +110,7 @@ export const xadd = defineCommand<Parsed>({
     },
   ],
   tips: ["nondeterministic_output"],
-  argumentUnits: 80,
+  argumentUnits: 120,
   group: "stream",
   since: "5.0.0",
   summary: "Writes an entry at the end of a stream, and can trim the stream",

@@ -62,7 +62,7 @@ function run(db: Database, parsed: Parsed, reply: Reply): void {
   const claim = new Claim(db, key, group, parsed.consumer, options);
   const pending = group.pendingCount();
   needDeliveries(db, Math.min(count, pending));
-  db.budget.need(Math.min(count * attemptsPerEntry, pending) * 5 * price.search, 0);
+  db.budget.need(Math.min(count * attemptsPerEntry, pending) * 6 * price.search, 0);
   const deleted: Buffer[] = [];
   let next: Buffer | null = start;
   let attempts = count * attemptsPerEntry;

@@ -14,7 +14,7 @@ import type {
   Modified,
   ValueType,
 } from "../api.ts";
-import { type Budget, keyOverheadBytes, keyUnits, ValueSize } from "../budget.ts";
+import { type Budget, keyOverheadBytes, keyUnits, price, ValueSize } from "../budget.ts";
 import type { HashView, ListView, SetView, SortedSetView, StreamView } from "../collections.ts";
 import type { EncodingLimits } from "../encoding-limits.ts";
 import type { TextRows } from "../stored-rows.ts";
@@ -253,7 +253,8 @@ class RehearsalDatabase implements Database {
     const present = carried?.isReplaced === true ? 0 : this.recordBytes(key) + pagesBytes;
     const size = ValueSize.ofString(present + (carried?.bytes ?? 0));
     // Only a string has no units.
-    if (elements !== null || (carried?.units ?? 0) > 0) size.units = keyUnits(0);
+    if (elements !== null || (carried?.units ?? 0) > 0)
+      size.units = size.bytes * price.examinedByte;
     (target as RehearsalDatabase).store(to, size);
     if (elements === null || carried?.isReplaced === true) return true;
     elements.visit(0, elements.length, ignored);

@@ -35,14 +35,9 @@ export function allPagesBytes(entries: EntryTable, root: number): number {
   return slack * bytes;
 }
 
-/** The counts of a collection with pages. */
+/** The counts of a collection with pages. The caller stores new ones when it changes the root. */
 export function countedPages(budget: Budget, entries: EntryTable, root: number): CountedPages {
-  let pages = budget.pages.get(root);
-  if (pages === undefined) {
-    pages = { all: allPagesBytes(entries, root), counted: 0, members: 0 };
-    budget.pages.set(root, pages);
-  }
-  return pages;
+  return budget.pages.get(root) ?? { all: allPagesBytes(entries, root), counted: 0, members: 0 };
 }
 
 /**

@@ -9,6 +9,8 @@ import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
 /** A record may hold a field in every two bytes, and a reply looks at each field. */
 const bytePrice = 1 / 2;
+/** Commands encode the key of each record that they use, and decode its value. */
+const recordUnits = 150;
 
 export class StoredStream extends CollectionView implements StreamView {
   readonly type = typeStream;
@@ -21,9 +23,14 @@ export class StoredStream extends CollectionView implements StreamView {
     return bytesOf(element.value);
   }
 
+  private chargeRecord(key: Uint8Array): void {
+    this.chargeSearch(key.length);
+    this.resident.budget.charge(recordUnits);
+  }
+
   /** Goes to a record without loading its value. */
   has(section: number, key: Uint8Array): boolean {
-    this.chargeSearch(key.length);
+    this.chargeRecord(key);
     return this.id !== 0 && this.collection.tree.find(section, asBuffer(key), 0, key.length);
   }
 
@@ -48,7 +55,7 @@ export class StoredStream extends CollectionView implements StreamView {
   }
 
   countBelow(section: number, key: Uint8Array, orEqual = false): number {
-    this.chargeSearch(key.length);
+    this.chargeRecord(key);
     if (this.id === 0) return 0;
     const { tree } = this.collection;
     const found = tree.find(section, asBuffer(key), 0, key.length);

@@ -144,6 +144,7 @@ export abstract class CollectionView {
   }
 
   private countPages(pages: CountedPages, bytes: number): void {
+    if (pages.counted === 0) this.resident.budget.pages.set(this.id, pages);
     pages.counted += bytes;
     this.resident.budget.change(bytes);
   }

@@ -226,7 +226,7 @@ export function decodeFunction(lua: LuaInstance, options: () => JsonOptions): Ho
     if (lua.api.lua_gettop(L) !== 1) lua.raiseArgument(L, 1, "expected 1 argument");
     const start = lua.checkString(L, 1);
     const { length } = lua;
-    lua.charge(length >> 3);
+    lua.charge(2 * length);
     if (length > 1 && (lua.bytes[start] === 0 || lua.bytes[start + 1] === 0))
       lua.raise(L, "JSON parser does not support UTF-16 or UTF-32");
     decoder.decode(L, start, start + length);

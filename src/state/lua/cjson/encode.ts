@@ -132,7 +132,7 @@ class JsonEncoder {
     let items = 0;
     api.lua_pushnil(L);
     while (api.lua_next(L, -2) !== 0) {
-      lua.charge(1);
+      lua.charge(20);
       const key = lua.isType(L, -2, "number") ? api.lua_tonumber(L, -2) : 0;
       if (!(key > 0 && Number.isInteger(key))) {
         lua.pop(L, 2);
@@ -152,7 +152,7 @@ class JsonEncoder {
     out.text("[");
     for (let n = 1; n <= length; n++) {
       if (n > 1) out.text(",");
-      lua.charge(1);
+      lua.charge(20);
       lua.api.lua_rawgeti(L, -1, n);
       this.value(L, depth);
       lua.pop(L);

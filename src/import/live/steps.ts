@@ -1,0 +1,160 @@
+/**
+ * Splits a command that the target refuses as too large into steps with the same result. A step
+ * follows only from the target's data and the number of elements that are done, so another process
+ * can continue after an interruption.
+ * @module
+ */
+import type { Word } from "../../resp/requests.ts";
+import type { Value } from "../../resp/values.ts";
+import { partByRank } from "../../state/commands/sortedsets/parts.ts";
+import { thresholdOf } from "./trimming.ts";
+
+export interface Step {
+  readonly words: readonly Word[];
+  /** Elements that are done after it; null: the command is complete. */
+  readonly done: number | null;
+}
+
+export interface StepRequest {
+  readonly words: readonly Word[];
+  /** Elements that earlier steps have changed. */
+  readonly done: number;
+  /** Most elements of this step. */
+  readonly size: number;
+  /** Runs a read in the command's database. */
+  ask(...words: Word[]): Promise<Value>;
+}
+
+type Splitter = (request: StepRequest) => Step | Promise<Step>;
+
+const numberIn = (word: Word | undefined): number => Number(String(word));
+
+/** The next step of `total` elements. @param wordsOf - Makes the command for so many of them. */
+function next(
+  { done, size }: StepRequest,
+  total: number,
+  wordsOf: (count: number) => Word[],
+): Step {
+  const count = Math.min(size, total - done);
+  return { words: wordsOf(count), done: done + count < total ? done + count : null };
+}
+
+/** Commands with `width` arguments for each element. */
+const byArguments =
+  (width: number, options = /^$/): Splitter =>
+  (request) => {
+    const { words, done } = request;
+    let first = 2;
+    while (words[first]?.length > 0 && options.test(String(words[first]))) first++;
+    const from = first + done * width;
+    return next(request, (words.length - first) / width, (count) => [
+      ...words.slice(0, first),
+      ...words.slice(from, from + count * width),
+    ]);
+  };
+
+/** The length that a collection had before the first step. */
+async function lengthBefore({ words, done, ask }: StepRequest, command: string): Promise<number> {
+  return Number(await ask(command, words[1])) + done;
+}
+
+const popping =
+  (lengthCommand: string): Splitter =>
+  async (request) => {
+    const [name, key, wanted] = request.words;
+    if (wanted === undefined) return { words: request.words, done: null };
+    const total = Math.min(numberIn(wanted), await lengthBefore(request, lengthCommand));
+    return next(request, total, (count) => [name, key, String(count)]);
+  };
+
+const ranks = (key: Word, from: number, count: number): Word[] => [
+  ...["ZREMRANGEBYRANK", key, String(from), String(from + count - 1)],
+];
+
+const byRank: Splitter = async (request) => {
+  const [, key, start, stop] = request.words;
+  const length = await lengthBefore(request, "ZCARD");
+  const { from, count: total } = partByRank(length, numberIn(start), numberIn(stop), false);
+  if (total === 0) return { words: request.words, done: null };
+  return next(request, total, (count) => ranks(key, from, count));
+};
+
+/** These commands may be repeated. So the steps shorten the range, and the command ends it. */
+const byBounds =
+  (countCommand: string, rangeCommand: string): Splitter =>
+  async ({ words, done, size, ask }) => {
+    const [, key, min, max] = words;
+    if (Number(await ask(countCommand, key, min, max)) <= size) return { words, done: null };
+    const [first] = (await ask(rangeCommand, key, min, max, "LIMIT", "0", "1")) as Buffer[];
+    return { words: ranks(key, Number(await ask("ZRANK", key, first)), size), done: done + size };
+  };
+
+/** Removes the end of the list first, then its beginning. */
+const trimList: Splitter = async (request) => {
+  const { words, done, size } = request;
+  const [name, key, start, stop] = words;
+  const length = await lengthBefore(request, "LLEN");
+  const kept = partByRank(length, numberIn(start), numberIn(stop), false);
+  const tail = kept.count === 0 ? length : length - kept.from - kept.count;
+  const total = length - kept.count;
+  if (done >= tail) return next(request, total, (count) => [name, key, String(count), "-1"]);
+  const shortened = { ...request, size: Math.min(size, tail - done) };
+  return next(shortened, total, (count) => [name, key, "0", String(-count - 1)]);
+};
+
+const removeMatches: Splitter = async (request) => {
+  const [name, key, given, element] = request.words;
+  const wanted = numberIn(given);
+  const total = wanted === 0 ? Number.POSITIVE_INFINITY : Math.abs(wanted);
+  const sign = wanted < 0 ? -1 : 1;
+  const step = next(request, total, (count) => [name, key, String(sign * count), element]);
+  const last = await request.ask("LPOS", key, element, "RANK", step.words[2]);
+  return last === null ? { ...step, done: null } : step;
+};
+
+function idNumber(id: Word): bigint {
+  const [ms, sequence = "0"] = String(id).split("-");
+  return (BigInt(ms) << 64n) + BigInt(sequence);
+}
+
+/** XTRIM and XADD may follow steps that remove only entries which they would remove. */
+const trimStream: Splitter = async ({ words, done, size, ask }) => {
+  const threshold = thresholdOf(words);
+  if (threshold === null) return { words, done: null };
+  const key = words[1];
+  const length = Number(await ask("XLEN", key));
+  let isFull = length - size >= numberIn(threshold.value);
+  if (!threshold.isLength) {
+    const first = (await ask("XRANGE", key, "-", "+", "COUNT", String(size))) as Buffer[][];
+    isFull = first.length === size && idNumber(first[size - 1][0]) < idNumber(threshold.value);
+  }
+  if (!isFull) return { words, done: null };
+  return { words: ["XTRIM", key, "MAXLEN", String(length - size)], done: done + size };
+};
+
+const splitters: ReadonlyMap<string, Splitter> = new Map([
+  ...["hdel", "sadd", "srem", "zrem", "lpush", "rpush", "xdel"].map(
+    (name) => [name, byArguments(1)] as const,
+  ),
+  ["hset", byArguments(2)],
+  ["hmset", byArguments(2)],
+  ["zadd", byArguments(2, /^(nx|xx|gt|lt|ch|incr)$/i)],
+  ["lpop", popping("LLEN")],
+  ["rpop", popping("LLEN")],
+  ["zpopmin", popping("ZCARD")],
+  ["zpopmax", popping("ZCARD")],
+  ["zremrangebyrank", byRank],
+  ["zremrangebyscore", byBounds("ZCOUNT", "ZRANGEBYSCORE")],
+  ["zremrangebylex", byBounds("ZLEXCOUNT", "ZRANGEBYLEX")],
+  ["ltrim", trimList],
+  ["lrem", removeMatches],
+  ["xtrim", trimStream],
+  ["xadd", trimStream],
+]);
+
+/** The next step of a command. A command that cannot be split is its only step. */
+export async function nextStep(request: StepRequest): Promise<Step> {
+  const { words } = request;
+  const split = splitters.get(String(words[0]).toLowerCase());
+  return split === undefined ? { words, done: null } : split(request);
+}
