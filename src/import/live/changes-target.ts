@@ -15,7 +15,7 @@ import { nextStep } from "./steps.ts";
 
 /** Elements of the first step of a command that is split. Each refusal halves the number. */
 const stepElementsMax = 50_000;
-/** Errors of a transaction that had no effect: because of its size, and because of other clients. */
+/** Errors of a transaction that had no effect: it was too large, or others came first. */
 const tooLarge = /^EXECABORT .*\[(COMMAND_CHANGES_TOO_MUCH|REQUEST_TOO_LONG)\]/;
 const crowded = /^EXECABORT .*\[(ENTRY_CHANGES_TOO_MUCH|ENTRY_TOO_LONG)\]/;
 

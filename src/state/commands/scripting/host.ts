@@ -15,14 +15,14 @@ import { arityFits } from "../errors.ts";
 import { type ScriptSession, type SessionCommand, sessionCommands } from "./calls/index.ts";
 
 /** Units for a call, for each value of its reply, and for an error, besides the command's own. */
-const callUnits = 300;
+const callUnits = 200;
 const valueUnits = 30;
 const errorUnits = 2000;
 /**
  * The prices of commands are low, so that one command can handle millions of elements. A script
  * repeats commands until its budget is spent, and pays a multiple that matches their time.
  */
-const commandFactor = 3;
+const commandFactor = 2;
 /** More than the interpreter lets a script owe, so that it ends at once. */
 const stoppingUnits = 10_000;
 const nameBytesMax = 32;
