@@ -11,6 +11,14 @@ groups:
         annotations:
           summary: 'The node has halted and executes no commands'
           description: '`strongroom status` shows the log entry and the reason. See docs/operations/halted.md'
+      - alert: StrongroomWaiting
+        expr: 'strongroom_state{state="waiting"} == 1'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The node cannot follow the log of its cluster, and waits'
+          description: '`strongroom status` shows the reason. Do not empty its data directory. See docs/operations/recovery.md'
       - alert: StrongroomWritesRefused
         expr: 'strongroom_writes_refused > 0'
         for: 1m

@@ -13,6 +13,7 @@ import { choosePorts, isFree } from "./ports.ts";
 import { type Service, Supervisor } from "./supervisor.ts";
 
 const retryMs = 200;
+const promotionsMax = 25;
 
 function optionsOrExit(): ClusterOptions {
   try {
@@ -24,25 +25,34 @@ function optionsOrExit(): ClusterOptions {
   }
 }
 
-/** True if the node runs commands, for which a leader is needed. */
-function answers(port: number): Promise<boolean> {
+/** The beginning of a node's reply; empty if there is none within a second. */
+function ask(port: number, command: string): Promise<string> {
   return new Promise((done) => {
     const socket = connect(port, "127.0.0.1");
     socket.setTimeout(1000, () => socket.destroy());
     socket.on("error", () => {});
-    socket.on("close", () => done(false));
+    socket.on("close", () => done(""));
     socket.once("data", (reply) => {
-      done(reply.toString().startsWith(":"));
+      done(reply.toString());
       socket.destroy();
     });
-    socket.write("DBSIZE\r\n");
+    socket.write(`${command}\r\n`);
   });
 }
 
-/** Resolves when all of the nodes run commands. */
-async function start(nodes: readonly Service[]): Promise<void> {
-  for (const service of nodes) void supervisor.run(service);
-  for (const { port } of nodes) while (!stopping && !(await answers(port))) await delay(retryMs);
+/** Resolves when all of the nodes run commands, for which a leader is needed. */
+async function untilServing(nodes: readonly Service[]): Promise<void> {
+  for (const { port } of nodes)
+    while (!stopping && !(await ask(port, "DBSIZE")).startsWith(":")) await delay(retryMs);
+}
+
+/** Lets a node lead its group. Any of the founders may have been first. */
+async function promote({ port }: Service): Promise<void> {
+  for (let left = promotionsMax; left > 0 && !stopping; left--) {
+    if ((await ask(port, "ROLE")).includes("master")) return;
+    await ask(port, "CLUSTER FAILOVER");
+    await delay(retryMs);
+  }
 }
 
 const options = optionsOrExit();
@@ -68,9 +78,10 @@ for (const service of etcd.services) void supervisor.run(service);
 await etcd.ready();
 const services = nodeServices(options, ports);
 const isNew = services.every((service) => !existsSync(service.dataDir));
-const firsts = services.filter(({ leadsFirst }) => isNew && leadsFirst);
-await start(firsts);
-await start(services.filter((service) => !firsts.includes(service)));
+for (const service of services) void supervisor.run(service);
+await untilServing(services);
+await Promise.all(services.filter(({ leadsFirst }) => isNew && leadsFirst).map(promote));
+await untilServing(services);
 if (!stopping) {
   const several = options.groups > 1;
   const advice = several ? "Cluster clients can begin with any node" : "Clients can use any node";

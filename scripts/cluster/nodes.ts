@@ -42,6 +42,7 @@ export function nodeServices(options: ClusterOptions, ports: Ports): NodeService
       kek: `file:${kek}`,
       group,
       groups,
+      founders: nodes,
       "peer-port": ports.peers[at],
       "admin-port": ports.admin[at],
     };

@@ -13,6 +13,7 @@ import { patientScheduler } from "../platform/process/scheduler.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
 import { PeerConnections } from "../servers/peers/network.ts";
 import type { EtcdServers } from "../storage/log/etcd/client/channel.ts";
+import { type ClosedLog, closeEtcdLogs } from "../storage/log/etcd/close.ts";
 import { openEtcdGroups } from "../storage/log/etcd/groups.ts";
 import { openEtcdRoot } from "../storage/log/etcd/open.ts";
 
@@ -44,13 +45,24 @@ function serversOf(settings: Settings): EtcdServers {
   };
 }
 
+function prefixOf(settings: Settings): string {
+  return settings["etcd-root"].replace(/\/+$/, "");
+}
+
+/** @throws CONFIG_INVALID, LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
+export function closeLogs(settings: Settings, group: number | null): Promise<ClosedLog[]> {
+  const ports = { clock: systemClock, random: systemRandom, scheduler: patientScheduler };
+  const place = { servers: serversOf(settings), root: prefixOf(settings) };
+  return closeEtcdLogs({ ...ports, ...place, count: settings.groups }, group);
+}
+
 /** @throws CONFIG_INVALID, LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
 export async function clusterOf(settings: Settings): Promise<Cluster> {
   const { peerHost, peerAddress, clientAddress } = clusterAddresses(settings);
   const peers = new PeerConnections({ host: peerHost, port: settings["peer-port"] });
   const { group, groups: count } = settings;
   const servers = serversOf(settings);
-  const prefix = settings["etcd-root"].replace(/\/+$/, "");
+  const prefix = prefixOf(settings);
   // While etcd refuses connections, only the pause between two attempts keeps the process alive.
   const ports = { servers, clock: systemClock, scheduler: patientScheduler };
   const groups = await openEtcdGroups({ ...ports, root: prefix, group, count });

@@ -92,7 +92,8 @@ function nodeOptions(settings: Settings): NodeOptions {
     clusterId: settings["cluster-id"],
     peerKeyMin: settings["peer-key-min"],
     keepsLeader: settings["keep-leader"],
-    continueLog: settings["continue-log"],
+    founders: settings.founders,
+    recoveryWaitMs: settings["recovery-wait-ms"],
     ...(nodeId === undefined ? {} : { nodeId }),
     ...(segmentBytes === undefined ? {} : { segmentBytes }),
     ...(logFileBytes === undefined ? {} : { logFileBytes }),
@@ -156,6 +157,13 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     const deps = { disk, random, primitives: loadPrimitives(), stateDir: settings["state-dir"] };
     return verifyDirectory(deps, settings["data-dir"], keks);
   },
+  convertDirectory: async (how, settings) => {
+    const { convertDirectory } = await import("../node/open.ts");
+    const alarm = alarmOf(openLogger(settings["log-level"]));
+    const stopping = (): boolean => stop.reason !== null;
+    return convertDirectory(how, nodeOptions(settings), { alarm, stopping });
+  },
+  closeLogs: async (settings, group) => (await import("./cluster.ts")).closeLogs(settings, group),
   lockDirectory: (dataDir) => lockForReading(context.disk, dataDir),
 };
 

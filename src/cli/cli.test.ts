@@ -62,6 +62,8 @@ const parts: Parts<ServedNode> = {
     events.push(`verify ${keks.join()}`);
     return verified;
   },
+  convertDirectory: () => Promise.reject(new Error("not used")),
+  closeLogs: () => Promise.reject(new Error("not used")),
   lockDirectory: () => (locked ? null : { release: () => events.push("release") }),
 };
 

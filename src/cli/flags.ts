@@ -40,13 +40,16 @@ function collect(value: string, before: string[] | undefined): string[] {
   return [...(before ?? []), value];
 }
 
-/** Adds a flag for each setting. The values stay text; `resolveSettings` parses and checks them. */
-export function addSettingFlags(command: Command): void {
+/**
+ * Adds a flag for each setting. The values stay text; `resolveSettings` parses and checks them.
+ * @param isShown - False for a flag that the command accepts, but does not list in its help.
+ */
+export function addSettingFlags(command: Command, isShown = (_name: string) => true): void {
   for (const name of settingNames) {
     const row: Setting = settingTable[name];
     const option = new Option(`--${name}${argumentOf(row)}`, describe(row));
     if (row.kind === "list") option.argParser(collect);
-    if (row.hidden === true) option.hideHelp();
+    if (row.hidden === true || !isShown(name)) option.hideHelp();
     command.addOption(option);
   }
 }

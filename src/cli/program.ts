@@ -9,6 +9,8 @@ import { inGroups } from "./admin/groups.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
 import { addAudit } from "./audit.ts";
 import { addCluster } from "./cluster/commands.ts";
+import { addRecover } from "./cluster/recover.ts";
+import { addStoppedCommands, type StoppedParts } from "./cluster/stopped.ts";
 import { addJoinToken, settingsInToken } from "./cluster/token.ts";
 import type { CliContext } from "./context.ts";
 import { addEncryption } from "./encryption/commands.ts";
@@ -25,7 +27,10 @@ import { settingsOf } from "./settings/read.ts";
 import { renderStatus } from "./status.ts";
 import { type VerifyParts, verify } from "./verify/command.ts";
 
-export interface Parts<Node extends ServedNode> extends ServeParts<Node>, VerifyParts {}
+export interface Parts<Node extends ServedNode>
+  extends ServeParts<Node>,
+    VerifyParts,
+    StoppedParts {}
 
 export interface Invocation<Node extends ServedNode> {
   readonly context: CliContext;
@@ -208,7 +213,10 @@ function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): Command
   addAudit(program, on.context, report);
   addKeys(program, on.context, report);
   addEncryption(program, on.context);
-  addJoin(addCluster(program, on.context, report), on, end);
+  const cluster = addCluster(program, on.context, report);
+  addJoin(cluster, on, end);
+  addRecover(cluster, on.context, on.stop);
+  addStoppedCommands(cluster, on.context, on.parts);
   return program;
 }
 

@@ -8,12 +8,12 @@ import { renderBytes, renderTable } from "./table.ts";
 /** The lines of the output. */
 export function renderStatus(status: NodeStatus): string[] {
   const { log, store, resident, active } = status;
-  const halted = status.haltReason === undefined ? "" : `: ${status.haltReason}`;
+  const reason = status.state === "waiting" ? status.writesRefused : status.haltReason;
   const refused = status.state === "serving" && status.writesRefused !== undefined;
   const facts = [
     ["node", status.nodeId],
     ["cluster", status.clusterId],
-    ["state", `${status.state}${halted}`],
+    ["state", `${status.state}${reason === undefined ? "" : `: ${reason}`}`],
     ...(refused ? [["writes", `REFUSED: ${status.writesRefused}`]] : []),
     ["encryption", status.encryption ? "on" : "OFF: all data is written as plaintext"],
     ["cryptography", status.primitives === "native" ? "native addon" : "node:crypto"],

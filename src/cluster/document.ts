@@ -117,6 +117,19 @@ export function peekDocument(bytes: Buffer, place: DocumentPlace): KeyringFileDo
   return document;
 }
 
+/** As `peekDocument`; null if there is no document, or it is not well-formed. */
+export function claimedDocument(
+  bytes: Buffer | null,
+  place: DocumentPlace,
+): KeyringFileDocument | null {
+  try {
+    return bytes === null ? null : peekDocument(bytes, place);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    return null;
+  }
+}
+
 /** What a node knows about a group before it reads the group's document. */
 export interface ExpectedDocument {
   readonly place: DocumentPlace;

@@ -2,7 +2,7 @@
 // node of the group knows them, also after a restart.
 import { expect, test } from "vitest";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
-import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
+import { closeAll, inStep, leaderOf, recover, TestCluster } from "./testing/nodes.ts";
 
 const groups: ClusterGroups = {
   own: 1,
@@ -32,4 +32,18 @@ test("groups: the first slots are in the log before any write of a client", asyn
   await inStep(again);
   for (const { node } of again) expect(node.engine.slots.rows.get("owned")).toBe("0-99");
   await closeAll(again);
+});
+
+test("groups: a group that began alone keeps all slots after a recovery", async () => {
+  const cluster = new TestCluster();
+  const alone = await cluster.open("a");
+  await alone.run("set", "foo", "v");
+  await alone.node.close();
+  cluster.group.lose(0);
+  cluster.groups = { ...groups, own: 0 };
+  const again = await cluster.start("a");
+  await recover(again, { nodes: 1 });
+  await leaderOf([again]);
+  expect(again.node.engine.slots.text).toBe("0-16383");
+  await again.node.close();
 });

@@ -13,6 +13,7 @@ import type { Encryption } from "../control/guards.ts";
 import { registerWriter, rotateSoon } from "../key-management/register.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
+import { leaveLog } from "./recovery/leave-log.ts";
 import { refuseOldCopy } from "./storage-registration.ts";
 
 /** Longest time that a client waits to learn the outcome of a write. */
@@ -39,7 +40,8 @@ export class Leadership {
     replica.follow(this.notLeader());
     log.onChange(() => {
       // The error for writes names the present leader.
-      if (replica.role.refusal !== null && !this.ends) replica.follow(this.notLeader());
+      if (replica.role.refusal !== null && replica.waits === null && !this.ends)
+        replica.follow(this.notLeader());
     });
   }
 
@@ -55,10 +57,10 @@ export class Leadership {
 
   /** Begins to follow the log. Errors halt the group. */
   start(): void {
-    this.running = this.run().catch((error: Error) => {
+    this.running = this.run().catch(async (error: Error) => {
       if (this.stopping) return;
-      const isBehind = isStrongroomError(error, "LOG_TRUNCATED");
-      this.replica.applier.halt(isBehind ? new StrongroomError("NODE_LEFT_BEHIND") : error);
+      const reason = await leaveLog(this.replica, error, () => this.stopping);
+      if (!this.stopping) this.replica.applier.halt(reason);
     });
   }
 
@@ -75,6 +77,9 @@ export class Leadership {
   private async run(): Promise<void> {
     while (!this.ends) {
       await this.replica.applier.follow();
+      // Only founders write the first entry, and only a recovery continues a shorter log.
+      const { appliedIndex } = this.replica.machine;
+      if (appliedIndex === 0 || appliedIndex > this.log.last) throw new StrongroomError("LOG_LOST");
       this.lead();
       await this.log.deposed();
       await this.stepDown();
@@ -145,6 +150,8 @@ export class Leadership {
     const { proposer, machine, node } = this.replica;
     if (!proposer.hasOpenOutcomes) return;
     const last = await this.log.settled();
+    // Another node may have applied an entry that the log has lost.
+    if (this.log.isLost || last < machine.appliedIndex) proposer.abandon();
     const isOver = (): boolean => this.ends || this.term !== term;
     while (machine.appliedIndex < last && !isOver()) await node.scheduler.delay(pollMs);
     if (!isOver()) proposer.giveUp(this.notLeader());

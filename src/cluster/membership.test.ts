@@ -270,24 +270,6 @@ test("membership: clients that block at a deposed leader get an error, no elemen
   await closeAll(nodes);
 });
 
-test("membership: only an operator can continue a log that has lost entries", async () => {
-  const cluster = new TestCluster();
-  const nodes = await started(cluster, "a", "b");
-  const leader = await leaderOf(nodes);
-  for (let n = 0; n < 20; n++) await leader.run("incr", "n");
-  await inStep(nodes);
-  await closeAll(nodes);
-  cluster.group.lose(cluster.group.last - 5);
-  for (const name of ["a", "b"])
-    await expect(cluster.open(name)).rejects.toMatchObject({ code: "LOG_LOST" });
-  const first = await cluster.open("a", { continueLog: true });
-  expect(await first.run("incr", "n")).toBe(":21\r\n");
-  const second = await cluster.open("b");
-  await inStep([first, second]);
-  expect(hashOf(first)).toBe(hashOf(second));
-  await closeAll([first, second]);
-});
-
 test("membership: clients do not wait for a log that does not answer", async () => {
   const cluster = new TestCluster();
   let skippedMs = 0;
@@ -343,7 +325,6 @@ test("membership: a node that was off while its key was retired gets a new store
   await until(() => leader.node.status().keys.some(({ state }) => state === "retired"));
   const again = await cluster.open("c");
   await until(() => again.alarms.some((text) => /snapshot-received/.test(text)));
-  expect(again.alarms.join("\n")).toMatch(/left-behind: .*NODE_LEFT_BEHIND/);
   await inStep([...nodes, again]);
   expect(hashOf(again)).toBe(hashOf(leader));
   await retired;

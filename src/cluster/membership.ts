@@ -7,11 +7,17 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Encryption } from "../control/guards.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { ClusterLog, ClusterRoot, Member } from "../storage/log/cluster-log.ts";
+import {
+  type ClusterLog,
+  type ClusterRoot,
+  liveOthers,
+  type Member,
+} from "../storage/log/cluster-log.ts";
 import { listChanges, readGroupList } from "./group-list.ts";
 import { Introductions } from "./introductions.ts";
 import { KeyringPublisher } from "./keyring.ts";
 import { Leadership } from "./leadership.ts";
+import { isDeparture } from "./recovery/leave-log.ts";
 import { GroupCalls } from "./slots/group-calls.ts";
 import { SlotMoves } from "./slots/slot-moves.ts";
 import { RemoteSide } from "./slots/wire.ts";
@@ -97,7 +103,8 @@ export class Membership {
 
   /**
    * Follows the log until this node leads, or has applied all entries and may write its store.
-   * @throws the reason why the cluster refuses this node; NODE_LEFT_BEHIND; NODE_STOPPING.
+   * @throws the reason why the cluster refuses this node; the errors of `isDeparture`;
+   *   NODE_STOPPING.
    */
   async join(): Promise<void> {
     const { node, applier, machine } = this.replica;
@@ -112,18 +119,18 @@ export class Membership {
       await node.scheduler.delay(pollMs);
     }
     // A node that cannot apply an entry starts halted, so that an operator can examine it.
-    if (applier.haltedAt === 0 || this.isLeftBehind) throw applier.haltedBy;
+    if (applier.haltedAt === 0 || this.mustReopen) throw applier.haltedBy;
   }
 
   /** Call it a few times per second. */
   tick(): void {
-    const { applier, node } = this.replica;
+    const { node } = this.replica;
     this.checkLog();
     this.enroll();
     this.shareList();
     void this.spreadLeaders();
     if (this.log.leads) this.checkLeader();
-    else if (applier.haltedBy === null) void this.register();
+    else if (this.follows) void this.register();
     if (!this.leadership.serves || !node.keeper.exists) return;
     this.slotMoves?.tick();
     node.cluster?.groups?.publish(this.replica.engine.slots.text, this.log.self.incarnation);
@@ -199,8 +206,7 @@ export class Membership {
   }
 
   private async othersWrite(): Promise<boolean> {
-    const { members, self } = this.log;
-    const others = members.filter(({ alive, nodeId }) => alive && nodeId !== self.nodeId);
+    const others = liveOthers(this.log).filter(({ nodeId }) => nodeId !== this.log.self.nodeId);
     return (await Promise.all(others.map((member) => this.couldWrite(member)))).includes(true);
   }
 
@@ -265,12 +271,12 @@ export class Membership {
 
   /** True while this node applies the entries of the log. */
   get follows(): boolean {
-    return this.replica.applier.haltedBy === null;
+    return this.replica.applier.haltedBy === null && this.replica.waits === null;
   }
 
-  /** True if this node needs the state of another one to continue. */
-  get isLeftBehind(): boolean {
-    return isStrongroomError(this.replica.applier.haltedBy, "NODE_LEFT_BEHIND");
+  /** True if the log does not continue the state of this node. */
+  get mustReopen(): boolean {
+    return isDeparture(this.replica.applier.haltedBy);
   }
 
   /** @throws CLUSTER_NONE, and as `GroupCalls.call`. */

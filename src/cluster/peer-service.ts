@@ -4,6 +4,7 @@
  */
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
+import type { Position } from "../control/positions.ts";
 import {
   controlOpcodes,
   decodeRegistration,
@@ -12,20 +13,25 @@ import {
 import { noStamp } from "../formats/codec/stamp.ts";
 import { keyOperations } from "../key-management/operations.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
-import type { HeldFiles, PeerCalls } from "../replica/api/peer-api.ts";
+import type { HeldFiles, PeerCalls, SnapshotNeed } from "../replica/api/peer-api.ts";
+import type { AdoptionOrder, PositionReport } from "../replica/api/recovery-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import { ReplicatedUsers } from "../replica/shared/replicated-users.ts";
 import { statusOf } from "../replica/status.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import { sharedOperations } from "./key-forwarding.ts";
+import type { Waiting } from "./recovery/waiting.ts";
 import type { SlotMoves } from "./slots/slot-moves.ts";
 import { sendSnapshot } from "./snapshot/send.ts";
+import { hasNoEpochs } from "./storage-registration.ts";
 
 export class PeerService implements PeerCalls {
   /** Replaced when a snapshot has replaced the state of this node. */
   replica: Replica;
   /** Null before the node has joined its group, and if there is only one group. */
   slotMoves: SlotMoves | null = null;
+  /** Null unless the node is about to enter its group, or waits. */
+  waiting: Waiting | null = null;
   readonly admin: PeerCalls["admin"];
   private readonly secret: Uint8Array;
 
@@ -54,8 +60,35 @@ export class PeerService implements PeerCalls {
     return statusOf(this.replica);
   }
 
+  async position(others: readonly Position[]): Promise<PositionReport> {
+    const { replica } = this;
+    const { node, store } = replica;
+    return {
+      position: replica.position,
+      contains: others.map((position) => replica.contains(position)),
+      generation: node.keeper.document.generation,
+      hasData: store.durable.appliedIndex > 0 || !hasNoEpochs(node),
+      follows: this.follows,
+      settledIn: this.waiting?.settledIn ?? null,
+      haltReason: replica.waits === null ? replica.applier.haltReason : "",
+    };
+  }
+
+  private get follows(): boolean {
+    const { phase, waits, applier } = this.replica;
+    return phase === "serving" && waits === null && applier.haltedBy === null;
+  }
+
+  async adopt(order: AdoptionOrder): Promise<void> {
+    if (this.waiting === null) throw new StrongroomError("RECOVERY_INTERRUPTED");
+    await this.waiting.adopt(order);
+  }
+
   async durable(): Promise<LogIndex> {
-    const { flusher, store, storageKeys, machine } = this.replica;
+    const { flusher, store, storageKeys, machine, waits } = this.replica;
+    if (waits !== null) throw waits;
+    // The node has not compared its store with the log yet.
+    if (this.waiting !== null) throw new StrongroomError("PEER_BEHIND");
     if (storageKeys.mayWrite && store.durable.appliedIndex < machine.appliedIndex)
       await flusher.flush();
     return store.durable.appliedIndex as LogIndex;
@@ -84,9 +117,12 @@ export class PeerService implements PeerCalls {
     return run(...args);
   }
 
-  async *snapshot(from: LogIndex, held: HeldFiles = new Map()): AsyncGenerator<Buffer> {
+  async *snapshot(
+    { from, position }: SnapshotNeed,
+    held: HeldFiles = new Map(),
+  ): AsyncGenerator<Buffer> {
     const { replica, secret } = this;
-    if (replica.machine.appliedIndex < from - 1)
+    if (!this.follows || replica.machine.appliedIndex < from - 1 || !replica.contains(position))
       throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);
     yield* sendSnapshot(replica, secret, held);
   }

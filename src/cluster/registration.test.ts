@@ -9,16 +9,16 @@ import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 test("registration: a node that stops before it got an entry can start again", async () => {
   const cluster = new TestCluster();
+  cluster.group.truncates = false;
   const first = await cluster.open("a");
   await first.run("set", "k", "1");
   // The log does not deliver any entry.
-  const { entries } = cluster.group;
-  const kept = entries.splice(0);
+  cluster.group.delivers = (nodeId) => nodeId !== "b";
   let polls = 0;
-  const opening = cluster.open("b", {}, { stopping: () => polls++ > 3 });
+  const opening = cluster.open("b", {}, { stopping: () => polls++ > 20 });
   await expect(opening).rejects.toThrow("NODE_STOPPING");
   expect(cluster.disks.get("b")?.list("/data/store")).toEqual([]);
-  entries.push(...kept);
+  cluster.group.delivers = () => true;
   const second = await cluster.open("b");
   expect(await second.run("get", "k")).toContain("1");
   await closeAll([first, second]);

@@ -13,7 +13,8 @@ import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
-const hasNoEpochs = ({ keeper }: Replica["node"]): boolean =>
+/** True for a data directory that has never registered. */
+export const hasNoEpochs = ({ keeper }: Replica["node"]): boolean =>
   [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
 
 /**

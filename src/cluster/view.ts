@@ -5,16 +5,32 @@
  */
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
+import type { Position } from "../control/positions.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
-import type { ClusterMembership, ClusterParts, SlotCalls } from "../replica/api/peer-api.ts";
+import type {
+  ClusterMembership,
+  ClusterParts,
+  PeerCalls,
+  SlotCalls,
+} from "../replica/api/peer-api.ts";
+import type {
+  PositionReport,
+  RecoveryProgress,
+  RecoveryRequest,
+} from "../replica/api/recovery-api.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
 import type { Membership } from "./membership.ts";
+import type { PeerService } from "./peer-service.ts";
+import { Recovery } from "./recovery/recovery.ts";
 
 export class MemberView implements ClusterMembership {
   readonly groups: ClusterGroups | null;
   onAdmin: ClusterMembership["onAdmin"] = () => Promise.reject(new StrongroomError("PEER_BEHIND"));
+  /** Answers the calls of other nodes; null before this node has opened its keys. */
+  service: PeerService | null = null;
+  private readonly recovery: Recovery;
   private readonly parts: Pick<ClusterParts, "root" | "peers">;
   private present: ClusterLog | null = null;
   private membership: Membership | null = null;
@@ -23,6 +39,11 @@ export class MemberView implements ClusterMembership {
   constructor(parts: Pick<ClusterParts, "root" | "peers" | "groups">) {
     this.parts = parts;
     this.groups = parts.groups ?? null;
+    this.recovery = new Recovery({
+      recovery: parts.root.recovery,
+      present: () => ({ node: this.own.replica.node, log: this.log }),
+      to: (member) => this.to(member),
+    });
   }
 
   /** Shows the cluster through this log from now on. The node has no usable state yet. */
@@ -46,6 +67,16 @@ export class MemberView implements ClusterMembership {
   private get log(): ClusterLog {
     assert(this.present !== null);
     return this.present;
+  }
+
+  private get own(): PeerService {
+    assert(this.service !== null);
+    return this.service;
+  }
+
+  private to(member: Member, group?: number): PeerCalls {
+    const isSelf = group === undefined && member.nodeId === this.self.nodeId;
+    return isSelf ? this.own : this.parts.peers.to(member, group);
   }
 
   get self(): Member {
@@ -75,6 +106,14 @@ export class MemberView implements ClusterMembership {
 
   statusOf(member: Member, group?: number): Promise<NodeStatus> {
     return this.parts.peers.to(member, group).status();
+  }
+
+  positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport> {
+    return this.to(member, group).position(others);
+  }
+
+  recover(request: RecoveryRequest): Promise<RecoveryProgress> {
+    return this.recovery.step(request);
   }
 
   async administer(group: number, request: Buffer): Promise<Buffer> {

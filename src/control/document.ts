@@ -41,6 +41,9 @@ export interface KeyringFileDocument {
   } | null;
 }
 
+/** The generation of a new cluster. That of a single node is 0. */
+export const firstGeneration = 1;
+
 /** The numbers of a document whose first log entry is pending. */
 export const beforeFirstEntry = {
   appliedIndex: 0,

@@ -53,7 +53,7 @@ export interface FirstKeys {
  * Ids of the first keys. Peer keys are counted separately, above the ids that the other keys can
  * reach (`keysMax`).
  */
-const firstKeyIds = { storage: 1, log: 2, index: 3, peer: 5001 } as const;
+export const firstKeyIds = { storage: 1, log: 2, index: 3, peer: 5001 } as const;
 
 /** The purposes whose keys can be replaced. */
 export type RotatedPurpose = Exclude<Purpose, "index">;

@@ -20,6 +20,7 @@ export const controlTables = {
   cutovers: 4,
   meta: 5,
   history: 6,
+  starts: 7,
 } as const;
 
 export interface ControlRow {
@@ -40,6 +41,7 @@ export const prefixes = {
   cutovers: Buffer.from("!encryption|cutovers", "latin1"),
   meta: Buffer.from("!encryption|meta", "latin1"),
   history: Buffer.from("!encryption|history|", "latin1"),
+  starts: Buffer.from("!encryption|starts|", "latin1"),
 } as const;
 
 const bar = 0x7c;
@@ -129,6 +131,15 @@ function historyRecord(state: ControlState, index: number): ControlRow {
   return record(controlTables.history, name, event ? historyValue(event) : null);
 }
 
+/** For each start: `index u64 | session u64`. */
+function startsRecord(state: ControlState, first: number): ControlRow {
+  const row = state.starts.rows.get(first);
+  const name = new ByteWriter(32).bytes(prefixes.starts).safe64(first).finish();
+  const value = new ByteWriter(64);
+  for (const { index, session } of row ?? []) value.safe64(index).u64(session);
+  return record(controlTables.starts, name, row ? value.finish() : null);
+}
+
 function record(table: number, key: Buffer, value: Buffer | null): ControlRow {
   return { table, deleted: value === null, key, value: value ?? Buffer.alloc(0) };
 }
@@ -169,6 +180,7 @@ export function toRecords(state: ControlState): ControlRow[] {
     cutoversRecord(state),
     metaRecord(state),
     ...ascending(state.history.events.keys()).map((index) => historyRecord(state, index)),
+    ...ascending(state.starts.rows.keys()).map((index) => startsRecord(state, index)),
   ];
 }
 
@@ -188,6 +200,7 @@ export function takeChangedRecords(state: ControlState): ControlRow[] {
     ...(state.touchedCutovers || state.touchedMeta ? [cutoversRecord(state)] : []),
     ...(state.touchedMeta ? [metaRecord(state)] : []),
     ...ascending(state.history.touched).map((index) => historyRecord(state, index)),
+    ...ascending(state.starts.touched).map((index) => startsRecord(state, index)),
   ];
   clearTouched(state);
   return changed;
@@ -202,6 +215,7 @@ export function clearTouched(state: ControlState): void {
   state.touchedCutovers = false;
   state.touchedMeta = false;
   state.history.touched.clear();
+  state.starts.touched.clear();
 }
 
 /** Reads a row's key after the prefix of its table. */

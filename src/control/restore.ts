@@ -19,6 +19,7 @@ import {
   type Wrap,
 } from "../formats/codec/wraps.ts";
 import { type ControlEvent, detailText, eventKinds, eventsMax } from "./history.ts";
+import { type SessionStart, startsPerRow } from "./positions.ts";
 import {
   afterPrefix,
   type ControlRow,
@@ -53,12 +54,14 @@ export function fromRecords(
   const state = new ControlState(deps, cluster);
   const later: ControlRow[] = [];
   const events: ControlEvent[] = [];
+  const starts: SessionStart[][] = [];
   const tables = new Set<number>();
   for (const record of records) {
     if (record.deleted) continue;
     try {
       if (record.table === controlTables.incarnations) later.push(record);
       else if (record.table === controlTables.history) events.push(readEvent(record));
+      else if (record.table === controlTables.starts) starts.push(readStarts(record));
       else readRecord(state, record);
     } catch (error) {
       throw damaged(error);
@@ -71,6 +74,8 @@ export function fromRecords(
   } catch (error) {
     throw damaged(error);
   }
+  starts.sort(([one], [other]) => one.index - other.index);
+  for (const row of starts) state.starts.restore(row);
   const { meta, cutovers } = controlTables;
   need(tables.size === 0 || (tables.has(meta) && tables.has(cutovers)), "a row is missing");
   if (tables.size > 0) checkWhole(state);
@@ -227,6 +232,23 @@ function readLoad(state: ControlState, record: ControlRow): void {
   if (!open) return;
   need(!state.current.has(row.fullNodeId), "two open sessions of a node");
   state.current.set(row.fullNodeId, incarnation);
+}
+
+function readStarts(record: ControlRow): SessionStart[] {
+  const name = afterPrefix(record.key, prefixes.starts);
+  const first = name.safe64();
+  name.finish();
+  const count = record.value.length / 16;
+  need(count >= 1 && count <= startsPerRow, "size of a row of session starts");
+  const value = new ByteReader(record.value);
+  const row = Array.from({ length: count }, () => ({
+    index: value.safe64(),
+    session: value.u64(),
+  }));
+  value.finish();
+  const ascends = row.every(({ index }, at) => index > (row[at - 1]?.index ?? 0));
+  need(ascends && row[0].index === first, "order of session starts");
+  return row;
 }
 
 function readEvent(record: ControlRow): ControlEvent {

@@ -19,6 +19,7 @@ import type {
 import { noLogDigest } from "../formats/codec/log-entry.ts";
 import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import { History } from "./history.ts";
+import { SessionStarts } from "./positions.ts";
 
 /** `decrypt-only`: not active yet, or no longer. `fenced`: no entry may use the key. */
 export type KeyState = "active" | "decrypt-only" | "fenced" | "retired";
@@ -75,7 +76,7 @@ export function placeOf(dek: number, node16: number): number {
   return dek * 0x1_0000 + node16;
 }
 
-/** Other folders may read it. Only this folder changes it, except for `logDigest`. */
+/** Other folders may read it. Only this folder changes it, except for `logDigest` and `starts`. */
 export class ControlState {
   readonly deps: ControlDeps;
   /** 16 bytes; null until the first entry or the caller sets it. */
@@ -85,6 +86,8 @@ export class ControlState {
    * After a skipped entry, the operator's entry contains it.
    */
   logDigest: Uint8Array = noLogDigest;
+  /** Where each log session began. The apply loop notes each entry. */
+  readonly starts = new SessionStarts();
   readonly keys = new Map<number, KeyRow>();
   readonly writers = new Map<number, WriterRow>();
   readonly incarnations = new Map<number, Incarnation>();

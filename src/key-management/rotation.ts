@@ -101,10 +101,14 @@ export class Rotation {
     const { requests } = this;
     await requests.replica.shareKeyring();
     const change = { keyId, purpose: "peer", previous: active.id, registrations: [] } as const;
-    return requests.entry({
+    const applied = await requests.entry({
       stamp: requests.stamp(request),
       make: (stamp) => proposeChange({ kind: "activate", ...change }, stamp),
     });
+    // Nodes refuse older peer keys from now on, so a loss of etcd must not undo the entry. A failed
+    // flush has its own alarm.
+    await requests.replica.flusher.flush().catch(() => {});
+    return applied;
   }
 
   private async add(

@@ -48,10 +48,12 @@ export function keyringFileRebuildReason(error: unknown, asked: boolean): "older
 }
 
 /** Restores the rows of state machine and node. The control state has its own already. */
-export function restoreRows(replica: Replica, records: readonly LocalRow[], nodeId: string): void {
+export function restoreRows(replica: Replica, records: readonly LocalRow[]): void {
+  const { nodeId, generation } = replica.node.keeper.document;
   const local = readLocalRows(records);
   // A snapshot contains the id of the node that sent it.
-  if (local.nodeId !== null && local.nodeId !== nodeId && replica.cluster === null)
+  const isMember = replica.cluster !== null || generation > 0;
+  if (local.nodeId !== null && local.nodeId !== nodeId && !isMember)
     throw new StrongroomError("SIDECAR_OTHER_NODE", `the store belongs to node ${local.nodeId}`);
   replica.nodeKnown = local.nodeId === nodeId;
   replica.rewrites.restore(local.rewrites);

@@ -5,21 +5,20 @@
  * @module
  */
 import { dirname, resolve } from "node:path";
-import type { Alarm } from "../base/alarm.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock, Random } from "../base/ports.ts";
 import {
   acceptDocument,
-  compareDocuments,
   encodeDocument,
   isRefusal,
   peekDocument,
-  withEpochs,
   withoutEpochs,
 } from "../cluster/document.ts";
+import { foundingEntry } from "../cluster/recovery/first-entries.ts";
+import { awaitDocument } from "../cluster/recovery/founding.ts";
 import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import { activeKey, type KeyringFileDocument } from "../control/document.ts";
+import { activeKey, firstGeneration, type KeyringFileDocument } from "../control/document.ts";
 import { checkFlag, planStart, probeDirectorySync } from "../control/guards.ts";
 import { KeyringFileKeeper, keyringFileFolder, readKeyringFile } from "../control/keeper.ts";
 import { verifyKeyringFile } from "../control/keyring-file.ts";
@@ -37,6 +36,8 @@ import {
   knownNames,
   markUsed,
 } from "../replica/api/data-directory.ts";
+import type { ClusterParts } from "../replica/api/peer-api.ts";
+import type { NodeSystem } from "../replica/node-context.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";
 import { clusterOfStore } from "../storage/store/segments/recovery/salvage.ts";
@@ -56,9 +57,8 @@ export interface KeyMaterialDeps {
   readonly known?: KnownData;
   /** The shared storage of a cluster, with the keys that a new node gets. */
   readonly root?: ClusterRoot;
-  /** See `ClusterGroups`. */
-  readonly foundingProblem?: string | null;
-  readonly alarm?: Alarm;
+  /** For a member of a cluster, which may have to wait for its founders. */
+  readonly joining?: NodeSystem & { readonly cluster: ClusterParts };
   /** Only read, perhaps on a read-only disk. The directory must already hold a database. */
   readonly reading?: boolean;
 }
@@ -78,6 +78,8 @@ export interface KeyMaterial {
 export interface Rebuild {
   /** Node id from an authentic but older keyring file. */
   readonly formerNodeId: string | null;
+  /** The generation in that file. */
+  readonly generation?: number;
 }
 
 /** A held lock of a data directory. */
@@ -167,9 +169,12 @@ export async function openKeyMaterial(
       const formerNodeId = rebuild?.formerNodeId ?? null;
       const ids = { nodeId, formerNodeId, servedBy: known?.nodeId ?? null };
       const input = { disk, dataDir, primitives, keks, waiting, encryption, reading, ...ids };
-      const document = await rebuildDocument({ ...input, inCluster: root !== undefined }, keystore);
+      const inCluster = root !== undefined;
+      const rebuilt = await rebuildDocument({ ...input, inCluster }, keystore);
+      const generation = Math.max(rebuild?.generation ?? 0, inCluster ? firstGeneration : 0);
+      const document = { ...rebuilt, generation };
       confirm(document);
-      if (root !== undefined) needPeerKey(options, document);
+      if (root !== undefined) await checkGroup(options, document, { ...deps, root });
       const keeper = new KeyringFileKeeper(disk, dataDir, macs, document);
       return { document, keeper, keystore, macs, first: false, rebuilt: true };
     }
@@ -187,7 +192,7 @@ export async function openKeyMaterial(
         verifyKeyringFile(plan.keyringFile, macs),
       );
       confirm(document);
-      if (root !== undefined) await takeNewerKeyring(options, keeper, { ...deps, root }, keystore);
+      if (root !== undefined) await checkGroup(options, document, { ...deps, root });
       return { document: keeper.document, keeper, keystore, macs, first: false, rebuilt: false };
     }
     assert(!reading, "only a first start creates keys");
@@ -257,54 +262,63 @@ async function accept(
 }
 
 /**
- * Takes the keys of the cluster, or creates them as its first node.
- * @throws as `acceptDocument`; ENCRYPTION_*; CONFIG_INVALID.
+ * Takes the keys of the cluster, or creates them as one of its founders.
+ * @throws as `acceptDocument` and `awaitFounding`; ENCRYPTION_*.
  */
 async function joinKeyring(
   options: NodeOptions,
   deps: MemberDeps,
   keystore: Keystore,
 ): Promise<KeyringFileDocument> {
-  const { primitives, root, random, foundingProblem = null } = deps;
-  const shared = (await root.keyring()) ?? (await root.createKeyring(await newKeyring()));
+  const { root, random } = deps;
+  const nodeId = options.nodeId ?? newNodeId(random);
+  const shared = (await root.keyring()) ?? (await awaitFounding({ ...options, nodeId }, deps));
   // A node that has been told of keys must not suggest to start without encryption.
   if (!options.peerKeyMin) checkFlag(options.encryption, peekDocument(shared, root.place));
   const known = { cluster: options.clusterId ?? null, floor: 0 };
   const document = await accept(shared, known, options, deps);
   checkFlag(options.encryption, document);
   await unwrapInto(keystore, document, deps);
-  return withoutEpochs(document, options.nodeId ?? newNodeId(random));
+  return withoutEpochs(document, nodeId);
+}
 
-  async function newKeyring(): Promise<Buffer> {
-    needCluster(options, null);
-    if (foundingProblem !== null) throw new StrongroomError("CONFIG_INVALID", foundingProblem);
-    const keys = new Keystore(primitives);
+/** Waits for the document of a group that has none. @throws as `awaitDocument`; CLUSTER_OTHER. */
+async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promise<Buffer> {
+  const { joining, known, primitives } = deps;
+  assert(joining !== undefined);
+  needCluster(options, null);
+  const { peerAddress, root, groups } = joining.cluster;
+  const create = async (): Promise<{ document: Buffer; entry: Buffer }> => {
+    const problem = groups?.foundingProblem ?? null;
+    if (problem !== null) throw new StrongroomError("CONFIG_INVALID", problem);
+    const keystore = new Keystore(primitives);
     try {
-      const made = await makeKeys(options, deps, keys);
-      return encodeDocument(made, root.place, { keystore: keys, primitives });
+      const made = { ...(await makeKeys(options, deps, keystore)), generation: firstGeneration };
+      const macs = macSource(keystore, primitives);
+      const entry = foundingEntry(made, keyringGroup(options.dataDir).group, { ...joining, macs });
+      return { document: encodeDocument(made, root.place, { keystore, primitives }), entry };
     } finally {
-      keys.close();
+      keystore.close();
     }
-  }
+  };
+  const emptied =
+    "the data directory held a database: if that is gone for good, delete the directory";
+  const objection = known?.isEmptied === true ? emptied : null;
+  const { founders } = options;
+  const founding = { recovery: root.recovery, peerAddress, founders, objection, create };
+  const shared = await awaitDocument({ ...joining, ...founding });
+  // As on a single node, a new database may replace one whose directory was deleted.
+  if (objection === null) known?.forget();
+  return shared;
 }
 
 /**
- * Takes the keys that the cluster got while this node was off. It needs them to open a snapshot.
+ * Checks that a node with keys belongs to this group. Its keyring file stays as it is: the group
+ * may have another history than the node's store.
  * @throws SIDECAR_FOREIGN, CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
-async function takeNewerKeyring(
-  options: NodeOptions,
-  keeper: KeyringFileKeeper,
-  deps: MemberDeps,
-  keystore: Keystore,
-): Promise<void> {
-  const own = keeper.document;
-  const shared = await sharedDocument(options, own, deps);
-  if (shared !== null && compareDocuments(shared, own) > 0) {
-    await unwrapInto(keystore, shared, deps);
-    await keeper.write(withEpochs(shared, own));
-  }
-  needPeerKey(options, keeper.document);
+async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
+  needPeerKey(options, (await sharedDocument(options, own, deps)) ?? own);
 }
 
 /**
@@ -326,7 +340,7 @@ async function sharedDocument(
     if (!isRefusal(error)) throw error;
     if (bytes !== null && (await isStranger(bytes, options, own, deps)))
       throw new StrongroomError("SIDECAR_FOREIGN", "etcd has another database for this group");
-    deps.alarm?.("document-refused", error, error.explain());
+    deps.joining?.alarm("document-refused", error, error.explain());
     return null;
   }
 }

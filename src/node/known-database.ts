@@ -154,13 +154,19 @@ export class KnownData {
     return record.cluster;
   }
 
+  /** For a directory without data: true if it held a database, and was not deleted as a whole. */
+  get isEmptied(): boolean {
+    const { disk, dataDir, record } = this;
+    return (record !== null && !record.new) || isUsed(disk, dataDir);
+  }
+
   /**
    * Call it if the directory contains no data.
    * @throws DATA_DIR_EMPTIED if the directory held a database.
    */
   refuseIfEmptied(): void {
-    const { disk, dataDir, record } = this;
-    if ((record === null || record.new) && !isUsed(disk, dataDir)) return;
+    const { dataDir, record } = this;
+    if (!this.isEmptied) return;
     const detail = record === null ? "" : `: it held cluster ${record.cluster}`;
     throw new StrongroomError("DATA_DIR_EMPTIED", `${dataDir}${detail}`);
   }

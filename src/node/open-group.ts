@@ -67,7 +67,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const parts = { place, control: state, session, storageKeys: port, keys, store };
   const replica = new Replica(node, { ...parts, log, cluster });
   closers.push(() => replica.stop());
-  restoreRows(replica, records, document.nodeId);
+  restoreRows(replica, records);
   return { replica, reconciled };
 }
 

@@ -1,13 +1,15 @@
 /**
  * Opens a node of a cluster. If its next entry is no longer in the shared log, the node first takes
- * the state of another one. The same steps bring back a running node that was left behind.
+ * the state of another one. If the log does not continue its data, it waits. The same steps bring
+ * back a running node that could not follow the log any more.
  * @module
  */
 import { assert } from "../base/assert.ts";
-import { isStrongroomError, StrongroomError } from "../base/errors.ts";
-import { continueLog } from "../cluster/continue-log.ts";
+import { StrongroomError } from "../base/errors.ts";
 import { Membership } from "../cluster/membership.ts";
 import { PeerService } from "../cluster/peer-service.ts";
+import { isDeparture } from "../cluster/recovery/leave-log.ts";
+import { type Entrance, Waiting } from "../cluster/recovery/waiting.ts";
 import { snapshotSecretOf } from "../cluster/snapshot/chunks.ts";
 import { fetchSnapshot } from "../cluster/snapshot/fetch.ts";
 import { discardIncoming } from "../cluster/snapshot/receive.ts";
@@ -18,8 +20,9 @@ import { confirmReplayed } from "../control/reconcile.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
-import { type ClusterLog, liveOthers } from "../storage/log/cluster-log.ts";
+import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 import { type Close, closeAll } from "./checks.ts";
+import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
 
 /** Longest time until the other nodes notice that an earlier process of this node has ended. */
@@ -30,18 +33,13 @@ const pollMs = 50;
  * Deletes the files of snapshots that were being sent or received.
  * @returns true if the node has given up its data, or has only a part of another node's.
  */
-function tidySnapshots({ disk, options }: NodeSystem): boolean {
+export function tidySnapshots({ disk, options }: NodeSystem): boolean {
   const { dataDir } = options;
   const isIncomplete = discardIncoming(disk, dataDir);
   const sent = `${dataDir}/${folders.snapshot}`;
   for (const name of disk.list(sent)) removeFolder(disk, `${sent}/${name}`);
   removeFolder(disk, sent);
   return isIncomplete;
-}
-
-/** Opened files and keys of a node. */
-interface OpenedNode {
-  readonly group: { readonly replica: Replica };
 }
 
 /** A node that follows or leads. */
@@ -52,14 +50,13 @@ export interface Joined {
 
 export class MemberOpening {
   readonly view: MemberView;
-  /** Called with each group that continues the log, before it has applied the log's entries. */
+  /** Called with each group that waits, or that continues the log and has not applied it yet. */
   onGroup: (replica: Replica) => void = () => {};
   private readonly system: NodeSystem;
   private readonly trust: ClusterTrust;
   private readonly closers: Close[];
   /** Number of the closers that belong to the whole life of the node. */
   private readonly kept: number;
-  private service: PeerService | null = null;
   /**
    * A second membership after a snapshot. Without it, the others would delete the entries after the
    * snapshot while this node opens its new store.
@@ -88,100 +85,98 @@ export class MemberOpening {
 
   /**
    * Opens the node, and follows the log until it leads or has applied everything. Closes what an
-   * earlier call has opened. Begins again if the log loses the node's next entry meanwhile.
-   * @param open - Opens keys and group.
-   * @param restore - Restores the state of the store.
-   * @throws The errors of `open`, `restore` and `Membership.join`, and NODE_ID_TAKEN.
+   * earlier call has opened. Begins again if the log ceases to continue the node's data meanwhile.
+   * @param open - Opens keys and group, and restores the state of the store.
+   * @throws The errors of `open`, `Waiting.entrance` and `Membership.join`, and NODE_ID_TAKEN.
    */
-  async enter<T extends OpenedNode>(
-    open: () => Promise<T>,
-    restore: (opened: T) => Promise<void>,
-  ): Promise<Joined> {
-    for (;;) {
+  async enter(open: () => Promise<Replica>): Promise<Joined> {
+    for (let prefersCopy = false; ; ) {
       await closeAll(this.closers.splice(this.kept));
-      const needsSnapshot = tidySnapshots(this.system);
+      if (tidySnapshots(this.system)) prefersCopy = true;
+      const replica = await open();
+      await this.release();
+      const entrance = await this.entrance(replica, prefersCopy);
+      if (entrance === "reopen") continue;
+      if (entrance !== "follow") {
+        if (await this.copy(replica, entrance)) prefersCopy = false;
+        continue;
+      }
+      prefersCopy = false;
       try {
-        const opened = await this.opened(open, needsSnapshot);
-        const { replica } = opened.group;
-        replica.space.makeRoom();
-        await restore(opened);
-        this.onGroup(replica);
         return { replica, membership: await this.join(replica) };
       } catch (error) {
-        if (!isStrongroomError(error, "NODE_LEFT_BEHIND")) throw error;
+        if (!isDeparture(error)) throw error;
       }
     }
   }
 
-  /**
-   * Opens keys and group with `open`, and again after a snapshot.
-   * @param needsSnapshot - True: take one even if the log has all entries. A node that is alone
-   *   begins with the log.
-   */
-  private async opened<T extends OpenedNode>(
-    open: () => Promise<T>,
-    needsSnapshot: boolean,
-  ): Promise<T> {
-    const { closers, system } = this;
-    for (let copies = needsSnapshot; ; copies = false) {
-      const mark = closers.length;
-      const opened = await open();
-      await this.release();
-      const { replica } = opened.group;
-      const { cluster: log, store, place } = replica;
-      assert(log !== null);
-      this.view.entered(log);
-      await needOwnId(replica.node, log);
-      await system.cluster?.root.enroll(log.self);
-      await this.connect(replica);
-      const mustCopy = copies && liveOthers(log).length > 0;
-      if (log.first <= store.durable.appliedIndex + 1 && !mustCopy) return opened;
-      const secret = snapshotSecretOf(replica.node);
-      const { disk, primitives, options } = system;
-      const { cluster } = replica.node.keeper.document;
-      const to = {
-        disk,
-        primitives,
-        dataDir: options.dataDir,
-        cluster,
-        group: place.group,
-        secret,
-      };
-      const closes = closers.splice(mark);
-      try {
-        await store.close();
-        await fetchSnapshot(system, log, to);
-        this.holder = await joinLog(replica.node);
-      } finally {
-        await closeAll(closes);
-      }
-    }
+  /** Makes the node known to the others, and waits until it can enter the group. */
+  private async entrance(replica: Replica, prefersCopy: boolean): Promise<Entrance> {
+    const { cluster: log, node } = replica;
+    assert(log !== null);
+    const waiting = new Waiting(replica, new SharedDocument(node));
+    this.view.entered(log);
+    // The group may have rotated its peer key while this node was away.
+    this.trust.reread();
+    await this.trust.settled();
+    await log.refresh();
+    await needOwnId(node, log);
+    await node.cluster?.root.enroll(log.self);
+    await this.connect(replica, waiting);
+    let isShown = false;
+    return waiting.entrance(prefersCopy, () => {
+      if (!isShown) this.onGroup(replica);
+      isShown = true;
+    });
+  }
+
+  /** Replaces the store by that of one of these nodes. @returns false if none has sent it. */
+  private async copy(replica: Replica, senders: readonly Member[]): Promise<boolean> {
+    const { node, cluster: log, store, place, position } = replica;
+    const { disk, primitives, options } = node;
+    assert(log !== null);
+    const shared = new SharedDocument(node);
+    const to = {
+      ...{ disk, primitives, dataDir: options.dataDir, ...place, position },
+      cluster: node.keeper.document.cluster,
+      secret: snapshotSecretOf(node),
+      // The new store may use keys that the cluster got while this node was away.
+      replacing: async () => shared.take(await shared.read()),
+    };
+    await store.close();
+    if (!(await fetchSnapshot(node, log, senders, to))) return false;
+    await to.replacing();
+    this.holder = await joinLog(node);
+    return true;
   }
 
   /** Accepts calls of the other nodes, which the present group answers. */
-  private async connect(replica: Replica): Promise<void> {
-    if (this.service !== null) {
-      this.service.replica = replica;
+  private async connect(replica: Replica, waiting: Waiting): Promise<void> {
+    const { view } = this;
+    if (view.service !== null) {
+      Object.assign(view.service, { replica, waiting });
       return;
     }
     const { node } = replica;
     const secret = snapshotSecretOf(node);
-    this.service = new PeerService(replica, secret, (request) => this.view.onAdmin(request));
-    const calls = this.service;
+    const calls = new PeerService(replica, secret, (request) => view.onAdmin(request));
+    calls.waiting = waiting;
+    view.service = calls;
     await node.cluster?.peers.open({ nodeId: node.identity.id, keys: this.trust, calls });
   }
 
   private async join(replica: Replica): Promise<Membership> {
     const { node, cluster, control } = replica;
     const { view } = this;
-    assert(node.cluster !== null && cluster !== null);
-    const { encryption, continueLog: continues } = node.options;
-    const { changed } = view;
+    const { service, changed } = view;
+    assert(node.cluster !== null && cluster !== null && service !== null);
+    const { encryption } = node.options;
+    this.onGroup(replica);
     const parts = { ...node.cluster, trust: this.trust };
     const membership = new Membership(replica, cluster, parts, encryption, changed);
     this.closers.push(() => membership.stop());
-    if (this.service !== null) this.service.slotMoves = membership.slotMoves;
-    if (continues === true) await continueLog(replica, cluster);
+    service.waiting = null;
+    service.slotMoves = membership.slotMoves;
     await membership.join();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     await membership.meetGroups();

@@ -12,6 +12,7 @@ import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { ClusterTrust } from "../cluster/trust.ts";
 import { identityOf } from "../control/planning.ts";
+import type { Position } from "../control/positions.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { type KekSet, type OpenKek, openKeks } from "../crypto/kek/kek-set.ts";
 import { register } from "../key-management/register.ts";
@@ -30,6 +31,7 @@ import type { ClusterParts } from "../replica/api/peer-api.ts";
 import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
+import type { Replica } from "../replica/replica.ts";
 import { openScripts } from "../replica/scripts.ts";
 import { NodeSettings } from "../replica/settings.ts";
 import {
@@ -39,6 +41,8 @@ import {
   keyringFileRebuildReason,
   replayLog,
 } from "./checks.ts";
+import { attach, detach, type StoppedNode } from "./convert.ts";
+import { needData, refuseMember, refuseOwnLog } from "./directory-kind.ts";
 import {
   type KeyMaterial,
   type KeyMaterialDeps,
@@ -80,13 +84,42 @@ export interface NodeDeps {
   readonly replaying?: (index: number, last: number) => void;
 }
 
-/** @throws StrongroomError: the reason to refuse the start. Nothing stays open. */
-export async function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<StrongroomNode> {
+/**
+ * A member of a cluster that has to wait is returned before it has joined: see `joined`.
+ * @throws StrongroomError: the reason to refuse the start. Nothing stays open.
+ */
+export function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<StrongroomNode> {
+  return withOpening(options, deps, (opening) => opening.open(deps));
+}
+
+/**
+ * Converts the directory of a stopped node: `attach` for a cluster, `detach` for a single node.
+ * @returns the position of the data.
+ * @throws as `attach` and `detach` of `convert.ts`, and the reasons to refuse a start.
+ */
+export function convertDirectory(
+  how: "attach" | "detach",
+  options: NodeOptions,
+  deps: Omit<NodeDeps, "cluster"> = {},
+): Promise<Position> {
+  return withOpening(options, deps, async (opening, closers) => {
+    needData(deps.disk ?? new NodeDisk(), options.dataDir);
+    const position = await { attach, detach }[how](await opening.stopped(deps));
+    await closeAll(closers);
+    return position;
+  });
+}
+
+async function withOpening<T>(
+  options: NodeOptions,
+  deps: NodeDeps,
+  work: (opening: Opening, closers: Close[]) => Promise<T>,
+): Promise<T> {
   const closers: Close[] = [];
   // Keeps the process alive while the start waits for a KEK.
   const alive = setInterval(() => {}, aliveMs);
   try {
-    return await new Opening(systemOf(options, deps), closers).open(deps);
+    return await work(new Opening(systemOf(options, deps), closers), closers);
   } catch (error) {
     // Report the reason of the refusal, not errors of the clean-up.
     await closeAll(closers).catch(() => {});
@@ -144,7 +177,11 @@ class Opening {
     this.closers = closers;
   }
 
-  async open({ openKek, locked }: NodeDeps): Promise<StrongroomNode> {
+  /** Opens the KEKs, and locks the data directory. */
+  private async claim({
+    openKek,
+    locked,
+  }: NodeDeps): Promise<{ deps: KeyMaterialDeps; kekSet: KekSet }> {
     const { system, closers } = this;
     const { options, disk, random, primitives, scheduler, alarm, stopping } = system;
     const kekSet = await openKeks(options.keks, openKek);
@@ -158,13 +195,18 @@ class Opening {
     const { keks, broken } = kekSet;
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
+    return { deps: { ...own, known }, kekSet };
+  }
+
+  async open(given: NodeDeps): Promise<StrongroomNode> {
+    const { system } = this;
+    const { deps, kekSet } = await this.claim(given);
     const { cluster } = system;
-    if (cluster !== null) {
-      const { root, groups } = cluster;
-      const foundingProblem = groups?.foundingProblem ?? null;
-      return this.openMember({ ...own, known, root, foundingProblem, alarm }, kekSet);
-    }
-    return this.openSingle({ ...own, known }, kekSet);
+    if (cluster === null) return this.openSingle(deps, kekSet);
+    return this.openMember(
+      { ...deps, root: cluster.root, joining: { ...system, cluster } },
+      kekSet,
+    );
   }
 
   /** Opens a node with a log of its own. */
@@ -172,6 +214,7 @@ class Opening {
     const { closers, system } = this;
     const mark = closers.length;
     const opened = await this.openKeysAndGroup(deps, kekSet);
+    refuseMember(system.disk, system.options.dataDir, opened.material.document);
     const { replica } = opened.group;
     replica.space.makeRoom();
     const full = this.mayServeReads(opened) && !replica.space.allowsStart();
@@ -187,27 +230,33 @@ class Opening {
     return new ServingNode(replica.node, replica, closers, whole && full ? complete : null, null);
   }
 
-  /** Opens a node of a cluster, which follows or leads. */
+  /** Opens a node of a cluster. Resolves once it follows, leads or waits. */
   private async openMember(deps: KeyMaterialDeps, kekSet: KekSet): Promise<StrongroomNode> {
     const { closers, system } = this;
+    refuseOwnLog(system.disk, system.options.dataDir);
     this.trust = new ClusterTrust(system, kekSet);
     const opening = new MemberOpening(system, this.trust, closers);
     const enter = (): Promise<Joined> =>
-      opening.enter(
-        async () => {
-          const opened = await this.openKeysAndGroup(deps, kekSet);
-          // A snapshot may replace the store, which has the only other copy of the node's id.
-          await this.saveRebuilt(opened.material);
-          return opened;
-        },
-        (opened) => this.restore(opened),
-      );
-    const { replica, membership } = await enter();
+      opening.enter(async () => {
+        const opened = await this.openKeysAndGroup(deps, kekSet);
+        // A snapshot may replace the store, which has the only other copy of the node's id.
+        await this.saveRebuilt(opened.material);
+        opened.group.replica.space.makeRoom();
+        await this.restore(opened);
+        return opened.group.replica;
+      });
+    const waits = new Promise<{ replica: Replica; membership: null }>((resolve) => {
+      opening.onGroup = (replica) => {
+        if (replica.waits !== null) resolve({ replica, membership: null });
+      };
+    });
+    const entering = enter();
+    const { replica, membership } = await Promise.race([entering, waits]);
     this.served = true;
     const cancel = (): void => {
       this.cancelled = true;
     };
-    const member = { opening, membership, enter, cancel };
+    const member = { opening, membership, entering, enter, cancel };
     return new ServingNode(replica.node, replica, closers, null, member);
   }
 
@@ -238,23 +287,46 @@ class Opening {
       alarm("sidecar-passed-over", error as Error);
       await closeAll(closers.splice(mark));
       const known = former as KeyMaterial | null;
-      const formerNodeId = why === "older" ? (known?.document.nodeId ?? null) : null;
-      return await attempt({ formerNodeId });
+      const older = why === "older" ? known?.document : undefined;
+      const generation = older?.generation ?? 0;
+      return await attempt({ formerNodeId: older?.nodeId ?? null, generation });
     }
   }
 
-  /** Restores the state of the store, and checks that the log continues it. */
+  /** Opens a directory for `convert.ts`: without a cluster, and without serving. */
+  async stopped(given: NodeDeps): Promise<StoppedNode> {
+    const { deps, kekSet } = await this.claim(given);
+    const mark = this.closers.length;
+    const open = async (): Promise<Opened> => {
+      await closeAll(this.closers.splice(mark));
+      return this.openKeysAndGroup(deps, kekSet);
+    };
+    return {
+      system: this.system,
+      withStore: async () => {
+        const opened = await open();
+        await this.restore(opened);
+        return opened.group.replica;
+      },
+      withLog: async () => {
+        const opened = await open();
+        const { replica } = opened.group;
+        replica.space.makeRoom();
+        if (!(await this.replay(opened, false))) throw replica.applier.haltedBy;
+        await this.complete(opened);
+        return replica;
+      },
+    };
+  }
+
+  /** Restores the state of the store. */
   private async restore({ material, group }: Opened): Promise<void> {
     const { keeper, document } = material;
     const { replica, reconciled } = group;
-    const { machine, databases, executor } = replica;
-    const { store, log, control, cluster } = replica;
+    const { machine, databases, executor, store, control } = replica;
     const { durable } = store;
     machine.appliedIndex = durable.appliedIndex;
     control.logDigest = durable.logDigest;
-    // A shared log that ends before this state has lost entries. `follow` tells all nodes about it.
-    if (cluster === null || log.last >= durable.appliedIndex)
-      await checkLogMatchesStore(log, durable, control.deps.sha256);
     for (let id = 1; id < databases.nextId; id++)
       if (!databases.isLive(id) && store.recordsOf(id) > 0) store.dropKeyspace(id);
     if (reconciled.kind === "rewrite") {
@@ -269,10 +341,11 @@ class Opening {
    * @returns false if an entry cannot be applied. The node then starts halted, to allow a skip.
    */
   private async replay(opened: Opened, full: boolean): Promise<boolean> {
-    await this.restore(opened);
     const { keeper } = opened.material;
     const { replica } = opened.group;
-    const { log, control } = replica;
+    const { log, control, store } = replica;
+    await checkLogMatchesStore(log, store.durable, control.deps.sha256);
+    await this.restore(opened);
     const { skipEntry = 0 } = this.system.options;
     // A later start would skip whichever entry gets this index.
     if (skipEntry > log.last)

@@ -26,6 +26,11 @@ export interface StrongroomNode {
   readonly engine: GroupEngine;
   /** Null if the node has its own log. */
   readonly cluster: ClusterMembership | null;
+  /**
+   * Resolves once a member that had to wait at its start has joined; at once for any other node.
+   * @throws the reason why the cluster refuses the node; NODE_STOPPING.
+   */
+  readonly joined: Promise<void>;
   readonly keys: KeyOperations;
   status(): NodeStatus;
   rotate(purpose: "storage" | "log"): Promise<RotateResult>;
@@ -41,7 +46,10 @@ export interface StrongroomNode {
 /** The part of a node that is a member of a cluster. */
 interface ServingMember {
   readonly opening: MemberOpening;
-  readonly membership: Membership;
+  /** Null while the node waits. */
+  readonly membership: Membership | null;
+  /** The first call of `enter`. */
+  readonly entering: Promise<Joined>;
   /** Opens the group again, with the state of another node if necessary. */
   enter(): Promise<Joined>;
   /** Ends `enter`, which then throws NODE_STOPPING. */
@@ -53,6 +61,7 @@ const retryMs = 1000;
 
 export class ServingNode implements StrongroomNode {
   engine!: GroupEngine;
+  readonly joined: Promise<void> = Promise.resolve();
   readonly keys: KeyOperations;
   readonly cluster: ClusterMembership | null;
   private readonly node: NodeContext;
@@ -86,7 +95,10 @@ export class ServingNode implements StrongroomNode {
     this.cluster = member?.opening.view ?? null;
     this.use(group);
     this.keys = member === null ? this.ownKeys : this.forwardedKeys(member);
-    if (complete === null) this.serve(group, member?.membership ?? null);
+    if (member?.membership === null) {
+      this.joined = member.entering.then((next) => this.serve(next.replica, next.membership));
+      this.rejoining = this.joined.catch(() => {});
+    } else if (complete === null) this.serve(group, member?.membership ?? null);
     else
       void completeLater(group, complete).then((done) => {
         if (done) this.serve(group, null);
@@ -118,7 +130,7 @@ export class ServingNode implements StrongroomNode {
       this.rejoining = this.rejoin();
       return this.rejoining;
     };
-    void membership?.ended.then(() => (membership.isLeftBehind ? group.reopen() : null));
+    void membership?.ended.then(() => (membership.mustReopen ? group.reopen() : null));
   }
 
   /** Opens the group again, with the data of another node if its own is too old. */
@@ -130,7 +142,7 @@ export class ServingNode implements StrongroomNode {
         this.serve(replica, membership);
         return;
       } catch (error) {
-        if (this.closing !== null) return;
+        if (this.closing !== null || node.stopping()) return;
         node.alarm("rejoin-failed", error as Error);
         await node.scheduler.delay(retryMs);
       }

@@ -70,6 +70,8 @@ export interface FlushedGroup {
   nodeKnown: boolean;
   /** The error for writes while another node leads; null on the leader. */
   readonly following: Error | null;
+  /** The reason why the node does not follow the log of its cluster; null if it does. */
+  readonly waits: Error | null;
   /** Called when a flush has ended. */
   applied(): void;
 }
@@ -110,7 +112,9 @@ export class GroupFlush implements FlusherDeps {
   }
 
   halted(): boolean {
-    return this.group.applier.haltedBy !== null;
+    const { applier, waits, storageKeys } = this.group;
+    // A node that waits cannot register its store.
+    return applier.haltedBy !== null || (waits !== null && !storageKeys.mayWrite);
   }
 
   hurried(): boolean {

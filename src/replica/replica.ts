@@ -6,6 +6,7 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import { verifierOf } from "../control/macs.ts";
+import type { Position } from "../control/positions.ts";
 import { type Proposal, payloadOf } from "../control/start.ts";
 import type { ControlState } from "../control/state.ts";
 import type { PhysicalKeys } from "../crypto/physical-keys.ts";
@@ -97,6 +98,8 @@ export class Replica implements ApplyObserver {
   readonly guard: ClockGuard;
   /** The error for writes while another node leads; null on the leader. */
   following: StrongroomError | null = null;
+  /** The reason why a member of a cluster does not follow the log; null if it does. */
+  waits: StrongroomError | null = null;
   /** The engine reads it for each write. */
   readonly role: { refusal: CommandError | null } = { refusal: null };
   /** True if the leader refused to register this node, which must apply a key change first. */
@@ -308,6 +311,15 @@ export class Replica implements ApplyObserver {
     throw new StrongroomError("NODE_LEFT_BEHIND", `key ${keyId} is retired`);
   }
 
+  get position(): Position {
+    return this.control.starts.position(this.machine.appliedIndex);
+  }
+
+  /** True if this node has applied the entry at the position, and all entries before it. */
+  contains(position: Position): boolean {
+    return this.control.starts.contains(this.machine.appliedIndex, position);
+  }
+
   /** Refuses all writes, because another node leads. */
   follow(error: StrongroomError): void {
     this.following = error;
@@ -359,14 +371,15 @@ export class Replica implements ApplyObserver {
   get writeRefusal(): Error | null {
     const { refusing } = this.proposer;
     const other = refusing === this.following ? null : refusing;
-    return other ?? this.space.refusal ?? this.guard.refusal;
+    return this.waits ?? other ?? this.space.refusal ?? this.guard.refusal;
   }
 
   halted(error: StrongroomError): void {
     const { haltedAt, haltReason } = this.applier;
     const detail = haltedAt === 0 ? haltReason : `entry ${haltedAt}: ${error.explain()}`;
     if (error.code === "NODE_LEFT_BEHIND") this.node.alarm("left-behind", error, detail);
-    else if (error.code !== "NODE_STOPPING") this.node.alarm("halted", error, detail);
+    else if (error.code !== "NODE_STOPPING" && error !== this.waits)
+      this.node.alarm("halted", error, detail);
     this.proposer.refuse(error);
     this.engine.blocked.fail(refusalText(error));
     this.engine.progressed();

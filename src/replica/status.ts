@@ -27,6 +27,7 @@ export interface StatusSource {
   readonly flusher: Flusher;
   readonly phase: "starting" | "serving" | "stopping";
   readonly writeRefusal: Error | null;
+  readonly waits: Error | null;
   readonly control: ControlState;
   readonly store: SegmentStore;
   readonly log: GroupLog;
@@ -39,6 +40,12 @@ function refusalText(error: Error): string {
   return error instanceof StrongroomError && !error.code.startsWith("NODE_CLOCK_")
     ? error.explain()
     : error.message;
+}
+
+function stateOf({ waits, applier, phase }: StatusSource): NodeStatus["state"] {
+  if (waits !== null) return "waiting";
+  if (applier.haltedBy !== null) return "halted";
+  return phase === "stopping" ? "stopping" : "serving";
 }
 
 /** @param group - The group whose log holds the keyring. */
@@ -56,13 +63,13 @@ export function statusOf(group: StatusSource): NodeStatus {
     records: usage.get(id)?.records ?? 0,
   }));
   const active = (purpose: KeyStatus["purpose"]): number => control.active(purpose)?.id ?? 0;
-  const { haltedBy } = applier;
+  const state = stateOf(group);
   return {
     nodeId: document.nodeId,
     clusterId: document.cluster.toString("hex"),
     encryption: control.storageCutover > 0 && control.logCutover > 0,
-    state: haltedBy !== null ? "halted" : group.phase === "stopping" ? "stopping" : "serving",
-    ...(haltedBy === null ? {} : { haltReason: applier.haltReason }),
+    state,
+    ...(state === "halted" ? { haltReason: applier.haltReason } : {}),
     ...(writeRefusal === null ? {} : { writesRefused: refusalText(writeRefusal) }),
     appliedIndex: machine.appliedIndex,
     durableIndex: store.durable.appliedIndex,

@@ -92,6 +92,7 @@ export class FaultCluster {
       ...this.directories(name),
       groups: groups.length,
       group: groups.findIndex((names) => names.includes(name)),
+      founders: groups.find((names) => names.includes(name))?.length ?? 0,
       port: clientPort,
       bind: "*",
       "protected-mode": "no",

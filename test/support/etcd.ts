@@ -128,6 +128,14 @@ export class EtcdCluster {
     }
   }
 
+  /** Stops the members, and starts them again: after a backup, from that backup, or empty. */
+  async interrupt(how: "save" | "restore" | "lose"): Promise<void> {
+    await this.stop();
+    if (how !== "lose") this.copyData(how);
+    else for (const { name } of this.members) rmSync(join(this.folder, name), { recursive: true });
+    await this.restart();
+  }
+
   async restart(): Promise<void> {
     for (const n of this.members.keys()) this.startMember(n);
     await this.ready();

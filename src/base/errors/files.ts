@@ -153,17 +153,20 @@ export const fileErrors = {
   },
   LOG_LOST: {
     retryable: false,
-    what: "the log in etcd ends before an entry that this node holds: etcd has lost data",
-    kept: "this node keeps its data, and no node of the cluster accepts writes",
+    what: "the log in etcd has lost entries, or an operator has closed it",
+    kept: "this node keeps its data and waits, and no node of its group accepts writes",
     todo:
-      "if etcd was restored from a backup, stop all nodes, then start the one with the newest " +
-      "data with --continue-log (see docs/operations/etcd.md)",
+      "start all nodes that have data, then run `strongroom cluster recover --nodes N` with " +
+      "their number (see docs/operations/recovery.md)",
   },
   LOG_REPLACED: {
     retryable: false,
     what: "the log in etcd continues another history than the data of this node",
-    kept: "this node changed nothing and does not follow the log",
-    todo: "check the address and the root of the cluster, or empty the data directory to join anew",
+    kept: "this node keeps its data and waits; it may have writes that the cluster lacks",
+    todo:
+      "check --etcd-root; then save those writes with `strongroom cluster detach` on a copy and " +
+      "empty the data directory, or continue with them instead of the cluster's with " +
+      "`strongroom cluster recover --from NODE` (see docs/operations/recovery.md)",
   },
   STORE_FILE_MISSING: {
     retryable: false,

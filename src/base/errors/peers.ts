@@ -1,5 +1,5 @@
 /**
- * Error codes of the connections between the nodes of a cluster.
+ * Error codes of a cluster: its connections, its recovery and its groups.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -92,6 +92,87 @@ export const peerErrors = {
     what: "the command has failed in some groups of the cluster",
     kept: "it was completed in the other groups",
     todo: "resolve the errors above, then repeat the command with --group for each of these groups",
+  },
+  CLUSTER_NOT_FOUNDED: {
+    retryable: true,
+    what: "etcd has no database for this node's group, and this empty node does not create one yet",
+    kept: "the node has created nothing, and waits",
+    todo:
+      "for a new cluster, start all N nodes of the group with --founders N; if etcd has lost its " +
+      "data, start the nodes that have data and run `strongroom cluster recover`; else check " +
+      "--etcd-root and --group",
+  },
+  NODE_NO_SENDER: {
+    retryable: true,
+    what: "the log no longer has this node's next entry, and no running node can send newer data",
+    kept: "this node keeps its data, and waits",
+    todo:
+      "start a node with newer data, and check that the peer ports can be reached; if that data " +
+      "is lost for good, `strongroom cluster recover --from NODE` continues without it",
+  },
+  RECOVERY_FORK: {
+    retryable: false,
+    what: "the nodes have different histories, and none of them has the writes of all others",
+    kept: "every node keeps its data, and the log stays closed",
+    todo:
+      "choose the history that continues with `strongroom cluster recover --from NODE`; " +
+      "`strongroom cluster detach` makes a copy of any other node readable",
+  },
+  RECOVERY_LATER_ENTRIES: {
+    retryable: false,
+    what: "the log in etcd has entries that none of the running nodes has applied",
+    kept: "every node keeps its data, and the log stays closed",
+    todo:
+      "start the node that has them and repeat the command, or give them up with " +
+      "`strongroom cluster recover --from NODE`",
+  },
+  RECOVERY_NO_DATA: {
+    retryable: false,
+    what: "the node that would continue the log has no data",
+    kept: "every node keeps its data, and the log stays closed",
+    todo: "start a node that has data, and repeat the command",
+  },
+  RECOVERY_OTHER_DATABASE: {
+    retryable: false,
+    what: "etcd has another database under this node's root and group",
+    kept: "nothing was changed",
+    todo: "start the nodes with an --etcd-root that is not in use, and repeat the command",
+  },
+  RECOVERY_INTERRUPTED: {
+    retryable: true,
+    what: "the recovery was interrupted",
+    kept: "every node keeps its data; the log may still be closed",
+    todo: "repeat `strongroom cluster recover`",
+  },
+  DATA_DIR_OF_SINGLE_NODE: {
+    retryable: false,
+    what: "the data directory belongs to a single node, and its newest writes are in its own log",
+    kept: "nothing was changed",
+    todo: "start without --etcd, or convert the directory with `strongroom cluster attach` first",
+  },
+  DATA_DIR_OF_MEMBER: {
+    retryable: false,
+    what: "the data directory belongs to a member of a cluster, whose log is in etcd",
+    kept: "nothing was changed",
+    todo: "start with --etcd, or convert a copy of the directory with `strongroom cluster detach`",
+  },
+  DATA_DIR_INCOMPLETE: {
+    retryable: false,
+    what: "this member of a cluster has stopped while it replaced its data by that of another node",
+    kept: "nothing was changed, and the data is on the other nodes",
+    todo: "use the directory of another node, or start this one until it has joined",
+  },
+  DETACH_NOT_MEMBER: {
+    retryable: false,
+    what: "the data directory does not belong to a member of a cluster",
+    kept: "nothing was changed",
+    todo: "start it with `strongroom serve`, without --etcd",
+  },
+  DETACH_SEVERAL_GROUPS: {
+    retryable: false,
+    what: "the node's group owns only a part of the hash slots, so it has only a part of the data",
+    kept: "nothing was changed",
+    todo: "move all slots to one group with `strongroom cluster move`, and detach one of its nodes",
   },
   SLOTS_MOVE_RUNNING: {
     retryable: true,

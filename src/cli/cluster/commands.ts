@@ -34,7 +34,7 @@ export function addCluster(
 ): Command {
   const cluster = program
     .command("cluster")
-    .summary("show, add and remove the nodes of a cluster")
+    .summary("show, add and remove the nodes of a cluster; recover it")
     .description("Asks one node of a cluster about all nodes. Any node can be asked.");
   addTarget(cluster.command("status"))
     .summary("show all nodes")

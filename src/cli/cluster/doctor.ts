@@ -18,6 +18,7 @@ function problemOf(member: ClusterMember, members: readonly ClusterMember[]): st
     return `${name} does not run: start it, or run \`strongroom cluster remove ${nodeId}\``;
   if (state === "unreachable")
     return `${name} does not answer at ${peerAddress}: check --announce, --peer-port and firewalls`;
+  if (state === "waiting") return `${name} waits: ${problem}`;
   if (state === "halted") return `${name} has halted: ${problem}`;
   if (problem !== "" && member.leads) return `${name} refuses writes: ${problem}`;
   if (problem !== "") return `${name} has a problem: ${problem}`;
@@ -28,7 +29,8 @@ function problemOf(member: ClusterMember, members: readonly ClusterMember[]): st
 
 function problemsOfGroup(members: readonly ClusterMember[]): string[] {
   const found = members.flatMap((member) => problemOf(member, members) ?? []);
-  if (!members.some(({ leads }) => leads))
+  // A waiting node names the reason why nobody leads.
+  if (!members.some(({ leads, state }) => leads || state === "waiting"))
     found.unshift(
       "no node leads, so there are no writes: check that most members of etcd run and answer",
     );

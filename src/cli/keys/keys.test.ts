@@ -33,6 +33,8 @@ const parts: Parts<ServedNode> = {
   listen: unused,
   verifyDirectory: unused,
   lockDirectory: unused,
+  convertDirectory: unused,
+  closeLogs: unused,
 };
 
 function context(): CliContext {

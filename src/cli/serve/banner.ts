@@ -34,10 +34,20 @@ function connectLine({ settings, port }: BannerFacts): string {
   return `redis-cli${host} -p ${settings["tls-port"]} --tls${password}`;
 }
 
+/** For a member of a cluster that cannot join at its start. */
+export function waitingLines(version: string, { writesRefused }: BannerFacts["status"]): string[] {
+  return [
+    `Strongroom ${version} is WAITING: it accepts no clients`,
+    `  reason    ${writesRefused}`,
+    "  resolve   see docs/operations/recovery.md",
+  ];
+}
+
 /** A node that refuses commands never calls itself ready. */
 function stateLines(facts: BannerFacts): string[] {
   const { state, haltReason, writesRefused } = facts.status;
   const name = `Strongroom ${facts.version}`;
+  if (state === "waiting") return waitingLines(facts.version, facts.status);
   if (state === "halted")
     return [
       `${name} is HALTED: it refuses all commands`,

@@ -19,7 +19,7 @@ import { checkMemory, checkSettings, warningsOf } from "../settings/check.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { AdminPort } from "./admin-port.ts";
 import { noteFailedStart, noteStart, noteStop, openAudit } from "./audit.ts";
-import { banner, newKeyAdvice } from "./banner.ts";
+import { banner, newKeyAdvice, waitingLines } from "./banner.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 import { StartProgress } from "./progress.ts";
 import { needRestart, Reload } from "./reload.ts";
@@ -27,6 +27,8 @@ import type { StopReason, StopRequest } from "./stop.ts";
 
 /** The methods of a node that `serve` uses. */
 export interface ServedNode extends AdminBackend {
+  /** Resolves once a member of a cluster does not wait any more. */
+  readonly joined?: Promise<void>;
   /** Flushes and closes everything. */
   close(): Promise<void>;
 }
@@ -177,6 +179,9 @@ async function start<Node extends ServedNode>(
   const commands = () => listening?.measures?.() ?? null;
   const listens = () => listening !== null;
   admin.attach({ backend: node, listens, commands });
+  if (status.state === "waiting")
+    for (const line of waitingLines(request.version, status)) context.out(line);
+  await node.joined;
   const opened = await parts.listen(node, settings, stop, logger, audit);
   listening = opened;
   closers.push(() => opened.close());

@@ -11,10 +11,20 @@ export const clusterSettings = {
     default: [],
     help: "join the cluster whose log is in this etcd: http://HOST:PORT or https://… of its members",
   },
-  "continue-log": {
-    kind: "switch",
-    default: false,
-    help: "after etcd lost data: continue the cluster's log with the data of this node",
+  founders: {
+    kind: "count",
+    min: 1,
+    max: 1000,
+    default: undefined,
+    help: "number of nodes in the group; so many empty nodes together create a new database",
+  },
+  "recovery-wait-ms": {
+    kind: "count",
+    min: 0,
+    max: 3_600_000,
+    default: undefined,
+    hidden: true,
+    help: "for tests: time that `cluster recover` waits for the end of all read windows",
   },
   "etcd-root": {
     kind: "text",

@@ -6,50 +6,49 @@
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
-import { type ClusterLog, liveOthers, type Member } from "../../storage/log/cluster-log.ts";
+import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
 import { discardIncoming, type Receiver, receiveSnapshot } from "./receive.ts";
 
 const pauseMs = 200;
+/** Pause after all senders have failed. */
+const failedPauseMs = 1000;
 /** Attempts without a new complete file after which another node is asked. */
 const attemptsMax = 5;
 
-/** Nodes that can send a snapshot, the best first. The leader has the most other work. */
-function sources(log: ClusterLog): Member[] {
+/** The best sender first. The leader has the most other work. */
+function ranked(log: ClusterLog, senders: readonly Member[]): Member[] {
   const leader = log.leader?.incarnation;
   const rank = ({ incarnation }: Member): number => (incarnation === leader ? 1 : 0);
-  return liveOthers(log).sort((one, other) => rank(one) - rank(other) || other.synced - one.synced);
+  return senders.toSorted((one, other) => rank(one) - rank(other) || other.synced - one.synced);
 }
 
 /**
  * Replaces the store, which must be closed. Asks one node after the other until one has sent its
  * whole state.
+ * @returns false if none has. The store is then unchanged, or empty.
  * @throws NODE_STOPPING, and errors of this node's disk.
  */
 export async function fetchSnapshot(
   system: NodeSystem,
   log: ClusterLog,
+  senders: readonly Member[],
   receiver: Receiver,
-): Promise<void> {
+): Promise<boolean> {
   const { scheduler, stopping, alarm } = system;
-  let problem = "no other node runs";
-  let cause: Error | null = null;
-  for (let attempt = 0; ; attempt++) {
-    for (const member of sources(log)) {
-      try {
-        const index = await fetchFrom(system, log, member, receiver);
-        alarm("snapshot-received", `entry ${index} from node ${member.nodeId}`);
-        return;
-      } catch (error) {
-        if (!isStrongroomError(error)) throw error;
-        problem = `${member.nodeId}: ${error.message}`;
-        cause = error;
-        discardIncoming(receiver.disk, receiver.dataDir);
-      }
+  for (const member of ranked(log, senders)) {
+    try {
+      const index = await fetchFrom(system, log, member, receiver);
+      alarm("snapshot-received", `entry ${index} from node ${member.nodeId}`);
+      return true;
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+      discardIncoming(receiver.disk, receiver.dataDir);
+      needRunning(stopping);
+      alarm("snapshot-waits", error, `${member.nodeId}: ${error.message}`);
     }
-    needRunning(stopping);
-    if (attempt === 0) alarm("snapshot-waits", cause ?? problem, problem);
-    await scheduler.delay(pauseMs);
   }
+  await scheduler.delay(failedPauseMs);
+  return false;
 }
 
 /** After a lost connection, it keeps the complete files and asks for the rest. */
@@ -64,7 +63,8 @@ async function fetchFrom(
   for (let left = 0; ; left--) {
     const before = new Map(held);
     try {
-      const stream = cluster.peers.to(member).snapshot(log.first, before);
+      const need = { from: log.first, position: receiver.position };
+      const stream = cluster.peers.to(member).snapshot(need, before);
       return await receiveSnapshot(receiver, whileRunning(stream, stopping), held);
     } catch (error) {
       if (held.size > before.size) left = attemptsMax;

@@ -7,6 +7,7 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../base/ports.ts";
+import type { Position } from "../../control/positions.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import { folders, markIncoming } from "../../replica/api/data-directory.ts";
 import { decodeHeader, extendDigest, SnapshotChunks } from "./chunks.ts";
@@ -18,6 +19,10 @@ export interface Receiver {
   readonly cluster: Buffer;
   readonly group: number;
   readonly secret: Uint8Array;
+  /** The position of the present store. The sender must contain it. */
+  readonly position: Position;
+  /** Called when the present store is given up, before the first file of the new one. */
+  readonly replacing: () => Promise<unknown>;
 }
 
 const nameBytesMax = 64;
@@ -64,8 +69,11 @@ export async function receiveSnapshot(
     const header = decodeHeader(first.value);
     if (!equalBytes(header.cluster, receiver.cluster) || header.group !== receiver.group)
       throw new StrongroomError("SIDECAR_FOREIGN", "a snapshot of another cluster");
+    if (header.index < receiver.position.index)
+      throw new StrongroomError("PEER_BEHIND", `its store is at entry ${header.index}`);
     opener = new SnapshotChunks(primitives, secret, first.value);
     markIncoming(disk, dataDir);
+    await receiver.replacing();
     clearStore(disk, dataDir, new Set(held.keys()));
     for (let isLast = false; !isLast; ) {
       const next = await chunks.next();

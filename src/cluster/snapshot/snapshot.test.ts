@@ -4,13 +4,13 @@
 // Method: whole nodes with in-memory disks, and the encrypted stream itself.
 
 import { expect, test } from "vitest";
-import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import type { Position } from "../../control/positions.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
-import type { HeldFiles } from "../../replica/api/peer-api.ts";
+import type { HeldFiles, SnapshotNeed } from "../../replica/api/peer-api.ts";
 import type { LocalMember, Member } from "../../storage/log/cluster-log.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
 import { encodeHeader, SnapshotChunks } from "./chunks.ts";
@@ -87,11 +87,12 @@ test("snapshot: a transfer continues after lost connections while the sender wri
   /** No connection lasts for the whole store. */
   const to = (member: Member) => ({
     ...whole.to(member),
+    position: (others: readonly Position[]) => whole.to(member).position(others),
     propose: (request: Uint8Array) => whole.to(member).propose(request),
-    async *snapshot(from: LogIndex, held?: HeldFiles) {
+    async *snapshot(need: SnapshotNeed, held?: HeldFiles) {
       await leader.run("incr", "n");
       let bytes = 0;
-      for await (const chunk of whole.to(member).snapshot(from, held)) {
+      for await (const chunk of whole.to(member).snapshot(need, held)) {
         if (bytes > 300_000) throw new StrongroomError("PEER_UNREACHABLE", `loss ${++losses}`);
         bytes += chunk.length;
         yield chunk;
@@ -124,6 +125,7 @@ test("snapshot: the log keeps the next entries while the node opens its new stor
     keyring: () => root.keyring(),
     createKeyring: (document: Uint8Array) => root.createKeyring(document),
     replaceKeyring: (seen: Uint8Array, next: Uint8Array) => root.replaceKeyring(seen, next),
+    recovery: root.recovery,
     nodes: () => root.nodes(),
     enroll: (...of: Parameters<typeof root.enroll>) => root.enroll(...of),
     forget: (nodeId: string) => root.forget(nodeId),

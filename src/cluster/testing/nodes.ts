@@ -4,16 +4,18 @@
  */
 
 import type { NodeDeps } from "../../node/open.ts";
-import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
+import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { LocalPeers } from "../../node/testing/local-peers.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
+import type { RecoveryProgress } from "../../replica/api/recovery-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { stateHash } from "../../state/machine/testing/state-hash.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
+import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
 import { type SharedGroup, SharedStorage } from "../../storage/log/testing/shared-log.ts";
 
 export class TestCluster {
@@ -31,18 +33,42 @@ export class TestCluster {
     return this.storage.group;
   }
 
-  /** Starts the node of this name, on the disk that it had before. */
-  open(name: string, options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<TestNode> {
+  /** Starts the node of this name, on the disk that it had before. Resolves once it has joined. */
+  async open(name: string, options: Partial<NodeOptions> = {}, deps: NodeDeps = {}) {
+    const started = await this.start(name, options, deps);
+    await started.node.joined.catch(async (error) => {
+      await started.node.close();
+      throw error;
+    });
+    return started;
+  }
+
+  /** The same, but it also resolves if the node waits. */
+  start(name: string, options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<TestNode> {
     const disk = this.disks.get(name) ?? new MemoryDisk();
     this.disks.set(name, disk);
     const cluster = {
-      root: this.storage.connect(Date.now),
+      root: this.connect(name),
       peers: this.peers.at(name),
       peerAddress: name,
       clientAddress: `${name}:6379`,
       ...(this.groups === null ? {} : { groups: this.groups }),
     };
-    return openTestNode(disk, { nodeId: name, ...options }, { cluster, ...deps });
+    return openTestNode(
+      disk,
+      { nodeId: name, founders: 1, recoveryWaitMs: 0, ...options },
+      { cluster, ...deps },
+    );
+  }
+
+  /** The connection of a new process to the shared storage. */
+  protected connect(_nodeId: string): ClusterRoot {
+    return this.storage.connect(Date.now);
+  }
+
+  /** Ends the memberships of a node, as its death does. */
+  protected disconnect(nodeId: string): void {
+    for (const log of [...this.group.members]) if (log.self.nodeId === nodeId) log.leave();
   }
 
   /** Kills the process of a node. Its disk keeps everything that was written. */
@@ -50,7 +76,7 @@ export class TestCluster {
     const { nodeId } = node.status();
     const killed = this.disks.get(nodeId)?.fork({ kind: "kept" });
     if (killed !== undefined) this.disks.set(nodeId, killed);
-    for (const log of [...this.group.members]) if (log.self.nodeId === nodeId) log.leave();
+    this.disconnect(nodeId);
     await node.close();
   }
 
@@ -65,6 +91,30 @@ export async function leaderOf(nodes: readonly TestNode[]): Promise<TestNode> {
   const leads = ({ node }: TestNode): boolean => node.cluster?.leads === true;
   await until(() => nodes.some(leads));
   return nodes.find(leads) as TestNode;
+}
+
+/** Runs `cluster recover` at a node, until its phase is final or `isEnough` accepts it. */
+export async function recover(
+  { node }: TestNode,
+  { nodes = 1, from = "" },
+  isEnough = (_: RecoveryProgress): boolean => false,
+): Promise<RecoveryProgress> {
+  const request = { id: fresh(), nodes, from };
+  let progress: RecoveryProgress | undefined;
+  await until(async () => {
+    progress = (await node.cluster?.recover(request)) as RecoveryProgress;
+    return isEnough(progress) || !["closed", "positions", "starting"].includes(progress.phase);
+  });
+  return progress as RecoveryProgress;
+}
+
+/** Resolves once each node waits, with this code in its reason. */
+export async function untilWaiting(nodes: readonly TestNode[], code: string): Promise<void> {
+  const waits = ({ node }: TestNode): boolean => {
+    const { state, writesRefused = "" } = node.status();
+    return state === "waiting" && writesRefused.startsWith(`[${code}]`);
+  };
+  await until(() => nodes.every(waits));
 }
 
 export async function closeAll(nodes: readonly TestNode[]): Promise<void> {

@@ -32,6 +32,11 @@ export const smallOptions: NodeOptions = {
   worker: false,
 };
 
+/** Sets the variable that `smallOptions` names. Opening the KEK deletes it. */
+export function provideKek(): void {
+  process.env.STRONGROOM_TEST_KEK = kek;
+}
+
 let drawn = 0;
 
 /** A new request id. */
@@ -51,7 +56,7 @@ export async function openTestNode(
   options: Partial<NodeOptions> = {},
   given?: Clock | NodeDeps,
 ): Promise<TestNode> {
-  process.env.STRONGROOM_TEST_KEK = kek;
+  provideKek();
   const alarms: string[] = [];
   const alarm = (event: string, detail: string): void => void alarms.push(`${event}: ${detail}`);
   const more = given !== undefined && "nowMs" in given ? { clock: given } : given;

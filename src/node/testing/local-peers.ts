@@ -47,6 +47,8 @@ const refuse = async (): Promise<never> => {
 const silent: PeerCalls = {
   propose: refuse,
   status: refuse,
+  position: refuse,
+  adopt: refuse,
   durable: refuse,
   leave: refuse,
   changeUsers: refuse,

@@ -4,7 +4,7 @@
  * nothing. The caller holds the directory's lock.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError } from "../../base/errors.ts";
 import type { Disk, Random } from "../../base/ports.ts";
 import type { Kek } from "../../control/deks.ts";
 import { bornEncrypted } from "../../control/document.ts";
@@ -13,10 +13,11 @@ import { readKeyringFile } from "../../control/keeper.ts";
 import { openKeks } from "../../crypto/kek/kek-set.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
-import { type GroupPlace, holdsData, keyringGroup } from "../../replica/api/data-directory.ts";
+import { type GroupPlace, keyringGroup } from "../../replica/api/data-directory.ts";
 import { StorageKeyProvider } from "../../replica/keystate/storage-keys.ts";
 import { recoverLog } from "../../storage/log/segments/recover.ts";
 import { readState } from "../../storage/store/segments/format/manifest.ts";
+import { isMember, needData } from "../directory-kind.ts";
 import { type KeyMaterial, openKeyMaterial, type Rebuild } from "../key-material.ts";
 import { checkKnown } from "../known-database.ts";
 import { Findings, type VerifyResult } from "./findings.ts";
@@ -82,13 +83,13 @@ class DirectoryCheck {
       findings.count("keyring file missing, a start rebuilds it (no damage)");
       return this.rebuilt();
     }
-    const { clear, nodeId } = keyringFile.document;
+    const { clear, nodeId, generation } = keyringFile.document;
     const encryption = clear === null ? "migrate" : "off";
     const foundation = await this.lay(encryption, null);
     if (!this.isOlderThanStore(foundation)) return foundation;
     foundation.keystore.close();
     findings.count("keyring file older than the store, a start rebuilds it (no damage)");
-    return this.lay(encryption, { formerNodeId: nodeId });
+    return this.lay(encryption, { formerNodeId: nodeId, generation });
   }
 
   /** Without the keyring file, only the store says whether the data is encrypted: try both. */
@@ -144,20 +145,23 @@ class DirectoryCheck {
     if (survey === undefined) return;
     const { recovered, incarnations } = store;
     // This comes first because it may find keys that encrypt entries of the log.
-    const shared = { disk, primitives, foundation, survey };
+    const ofMember = isMember(disk, this.dataDir, document);
+    const reached = recovered?.durable.appliedIndex ?? 0;
+    if (ofMember) findings.count("member of a cluster: its store ends at log entry", reached);
+    const shared = { disk, primitives, foundation, survey, isMember: ofMember };
     if (recovered !== null) await verifyHistory({ ...shared, group, keks, recovered }, findings);
     const log = { disk, primitives, directory, place, keystore, macs, incarnations, survey };
     verifyLog(log, findings);
   }
 }
 
-/** @throws DATA_DIR_EMPTY, SIDECAR_*, KEK_*: the directory cannot be opened at all. */
+/** @throws DATA_DIR_EMPTY, DATA_DIR_INCOMPLETE, SIDECAR_*, KEK_*: nothing can be checked. */
 export async function verifyDirectory(
   deps: VerifyDeps,
   dataDir: string,
   specs: readonly string[],
 ): Promise<VerifyResult> {
-  if (!holdsData(deps.disk, dataDir)) throw new StrongroomError("DATA_DIR_EMPTY", dataDir);
+  needData(deps.disk, dataDir);
   const findings = new Findings(dataDir);
   const opened = await openKeks(specs);
   try {

@@ -52,6 +52,8 @@ export interface HistoryInput {
   readonly keks: readonly Kek[];
   readonly recovered: Recovered;
   readonly survey: RecoveredLog;
+  /** True if the log is in etcd. The keyring file may then name entries that the store lacks. */
+  readonly isMember: boolean;
 }
 
 class HistoryCheck {
@@ -63,13 +65,14 @@ class HistoryCheck {
   /** @throws CONTROL_RECORDS_DAMAGED, SIDECAR_FOREIGN, SIDECAR_OTHER_NODE. */
   constructor(input: HistoryInput) {
     const { group, primitives, foundation, recovered } = input;
-    const { cluster, nodeId } = foundation.document;
+    const { cluster, nodeId, generation } = foundation.document;
     const records = [...recovered.storeState.controls.live()];
     const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
     this.input = input;
     this.state = fromRecords(controlRows(records), { sha256, group }, cluster);
     const stored = readLocalRows(records).nodeId;
-    if (stored !== null && stored !== nodeId)
+    // The store of a member may be a copy of another node's.
+    if (stored !== null && stored !== nodeId && generation === 0)
       throw new StrongroomError("SIDECAR_OTHER_NODE", `the store belongs to node ${stored}`);
   }
 
@@ -83,6 +86,7 @@ class HistoryCheck {
     if (reconcile(document, state, encryption).kind === "rewrite")
       for (const { id, state: of } of state.keys.values())
         if (of !== "retired") await this.learn(id);
+    if (this.input.isMember) return;
     const first = (survey.state?.firstIndex ?? 1) as LogIndex;
     const last = survey.last as LogIndex;
     const log = { first, last, follow: (from: number, to: number) => this.read(from, to) };

@@ -18,8 +18,10 @@ export interface NodeOptions {
   readonly compress: boolean;
   /** Ignore a keyring file that fails verification, and rebuild it from the store. */
   readonly rebuildSidecar?: boolean;
-  /** Continue a shared log that has lost entries with the state of this node. */
-  readonly continueLog?: boolean;
+  /** Number of empty nodes that found a new database in a cluster together. Default: never. */
+  readonly founders?: number | undefined;
+  /** Milliseconds that a recovery waits after it has closed the log. Default 33 s. */
+  readonly recoveryWaitMs?: number | undefined;
   /** Index of a log entry that the start must not apply. Its writes are lost. */
   readonly skipEntry?: number | undefined;
   /** Refuse any other database than the one with this id, and never create one. 32 hex digits. */
@@ -70,7 +72,8 @@ export interface NodeStatus {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly encryption: boolean;
-  readonly state: "serving" | "halted" | "stopping";
+  /** `waiting`: a member of a cluster cannot follow the log. `writesRefused` has the reason. */
+  readonly state: "serving" | "waiting" | "halted" | "stopping";
   readonly haltReason?: string;
   /** The error that a write would get now: a full disk, a wrong clock, a halt. Absent if none. */
   readonly writesRefused?: string;

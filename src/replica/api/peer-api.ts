@@ -7,6 +7,7 @@
  */
 import type { LogIndex } from "../../base/brand.ts";
 import type { StrongroomError } from "../../base/errors.ts";
+import type { Position } from "../../control/positions.ts";
 import type { SlotState, SlotTable } from "../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
@@ -18,9 +19,23 @@ import type {
   Member,
 } from "../../storage/log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
+import type {
+  AdoptionOrder,
+  PositionReport,
+  RecoveryProgress,
+  RecoveryRequest,
+} from "./recovery-api.ts";
 
 /** Complete files from an interrupted snapshot: their digests as hex digits, by name. */
 export type HeldFiles = ReadonlyMap<string, string>;
+
+/** The state that a node needs from another one. */
+export interface SnapshotNeed {
+  /** The first entry of the log. */
+  readonly from: LogIndex;
+  /** The position of the store that the snapshot replaces. */
+  readonly position: Position;
+}
 
 /** The calls that a node answers for other nodes of its cluster. */
 export interface PeerCalls {
@@ -32,15 +47,27 @@ export interface PeerCalls {
    */
   propose(request: Uint8Array): Promise<LogIndex>;
   status(): Promise<NodeStatus>;
-  /** The index up to which the node's store is durable, after a flush that this call may start. */
+  /** The node's position, and which of the `others` it contains. Also while the node waits. */
+  position(others: readonly Position[]): Promise<PositionReport>;
+  /**
+   * Lets a waiting node continue the closed log with its data.
+   * @throws RECOVERY_INTERRUPTED if the closure or the node's position is another one by now.
+   */
+  adopt(order: AdoptionOrder): Promise<void>;
+  /**
+   * The index up to which the node's store is durable, after a flush that this call may start.
+   * @throws the reason why the node waits.
+   */
   durable(): Promise<LogIndex>;
   /**
-   * Streams the whole state of the node at one index, which is at least `from - 1`, in encrypted
-   * chunks. The node reads on only when the caller takes the next chunk. To end early, the caller
+   * Streams the whole state of the node at one index, in encrypted chunks.
+   * The node reads on only when the caller takes the next chunk. To end early, the caller
    * calls `return`. Each chunk has at most 1 MiB + 64 bytes.
    * @param held - The node leaves out the content of these files if its own are equal.
+   * @throws PEER_BEHIND unless the state contains the caller's position, and the entry before
+   *   `from`.
    */
-  snapshot(from: LogIndex, held?: HeldFiles): AsyncIterable<Buffer>;
+  snapshot(need: SnapshotNeed, held?: HeldFiles): AsyncIterable<Buffer>;
   /**
    * Asks the leader of another group for a step of a move of slots (`cluster/slots/wire.ts`).
    * @throws NODE_NOT_LEADER.
@@ -117,8 +144,8 @@ export interface ClusterView
   /** All groups of the cluster. Null: there is only this one. */
   readonly groups: ClusterGroups | null;
   /**
-   * False while this node takes the state of another one, and after a halt. The leader must then
-   * run all commands, also those of READONLY clients.
+   * False while this node waits or takes the state of another one, and after a halt. The leader
+   * must then run all commands, also those of READONLY clients.
    */
   readonly mayReadLocally: boolean;
   /** `PeerCalls.changeUsers` of the leader. @throws CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
@@ -129,6 +156,14 @@ export interface ClusterView
 export interface ClusterMembership extends ClusterView {
   /** @param group - That of the node; default: this one. @throws PEER_UNREACHABLE. */
   statusOf(member: Member, group?: number): Promise<NodeStatus>;
+  /** As `PeerCalls.position`, for any node, also this one. @throws PEER_UNREACHABLE. */
+  positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport>;
+  /**
+   * Takes the next step of `cluster recover` in this node's group. Call it until the phase is
+   * final.
+   * @throws CLUSTER_NODE_UNKNOWN, RECOVERY_OTHER_DATABASE, RECOVERY_NO_DATA, LOG_UNREACHABLE.
+   */
+  recover(request: RecoveryRequest): Promise<RecoveryProgress>;
   /**
    * Sends a call of the admin service to a node of another group, whose `onAdmin` answers it.
    * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the error of that node.

@@ -149,13 +149,14 @@ export class ApplyLoop implements Applier {
 
   /**
    * Applies the log's entries after the applied index, except skipped ones, until this node leads.
+   * @param to - The last entry. With it, this node does not try to lead.
    * @throws the error of an entry that cannot be applied; `haltedAt` is its index.
    */
-  async follow(): Promise<void> {
+  async follow(to?: LogIndex): Promise<void> {
     const { log, machine, state, observer } = this.deps;
     const from = (machine.appliedIndex + 1) as LogIndex;
     if (!this.deps.isShared) await this.readSkips(from);
-    for await (const { index, entry } of log.follow(from)) {
+    for await (const { index, entry } of log.follow(from, to)) {
       await observer.next(index);
       this.needRunning();
       const skip = this.skips.get(index);
@@ -228,6 +229,7 @@ export class ApplyLoop implements Applier {
       if (own !== null && !this.proposer.retry(own, admission)) failAll(own, refusalOf(admission));
     }
     state.logDigest = entry.digest;
+    state.starts.note(index, entry.session);
     return null;
   }
 
@@ -252,6 +254,7 @@ export class ApplyLoop implements Applier {
     const payload = entry.payload();
     machine.apply(index, entry, payload, 0, payload.length, discardSink);
     state.logDigest = entry.digest;
+    state.starts.note(index, entry.session);
     await executor.applyKeyEffects();
     if (own === null) {
       await executor.persistKeyringFile();

@@ -43,6 +43,8 @@ const cluster: ClusterMembership = {
     if (nodeId === "c") throw new StrongroomError("PEER_UNREACHABLE");
     return { ...nodeStatus, state: "halted", haltReason: "why", appliedIndex: 9 };
   },
+  positionOf: () => Promise.reject(new StrongroomError("PEER_UNREACHABLE")),
+  recover: () => Promise.reject(new StrongroomError("LOG_UNREACHABLE")),
   stopped: async () => [{ nodeId: "d", clientAddress: "d:1" }],
   remove: async (nodeId) => {
     if (nodeId === "x") throw new StrongroomError("CLUSTER_NODE_UNKNOWN");

@@ -6,12 +6,18 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { StrongroomError } from "../../base/errors.ts";
 import { allSlots, formatSlots } from "../../base/slots.ts";
-import type { ClusterMemberSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import {
+  type ClusterMemberSchema,
+  type RecoverLogRequest,
+  type RecoverLogResponse,
+  RecoverLogResponseSchema,
+} from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import type { GroupSummary } from "../../storage/log/cluster-groups.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AdminBackend } from "./backend.ts";
+import { toMessage } from "./convert.ts";
 
 type MemberInit = MessageInitShape<typeof ClusterMemberSchema>;
 
@@ -111,4 +117,17 @@ export async function removeNode(backend: AdminBackend, nodeId: string): Promise
   await cluster.remove(own ? cluster.self.nodeId : nodeId);
   // The promise of `shutdown` resolves only when the process ends.
   if (own) void backend.engine.shutdown();
+}
+
+/** Takes one step of a recovery. @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, RECOVERY_*. */
+export async function recoverLog(
+  backend: AdminBackend,
+  { requestId: id, nodes, from }: RecoverLogRequest,
+): Promise<RecoverLogResponse> {
+  if (!/^[0-9a-f]{32}$/.test(id) || (nodes === 0 && from === ""))
+    throw new StrongroomError("ADMIN_REQUEST_INVALID", "it needs request_id, and nodes or from");
+  const { isNew, ...progress } = await clusterOf(backend).recover({ id, nodes, from });
+  // The audit log records the responses that have this field.
+  const applied = { appliedIndex: 0, changed: progress.phase !== "intact", requestId: id };
+  return toMessage(RecoverLogResponseSchema, { ...progress, ...(isNew ? { applied } : {}) });
 }

@@ -22,7 +22,7 @@ import {
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
 import type { AdminBackend } from "./backend.ts";
-import { clusterMembers, groupNumbers, removeNode } from "./cluster.ts";
+import { clusterMembers, groupNumbers, recoverLog, removeNode } from "./cluster.ts";
 import { toMessage } from "./convert.ts";
 import { wireError } from "./errors.ts";
 import { OtherGroups } from "./groups.ts";
@@ -333,6 +333,7 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
       });
       return { applied };
     },
+    recoverLog: answering((request) => recoverLog(backend, request)),
     moveSlots: async (request) => {
       const { applied, value } = await changes.local(request, "free", () =>
         beginMove(backend, request),

@@ -20,6 +20,7 @@ function json(status: number, body: unknown): Page {
 async function unready(source: HealthSource, listens: () => boolean): Promise<string[]> {
   const { state, haltReason, writesRefused } = await source.status();
   if (state === "halted") return [`halted: ${haltReason ?? "unknown"}`];
+  if (state === "waiting") return [`waiting: ${writesRefused}`];
   if (state === "stopping") return ["stopping"];
   if (!listens()) return ["starting"];
   return writesRefused === undefined ? [] : [writesRefused];

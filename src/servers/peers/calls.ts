@@ -4,8 +4,10 @@
  */
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import type { Position } from "../../control/positions.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
-import type { HeldFiles, PeerCalls } from "../../replica/api/peer-api.ts";
+import type { HeldFiles, PeerCalls, SnapshotNeed } from "../../replica/api/peer-api.ts";
+import type { AdoptionOrder, PositionReport } from "../../replica/api/recovery-api.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { PeerLink } from "./link.ts";
 import { answering, call, callMsMax, indexBytes, keyCallMsMax, readIndex } from "./request.ts";
@@ -28,6 +30,15 @@ export class RemoteCalls implements PeerCalls {
 
   async status(): Promise<NodeStatus> {
     return JSON.parse((await this.call(serviceNumbers.status, nothing)).toString()) as NodeStatus;
+  }
+
+  async position(others: readonly Position[]): Promise<PositionReport> {
+    const reply = await this.call(serviceNumbers.position, Buffer.from(JSON.stringify(others)));
+    return JSON.parse(reply.toString()) as PositionReport;
+  }
+
+  async adopt(order: AdoptionOrder): Promise<void> {
+    await this.call(serviceNumbers.adopt, Buffer.from(JSON.stringify(order)));
   }
 
   async durable(): Promise<LogIndex> {
@@ -61,7 +72,7 @@ export class RemoteCalls implements PeerCalls {
     return call(await this.connected(), service, request, msMax);
   }
 
-  async *snapshot(from: LogIndex, held: HeldFiles = new Map()): AsyncGenerator<Buffer> {
+  async *snapshot(need: SnapshotNeed, held: HeldFiles = new Map()): AsyncGenerator<Buffer> {
     const link = await this.connected();
     const received: Buffer[] = [];
     let waitingBytes = 0;
@@ -74,7 +85,7 @@ export class RemoteCalls implements PeerCalls {
     };
     let ended: StrongroomError | null | undefined;
     let wake = (): void => {};
-    const request = Buffer.from(JSON.stringify([from, [...held]]));
+    const request = Buffer.from(JSON.stringify([need, [...held]]));
     const stream = link.open(serviceNumbers.snapshot, request, {
       message: (bytes) => {
         received.push(Buffer.from(bytes));
@@ -120,8 +131,8 @@ function sendingSnapshot(calls: PeerCalls): Service {
     let open = true;
     let wake = (): void => {};
     const send = async (): Promise<void> => {
-      const [from, held] = JSON.parse(request.toString()) as [LogIndex, [string, string][]];
-      for await (const chunk of calls.snapshot(from, new Map(held))) {
+      const [need, held] = JSON.parse(request.toString()) as [SnapshotNeed, [string, string][]];
+      for await (const chunk of calls.snapshot(need, new Map(held))) {
         while (open && stream.congested)
           await new Promise<void>((resolve) => {
             wake = resolve;
@@ -153,6 +164,14 @@ async function runKeys(calls: PeerCalls, request: Buffer): Promise<Buffer> {
   return Buffer.from(JSON.stringify(await calls.keys(operation, args)));
 }
 
+/** Answers requests in JSON with replies in JSON. */
+function answeringJson<Request>(run: (request: Request) => Promise<unknown>): Service {
+  return answering(async (bytes) => {
+    const reply = await run(JSON.parse(bytes.toString()) as Request);
+    return Buffer.from(JSON.stringify(reply ?? null));
+  });
+}
+
 export function callServices(calls: PeerCalls): [number, Service][] {
   return [
     [serviceNumbers.propose, answering(async (bytes) => indexBytes(await calls.propose(bytes)))],
@@ -160,6 +179,8 @@ export function callServices(calls: PeerCalls): [number, Service][] {
       serviceNumbers.status,
       answering(async () => Buffer.from(JSON.stringify(await calls.status()))),
     ],
+    [serviceNumbers.position, answeringJson((others: Position[]) => calls.position(others))],
+    [serviceNumbers.adopt, answeringJson((order: AdoptionOrder) => calls.adopt(order))],
     [serviceNumbers.durable, answering(async () => indexBytes(await calls.durable()))],
     [serviceNumbers.snapshot, sendingSnapshot(calls)],
     [serviceNumbers.slots, answering((request) => calls.slots(request))],

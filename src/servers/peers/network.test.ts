@@ -35,13 +35,15 @@ const calls: PeerCalls = {
     return request.length as LogIndex;
   },
   status: async () => ({ nodeId: "b" }) as never,
+  position: async (others) => ({ position: others[0] }) as never,
+  adopt: async () => {},
   durable: async () => 7 as LogIndex,
   slots: async (request) => request,
   admin: async (request) => request,
   changeUsers: async (changes) => changes.length > 0,
   leave: async () => {},
   keys: async (operation, args) => ({ operation, args }),
-  async *snapshot(from) {
+  async *snapshot({ from }) {
     for (let n = 0; n < from; n++) yield Buffer.alloc(100_000, n);
   },
 };
@@ -133,7 +135,8 @@ test("a snapshot is sent only as fast as the receiver reads", async () => {
   const a = await node("a", 22210);
   await node("b", 22211, key, counting);
   let received = 0;
-  for await (const chunk of a.to(member("b", 22211)).snapshot(100 as LogIndex)) {
+  const need = { from: 100 as LogIndex, position: { index: 0, session: "" } };
+  for await (const chunk of a.to(member("b", 22211)).snapshot(need)) {
     if (received === 0) await pause(100);
     expect(chunk.equals(Buffer.alloc(100_000, received++))).toBe(true);
     expect((made - received) * 100_000).toBeLessThan(aheadBytesMax + 2 * windowBytes);

@@ -22,6 +22,10 @@ export const serviceNumbers = {
   leave: 9,
   /** A step of a move of slots between groups. */
   slots: 12,
+  /** The position of the node, and which other positions it contains. */
+  position: 13,
+  /** Tells a waiting node to continue the closed log. */
+  adopt: 14,
   /** A change of ACL users, for the leader. */
   users: 15,
   /** An operation on keys. */

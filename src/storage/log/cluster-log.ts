@@ -5,6 +5,7 @@
  */
 import type { LogIndex } from "../../base/brand.ts";
 import type { StrongroomError } from "../../base/errors.ts";
+import type { LogRecovery } from "./cluster-recovery.ts";
 import type { ReplicatedLog } from "./log.ts";
 
 /** A running process of a node, as all nodes see it. It has proved that it has the peer key. */
@@ -20,6 +21,8 @@ export interface Member {
   readonly synced: LogIndex;
   /** False once the member was silent for too long. Other nodes may replace it. */
   readonly alive: boolean;
+  /** True if the member does not follow the log: its data may belong to another history. */
+  readonly waits?: boolean;
 }
 
 export interface ClusterLog extends ReplicatedLog {
@@ -70,13 +73,14 @@ export interface ClusterLog extends ReplicatedLog {
    */
   readonly clockCeilingMs: number;
   /**
-   * Continues after the shared log lost entries, for example because it was restored from a backup.
-   * Stop all nodes, and call this on the one with the newest state. Replaces the whole log by one
-   * entry.
-   * @param index - The entry's index: the one after this node's last applied entry.
-   * @returns false if the log has lost nothing, or another node was faster.
+   * True while the log is known to have lost entries, or is closed (`LogRecovery`). Nobody leads
+   * then, and `follow` throws LOG_LOST after the last entry.
    */
-  adopt(index: LogIndex, entry: Uint8Array): Promise<boolean>;
+  readonly isLost: boolean;
+  /** Resolves when `first`, `last`, `isLost` and the members are at least as new as the call. */
+  refresh(): Promise<void>;
+  /** Tells the other nodes that this one waits, until it closes the log or passes false. */
+  wait(waits: boolean): void;
   /**
    * Deletes an entry that no node can apply, and all later ones.
    * @param index - The last entry that `follow` has delivered.
@@ -86,9 +90,11 @@ export interface ClusterLog extends ReplicatedLog {
   discard(index: LogIndex): Promise<boolean>;
 }
 
-/** The members that are alive, except this one. */
+/** The members that are alive and do not wait, except this one. */
 export function liveOthers({ members, self }: Pick<ClusterLog, "members" | "self">): Member[] {
-  return members.filter(({ alive, incarnation }) => alive && incarnation !== self.incarnation);
+  return members.filter(
+    ({ alive, waits, incarnation }) => alive && waits !== true && incarnation !== self.incarnation,
+  );
 }
 
 /** A node that may have data of the cluster on its disk, whether it runs or not. */
@@ -142,6 +148,7 @@ export interface ClusterRoot {
   createKeyring(document: Uint8Array): Promise<Buffer>;
   /** Replaces the document `seen`. @returns false if the cluster has another document. */
   replaceKeyring(seen: Uint8Array, document: Uint8Array): Promise<boolean>;
+  readonly recovery: LogRecovery;
   /** All nodes that called `enroll` and were not forgotten. */
   nodes(): Promise<readonly KnownNode[]>;
   /** A node calls it before it gets data of the cluster. */

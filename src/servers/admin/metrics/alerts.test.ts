@@ -30,6 +30,7 @@ const slow = (le: string): string =>
 
 const cases: readonly Case[] = [
   ["Halted", 6, { 'strongroom_state{state="halted"}': event }],
+  ["Waiting", 7, { 'strongroom_state{state="waiting"}': event }],
   [
     "DiskAlmostFull",
     11,

@@ -14,7 +14,7 @@ import {
   sample,
 } from "./family.ts";
 
-const states: readonly NodeStatus["state"][] = ["serving", "halted", "stopping"];
+const states: readonly NodeStatus["state"][] = ["serving", "waiting", "halted", "stopping"];
 
 const statusOf = (read: (status: NodeStatus) => number) => (snapshot: Snapshot) =>
   read(snapshot.node.status);

@@ -191,7 +191,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
         },
       ],
       rewrites: this.rewriting === null ? [] : [this.rewriting],
-      state: this.nodeState.state,
+      state: this.nodeState.state === "waiting" ? "serving" : this.nodeState.state,
       haltReason: this.nodeState.haltReason ?? "",
     };
   }

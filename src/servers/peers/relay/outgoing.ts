@@ -71,7 +71,8 @@ export class OutgoingRelay implements Relay, StreamEvents {
       const isOther = leader !== null && leader.incarnation !== self.incarnation;
       if (view.leads) this.end(new StrongroomError("PEER_UNREACHABLE", "this node leads now"));
       else if (this.attempts++ > 0 && performance.now() > this.endMs) this.fail();
-      else if (isOther && (await this.open(leader))) return;
+      // A node with data of another history must not hide that from its clients.
+      else if (isOther && self.waits !== true && (await this.open(leader))) return;
       else await delay(this.retryMs);
     }
   }

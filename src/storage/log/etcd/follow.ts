@@ -19,12 +19,14 @@ import { readParts } from "./format/parts.ts";
 import { type Continuity, compareWithLog, type Held } from "./group/position.ts";
 import { readGroup } from "./group/read.ts";
 import type { LogTail } from "./group/tail.ts";
+import type { GroupView } from "./group/view.ts";
 import type { EtcdLeader } from "./leader/lead.ts";
 
 export interface FollowerDeps {
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly tail: LogTail;
+  readonly view: GroupView;
   readonly leadership: EtcdLeader;
   readonly scheduler: Scheduler;
   readonly changed: Signal;
@@ -79,7 +81,7 @@ export class Follower {
   }
 
   private async *untilLeading(reader: { next: number }): AsyncGenerator<Delivered> {
-    const { tail, leadership, changed, validMs } = this.deps;
+    const { tail, view, leadership, changed, validMs } = this.deps;
     let held = this.heldBefore(reader.next);
     let generation = -1;
     try {
@@ -94,7 +96,8 @@ export class Follower {
             held = entry;
             yield entry;
           }
-        } else if (leadership.leads) return;
+        } else if (view.lost) throw new StrongroomError("LOG_LOST", `after entry ${held.index}`);
+        else if (leadership.leads) return;
         else if (leadership.term !== 0) {
           leadership.begin();
           return;
@@ -125,23 +128,7 @@ export class Follower {
     const { channel, keys } = this.deps;
     const { continuity, revision } = await this.retry(() => compareWithLog(channel, keys, held));
     if (continuity === "continues") return { index: held.index, revision };
-    if (continuity === "ahead") await this.reportLoss(held);
     throw new StrongroomError(errorOf[continuity], `entry ${held.index + 1}`);
-  }
-
-  /** Keeps every node from leading, unless the log holds the entry after all. */
-  private async reportLoss({ index }: Held): Promise<void> {
-    const { channel, keys } = this.deps;
-    const range = keys.entriesFrom(index);
-    await this.retry(() =>
-      channel.transact(
-        {
-          compare: [{ ...range, revision: "modified", is: "equal", to: 0 }],
-          success: [{ kind: "put", key: keys.lost, value: Buffer.from(String(index)) }],
-        },
-        timeoutMs,
-      ),
-    );
   }
 
   /**

@@ -18,7 +18,6 @@ import { Heartbeat } from "./group/heartbeat.ts";
 import { Observer } from "./group/observer.ts";
 import { LogTail } from "./group/tail.ts";
 import { GroupView } from "./group/view.ts";
-import { adoptLog } from "./leader/adopt.ts";
 import { Appender } from "./leader/append.ts";
 import { Barrier } from "./leader/barrier.ts";
 import { discardFrom } from "./leader/discard.ts";
@@ -188,7 +187,7 @@ export class EtcdLog implements ClusterLog {
   }
 
   private reportChanges(): void {
-    const alive = this.members.map(({ incarnation, alive }) => `${incarnation} ${alive}`);
+    const alive = this.members.map((one) => `${one.incarnation} ${one.alive} ${one.waits}`);
     const now = [this.view.leader.revision, ...alive.sort()].join();
     if (now === this.reported) return;
     this.reported = now;
@@ -259,8 +258,8 @@ export class EtcdLog implements ClusterLog {
   }
 
   get self(): Member {
-    const { incarnation, synced } = this.heartbeat;
-    return { ...this.local, incarnation, synced, alive: !this.stopped };
+    const { incarnation, synced, waits } = this.heartbeat;
+    return { ...this.local, incarnation, synced, waits, alive: !this.stopped };
   }
 
   get members(): readonly Member[] {
@@ -301,8 +300,16 @@ export class EtcdLog implements ClusterLog {
     return this.heartbeat.ceilingMs;
   }
 
-  adopt(index: LogIndex, entry: Uint8Array): Promise<boolean> {
-    return adoptLog(this.channels.control, this.keys, index, entry);
+  get isLost(): boolean {
+    return this.view.lost;
+  }
+
+  refresh(): Promise<void> {
+    return this.observer.refresh();
+  }
+
+  wait(waits: boolean): void {
+    this.heartbeat.waits = waits;
   }
 
   discard(index: LogIndex): Promise<boolean> {

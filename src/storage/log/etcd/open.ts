@@ -20,6 +20,7 @@ import type { TransactionResult } from "./client/responses.ts";
 import { GroupKeys } from "./format/keys.ts";
 import { type EtcdLogLimits, etcdLogDefaults } from "./format/limits.ts";
 import { EtcdLog } from "./log.ts";
+import { EtcdRecovery } from "./recovery.ts";
 
 export interface EtcdRootOptions {
   readonly servers: EtcdServers;
@@ -41,6 +42,7 @@ export function openEtcdRoot(options: EtcdRootOptions): EtcdRoot {
 
 export class EtcdRoot implements ClusterRoot {
   readonly place: DocumentPlace;
+  readonly recovery: EtcdRecovery;
   private readonly options: EtcdRootOptions;
   private readonly keys: GroupKeys;
   private readonly channel: EtcdChannel;
@@ -54,6 +56,7 @@ export class EtcdRoot implements ClusterRoot {
     };
     this.keys = new GroupKeys(options.root);
     this.channel = new EtcdChannel(options.servers);
+    this.recovery = new EtcdRecovery(this.channel, this.keys, options);
   }
 
   /** @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED, as the next two functions. */

@@ -9,6 +9,7 @@ import type { LogIndex } from "../../../base/brand.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Scheduler } from "../../../base/ports.ts";
 import type { ClusterLog, ClusterRoot, KnownNode, LocalMember, Member } from "../cluster-log.ts";
+import type { Adoption, LogCondition, LogRecovery } from "../cluster-recovery.ts";
 import type { AppendDone, LogEntry } from "../log.ts";
 
 /** How long a leader is known to lead. The clock of a new leader starts later by this time. */
@@ -25,6 +26,8 @@ interface Append {
 /** The storage that all nodes share: the part that etcd has in a real cluster. */
 export class SharedStorage {
   document: Buffer | null = null;
+  /** Numbers of the last offers of founders, by peer address. */
+  readonly offers = new Map<string, number>();
   /** Client addresses by node id. */
   readonly nodes = new Map<string, string>();
   readonly scheduler: Scheduler;
@@ -53,6 +56,8 @@ export class SharedGroup {
   mayLead: (nodeId: string) => boolean = () => true;
   /** True once a node has found that the log ends before its own last entry. */
   lost = false;
+  /** Id of the closure, while an operator has closed the log. */
+  closure: string | null = null;
   /** False: appends wait, and no leadership is renewed. Call `changed` after setting it. */
   answers = true;
   /** If false, the log keeps all entries. */
@@ -108,12 +113,76 @@ export class SharedGroup {
   }
 }
 
+let counted = 0;
+
+class SharedRecovery implements LogRecovery {
+  private readonly storage: SharedStorage;
+  private readonly group: SharedGroup;
+
+  constructor(storage: SharedStorage) {
+    this.storage = storage;
+    this.group = storage.group;
+  }
+
+  async inspect(): Promise<LogCondition> {
+    await this.storage.scheduler.yieldNow();
+    const { entries, members, lost: isLost, closure } = this.group;
+    const [hasEntries, hasMembers] = [entries.length > 0, members.size > 0];
+    const { document } = this.storage;
+    return { document, documentRevision: 0, hasEntries, hasMembers, isLost, closure };
+  }
+
+  async reportLoss(seen: LogCondition, index: number): Promise<void> {
+    if (seen.document !== this.storage.document || this.group.last >= index) return;
+    this.group.lost = true;
+    this.group.lead(null);
+  }
+
+  async close(): Promise<string> {
+    const { group } = this;
+    group.lost = true;
+    group.closure ??= String(++counted);
+    group.lead(null);
+    return group.closure;
+  }
+
+  async adopt({ closure, index, entry, document, keepsEarlier }: Adoption): Promise<boolean> {
+    const { group } = this;
+    if (group.closure !== closure) return false;
+    if (!keepsEarlier) group.first = index;
+    group.entries.splice(index - group.first, group.entries.length, Buffer.from(entry));
+    this.storage.document = Buffer.from(document);
+    group.lost = false;
+    group.closure = null;
+    group.changed();
+    return true;
+  }
+
+  private get isBlank(): boolean {
+    const { entries, members, lost } = this.group;
+    return this.storage.document === null && entries.length + members.size === 0 && !lost;
+  }
+
+  async offer(peerAddress: string): Promise<Map<string, number> | null> {
+    return this.isBlank ? new Map(this.storage.offers.set(peerAddress, ++counted)) : null;
+  }
+
+  async found(document: Uint8Array, entry: Uint8Array): Promise<void> {
+    if (!this.isBlank) return;
+    this.storage.document = Buffer.from(document);
+    this.group.entries.push(Buffer.from(entry));
+    this.group.attempted(Buffer.from(entry));
+  }
+}
+
 export class SharedRoot implements ClusterRoot {
   readonly place = { root: "/test", group: 0 };
+  readonly recovery: LogRecovery;
   private readonly storage: SharedStorage;
   private readonly nowMs: () => number;
 
   constructor(storage: SharedStorage, nowMs: () => number) {
+    this.recovery = new SharedRecovery(storage);
     this.storage = storage;
     this.nowMs = nowMs;
   }
@@ -167,6 +236,7 @@ export class SharedLog implements ClusterLog {
   private readonly nowMs: () => number;
   private readonly incarnation = (++incarnations).toString(16).padStart(32, "0");
   private synced = 0;
+  private waits = false;
   /** The entry that \`follow\` has delivered last. */
   private delivered = 0;
   private closing = false;
@@ -202,8 +272,8 @@ export class SharedLog implements ClusterLog {
     return this.leads && this.group.answers;
   }
   get self(): Member {
-    const { incarnation, synced, closed } = this;
-    return { ...this.local, incarnation, synced: synced as LogIndex, alive: !closed };
+    const { incarnation, synced, closed, waits } = this;
+    return { ...this.local, incarnation, synced: synced as LogIndex, alive: !closed, waits };
   }
   get members(): readonly Member[] {
     return [...this.group.members].map(({ self }) => self);
@@ -213,6 +283,7 @@ export class SharedLog implements ClusterLog {
   }
   /** The first entry that this node still needs. */
   get needs(): number {
+    if (this.waits) return Number.POSITIVE_INFINITY;
     return Math.min(this.synced + 1, ...[...this.readers].map(({ next }) => next));
   }
 
@@ -268,8 +339,6 @@ export class SharedLog implements ClusterLog {
     const { group } = this;
     const reader = { next: from as number };
     if (from < group.first) throw new StrongroomError("LOG_TRUNCATED", `entry ${from}`);
-    if (from > group.last + 1) group.lost = true;
-    if (group.lost) throw new StrongroomError("LOG_LOST", `before entry ${from}`);
     this.readers.add(reader);
     try {
       for (;;) {
@@ -285,6 +354,7 @@ export class SharedLog implements ClusterLog {
         await this.scheduler.yieldNow();
         if (this.closed) throw new StrongroomError("LOG_CLOSED");
         if (reader.next <= group.last) continue;
+        if (group.lost || reader.next > group.last + 1) throw new StrongroomError("LOG_LOST");
         if (group.leader === null && group.mayLead(this.local.nodeId)) {
           this.clockFloorMs = Math.max(group.clockMs, this.nowMs()) + validMs;
           group.clockMs = this.clockFloorMs;
@@ -306,6 +376,7 @@ export class SharedLog implements ClusterLog {
 
   async truncate(before: LogIndex): Promise<void> {
     await this.scheduler.yieldNow();
+    if (this.closed) return;
     this.synced = Math.max(this.synced, Math.min(before - 1, this.last));
     this.group.truncate();
   }
@@ -323,13 +394,16 @@ export class SharedLog implements ClusterLog {
     return group.last as LogIndex;
   }
 
-  async adopt(index: LogIndex, entry: Uint8Array): Promise<boolean> {
-    const { group } = this;
-    if (!group.lost) return false;
-    group.entries.splice(0, group.entries.length, Buffer.from(entry));
-    group.first = index;
-    group.lost = false;
-    return true;
+  get isLost(): boolean {
+    return this.group.lost;
+  }
+
+  refresh(): Promise<void> {
+    return this.scheduler.yieldNow();
+  }
+
+  wait(waits: boolean): void {
+    this.waits = waits;
   }
 
   async discard(index: LogIndex): Promise<boolean> {

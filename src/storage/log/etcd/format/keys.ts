@@ -11,6 +11,9 @@ const partDigits = 8;
 const indexName = /^000(?!0{13})[0-9a-f]{13}$/;
 const incarnationName = /^[0-9a-f]{32}$/;
 
+/** The value of a `held` key while its node waits. */
+export const waitsMark = "waits";
+
 /** The keys that all groups of a cluster share. */
 export class ClusterKeys {
   /** Number of groups with which the cluster began. */
@@ -48,6 +51,8 @@ export class GroupKeys {
   readonly lives: Required<EtcdKeyRange>;
   /** Client addresses of all nodes that belong to the group, also of stopped ones. */
   readonly nodes: Required<EtcdKeyRange>;
+  /** Peer addresses of empty nodes that want to found the database. */
+  readonly founders: Required<EtcdKeyRange>;
   readonly synced: Required<EtcdKeyRange>;
   readonly entries: Required<EtcdKeyRange>;
   /** All keys that a follower watches. */
@@ -61,6 +66,7 @@ export class GroupKeys {
     this.keyring = Buffer.from(`${root}/keyring`);
     this.lives = below(`${root}/life/`);
     this.nodes = below(`${root}/node/`);
+    this.founders = below(`${root}/founder/`);
     this.leader = Buffer.from(`${root}/leader`);
     this.lost = Buffer.from(`${root}/lost`);
     this.synced = below(`${root}/held/`);
@@ -82,6 +88,10 @@ export class GroupKeys {
 
   node(nodeId: string): Buffer {
     return Buffer.from(`${this.nodes.key}${nodeId}`);
+  }
+
+  founder(peerAddress: string): Buffer {
+    return Buffer.from(`${this.founders.key}${peerAddress}`);
   }
 
   life(incarnation: string): Buffer {

@@ -10,7 +10,7 @@ import type { Clock, Random } from "../../../../base/ports.ts";
 import type { LifeKeys, LocalMember } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { type Operation, type RevisionComparison, writtenAt } from "../client/requests.ts";
-import type { GroupKeys } from "../format/keys.ts";
+import { type GroupKeys, waitsMark } from "../format/keys.ts";
 import { encodeLife } from "../format/life.ts";
 
 export interface HeartbeatDeps {
@@ -51,6 +51,8 @@ export class Heartbeat {
   createRevision = 0;
   /** This node's store is durable up to this entry. */
   synced = 0 as LogIndex;
+  /** True while this node does not follow the log. Its store does not count then. */
+  waits = false;
   /** Lower limit for the clock of this node when it took over, in milliseconds since 1970. */
   floorMs = 0;
   /** A value of this node's clock, and its moment on the monotonic clock. */
@@ -161,7 +163,7 @@ export class Heartbeat {
     for (;;) {
       const { createRevision } = this;
       const { sent, put } = this.prepare();
-      const value = Buffer.from(String(this.synced));
+      const value = Buffer.from(this.waits ? waitsMark : String(this.synced));
       const synced: Operation = { kind: "put", key: keys.syncedOf(this.incarnation), value };
       const { succeeded, revision, ranges } = await this.deps.channel.transact(
         {

@@ -31,7 +31,7 @@ export interface ObserverDeps {
   readonly scheduler: Scheduler;
   /** Notified after every change of the view or the tail. */
   readonly changed: Signal;
-  /** Called after a change of the `leader` key. */
+  /** Called after a change of the `leader` key or the `lost` key. */
   readonly leaderChanged: () => void;
   readonly validMs: number;
 }
@@ -212,7 +212,10 @@ export class Observer {
       view.leaderChanged(deleted ? undefined : entry);
       tail.termBegan(modRevision);
       leaderChanged();
-    } else if (key.equals(keys.lost)) view.lost = !deleted;
+    } else if (key.equals(keys.lost)) {
+      view.lost = !deleted;
+      leaderChanged();
+    }
     return true;
   }
 }

@@ -10,7 +10,7 @@ import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock } from "../../../../base/ports.ts";
 import type { LifeKeys, Member } from "../../cluster-log.ts";
 import type { KeyValue } from "../client/responses.ts";
-import { nameIn } from "../format/keys.ts";
+import { nameIn, waitsMark } from "../format/keys.ts";
 import { checkLife, decodeLife, type LifeRecord } from "../format/life.ts";
 
 export interface SeenLife extends LifeRecord {
@@ -39,7 +39,7 @@ export class GroupView {
   lost = false;
   /** By incarnation. */
   readonly lives = new Map<string, SeenLife>();
-  /** Index up to which the store of an incarnation is durable. */
+  /** Index up to which the store of an incarnation is durable; -1 while its node waits. */
   readonly synced = new Map<string, number>();
   private clockMs = 0;
   private readonly keys: LifeKeys | null;
@@ -112,7 +112,8 @@ export class GroupView {
 
   syncedChanged({ key, value }: KeyValue): void {
     const text = value.toString("latin1");
-    this.synced.set(nameIn(key), /^\d{1,15}$/.test(text) ? Number(text) : 0);
+    const index = /^\d{1,15}$/.test(text) ? Number(text) : 0;
+    this.synced.set(nameIn(key), text === waitsMark ? -1 : index);
   }
 
   isAlive(life: SeenLife): boolean {
@@ -123,9 +124,10 @@ export class GroupView {
     const life = this.lives.get(incarnation);
     if (life?.isMember !== true) return null;
     const { nodeId, peerAddress, clientAddress } = life;
-    const synced = (this.synced.get(incarnation) ?? 0) as LogIndex;
+    const held = this.synced.get(incarnation) ?? 0;
+    const synced = Math.max(0, held) as LogIndex;
     const alive = this.isAlive(life);
-    return { incarnation, nodeId, peerAddress, clientAddress, synced, alive };
+    return { incarnation, nodeId, peerAddress, clientAddress, synced, alive, waits: held < 0 };
   }
 
   get members(): Member[] {

@@ -199,14 +199,14 @@ export class EtcdLeader {
     changed.notify();
   }
 
-  /** Call it whenever the `leader` key may have changed. */
+  /** Call it whenever the `leader` key or the `lost` key may have changed. */
   check(): void {
     const { view, heartbeat, clock } = this.deps;
     const { incarnation, revision } = view.leader;
     if (revision !== this.seen.revision) this.seen = { revision, atMs: clock.monotonicMs() };
     // A restored etcd counts revisions from an older one on, so the same number may return.
     const same = revision === this.term && incarnation === heartbeat.incarnation;
-    if (this.term !== 0 && !same) this.depose();
+    if (this.term !== 0 && (!same || view.lost)) this.depose();
   }
 
   /** Ends the term in this process. */

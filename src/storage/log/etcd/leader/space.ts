@@ -102,6 +102,8 @@ export class Space {
    */
   async rescue(): Promise<boolean> {
     const { channel, keys, view, tail, leadership, heartbeat, self, storesMin } = this.deps;
+    // The index of a waiting node may stand for other entries.
+    if (heartbeat.waits) return false;
     const others = new Map<string, Member>();
     for (const member of view.members)
       if (member.nodeId !== self.nodeId) others.set(member.nodeId, member);

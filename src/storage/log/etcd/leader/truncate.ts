@@ -1,7 +1,7 @@
 /**
  * Deletes entries that enough stores hold, as the leader. Hazard: a node restarts or loses its
  * disk, and its old life still names an index. So only the newest life of a node counts, and only
- * while it is renewed. The newest entry always stays: appends name it.
+ * while it is renewed, and its node does not wait. The newest entry always stays: appends name it.
  * @module
  */
 import type { Clock } from "../../../../base/ports.ts";

@@ -1,0 +1,99 @@
+/**
+ * `strongroom cluster recover` asks a node for one step of the recovery after the other, and shows
+ * the progress. `cluster/recovery/recovery.ts` has the steps.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import type { Command } from "commander";
+import { StrongroomError } from "../../base/errors.ts";
+import type { RecoveryProgress } from "../../replica/api/recovery-api.ts";
+import { print } from "../admin/print.ts";
+import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import type { CliContext } from "../context.ts";
+import type { StopRequest } from "../serve/stop.ts";
+import { renderTable } from "../table.ts";
+
+const pauseMs = 250;
+/** The remaining time is shown in steps of this many seconds. */
+const stepSeconds = 10;
+
+const states = {
+  ready: "has told its position",
+  empty: "has no data of its own, and does not count",
+  busy: "is still applying the log",
+  halted: "has halted: restart it",
+  unreachable: "does not answer: check its peer port, or stop it",
+} as const;
+
+function nodesOf(options: Options): number {
+  const { nodes = options.from === undefined ? "" : "1" } = options;
+  if (/^[1-9]\d{0,2}$/.test(String(nodes))) return Number(nodes);
+  throw new StrongroomError("CONFIG_INVALID", "--nodes: pass the number of nodes that have data");
+}
+
+function positions({ nodes, logLast }: RecoveryProgress): string[] {
+  const rows = nodes.map((one) => [one.nodeId, one.index, one.session, states[one.state]]);
+  const log = logLast === 0 ? "etcd has no entries" : `the log in etcd ends at entry ${logLast}`;
+  return [...renderTable([["node", "entry", "session", "state"], ...rows]), log];
+}
+
+function progressLines(progress: RecoveryProgress, count: number, from: string): string[] {
+  const { phase, leftMs, nodes, chosen } = progress;
+  if (phase === "starting") return [`node ${chosen} continues the log; waiting for a leader`];
+  if (phase === "closed") {
+    const seconds = Math.ceil(leftMs / 1000 / stepSeconds) * stepSeconds;
+    return [`the log is closed; in less than ${seconds} s no former leader can serve reads`];
+  }
+  const ready = nodes.filter(({ state }) => state === "ready").length;
+  const missing = from === "" ? `${ready} of ${count} nodes with data are ready` : `node ${from}`;
+  const others = nodes.filter(({ state }) => state !== "ready");
+  return [`waiting: ${missing}`, ...others.map((one) => `  ${one.nodeId} ${states[one.state]}`)];
+}
+
+function conclude(context: CliContext, options: Options, progress: RecoveryProgress): void {
+  const { phase, nodes, logLast, chosen } = progress;
+  const index = nodes.find(({ nodeId }) => nodeId === chosen)?.index;
+  const done = `recovered: the log continues after entry ${index} with the data of node ${chosen}`;
+  print(context, options, { phase, nodes, logLast, chosen }, () =>
+    phase === "intact"
+      ? ["the log is intact: nothing was changed"]
+      : [...positions(progress), ...(phase === "done" ? [done] : [])],
+  );
+  if (phase === "fork") throw new StrongroomError("RECOVERY_FORK");
+  if (phase === "later-entries") throw new StrongroomError("RECOVERY_LATER_ENTRIES");
+}
+
+async function recover(context: CliContext, options: Options, stop: StopRequest): Promise<void> {
+  const [nodes, from] = [nodesOf(options), String(options.from ?? "")];
+  if (options.from === "") throw new StrongroomError("CONFIG_INVALID", "--from: pass a node's id");
+  const client = await clientOf(context, options);
+  const requestId = context.random.bytes(16).toString("hex");
+  for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
+    const step: unknown = await client.recoverLog({ requestId, nodes, from });
+    const progress = step as RecoveryProgress;
+    if (!["closed", "positions", "starting"].includes(progress.phase))
+      return conclude(context, options, progress);
+    const text = progressLines(progress, nodes, from).join("\n");
+    if (text !== shown) context.err(text);
+    shown = text;
+  }
+  throw new StrongroomError("RECOVERY_INTERRUPTED", "the command was stopped");
+}
+
+export function addRecover(cluster: Command, context: CliContext, stop: StopRequest): void {
+  addTarget(cluster.command("recover"))
+    .summary("continue with the newest data after etcd was lost or restored")
+    .description(
+      "Closes the log of the asked node's group, waits 33 seconds, compares the data of the " +
+        "nodes, and lets the one with the newest data continue the log. It does nothing if the " +
+        "log is intact, and may be repeated. With several groups, ask one node of each.",
+    )
+    .option("--nodes <n>", "number of nodes of the group that have data; it waits for so many")
+    .option(
+      "--from <node>",
+      "continue with the data of this node, even if the log is intact or others have more: " +
+        "the cluster loses their further writes",
+    )
+    .addHelpText("after", "\nExample:\n  $ strongroom cluster recover --nodes 3 --data-dir rooms")
+    .action((options: Options) => recover(context, options, stop));
+}

@@ -1,0 +1,101 @@
+/**
+ * `cluster close`, `cluster attach` and `cluster detach`: the commands that need no running node.
+ * They accept all flags of `serve`, so an operator can use the command line of the node.
+ * @module
+ */
+import type { Command } from "commander";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Position } from "../../control/positions.ts";
+import type { ClosedLog } from "../../storage/log/etcd/close.ts";
+import { print } from "../admin/print.ts";
+import type { Options } from "../admin/target.ts";
+import type { CliContext } from "../context.ts";
+import { addSettingFlags } from "../flags.ts";
+import { settingsOf } from "../settings/read.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { keksOf } from "../verify/command.ts";
+
+export interface StoppedParts {
+  /** @returns the position of the data. */
+  convertDirectory(how: "attach" | "detach", settings: Settings): Promise<Position>;
+  /** @param group - Null: all groups. */
+  closeLogs(settings: Settings, group: number | null): Promise<readonly ClosedLog[]>;
+}
+
+const ofDirectories = ["data-dir", "state-dir", "kek", "encryption"];
+
+function addFlags(command: Command, isShown: (name: string) => boolean): Command {
+  command.option("--config <path>", "configuration file of `serve`").option("--json", "print JSON");
+  addSettingFlags(command, isShown);
+  return command;
+}
+
+async function close(context: CliContext, parts: StoppedParts, options: Options): Promise<void> {
+  const settings = settingsOf(context, options);
+  if (settings.etcd.length === 0)
+    throw new StrongroomError("CONFIG_INVALID", "pass --etcd as for `serve`, or its --config");
+  // The group in a node's configuration file does not limit the command.
+  const groups = await parts.closeLogs(settings, "group" in options ? settings.group : null);
+  const unknown = `; etcd had nothing of it under ${settings["etcd-root"]}: check --etcd-root`;
+  print(context, options, { groups }, () => [
+    ...groups.map((one) => `the log of group ${one.group} is closed${one.wasKnown ? "" : unknown}`),
+    "Start all nodes. Then run `strongroom cluster recover --nodes N` at one node of each group.",
+  ]);
+}
+
+const advice = {
+  attach: (index: number) => [
+    `the directory belongs to a member of a cluster now, with all data up to log entry ${index}`,
+    "Start it with --etcd, run `strongroom cluster recover --nodes 1`, then start empty nodes.",
+  ],
+  detach: (index: number) => [
+    `the directory belongs to a single node now, with the data up to log index ${index}`,
+    "It lacks any later writes of the cluster. Start it without --etcd.",
+  ],
+};
+
+function addConversion(
+  command: Command,
+  how: "attach" | "detach",
+  { context, parts }: { context: CliContext; parts: StoppedParts },
+): void {
+  const example = `strongroom cluster ${how} --data-dir rooms --kek file:/etc/strongroom/kek`;
+  addFlags(command, (name) => ofDirectories.includes(name))
+    .option("--default-key-file", "without --kek: use ~/.strongroom/kek; this is the default")
+    .addHelpText("after", `\nExample:\n  $ ${example}`)
+    .action(async (options: Options) => {
+      const settings = settingsOf(context, options);
+      const kek = [...keksOf(context, settings)];
+      context.err(`opening ${settings["data-dir"]}; this takes as long as a start`);
+      const { index, session } = await parts.convertDirectory(how, { ...settings, kek });
+      print(context, options, { index, session }, () => advice[how](index));
+    });
+}
+
+export function addStoppedCommands(cluster: Command, context: CliContext, parts: StoppedParts) {
+  addFlags(cluster.command("close"), (name) => name.startsWith("etcd") || name === "group")
+    .summary("keep all nodes from using a restored etcd")
+    .description(
+      "Closes the log of every group, or that of --group. No node leads until `cluster recover` " +
+        "has found the newest data. Run it after a restore of etcd, before any node connects. It " +
+        "deletes no entry, and needs neither a node nor a KEK.",
+    )
+    .addHelpText("after", "\nExample:\n  $ strongroom cluster close --config strongroom.conf")
+    .action((options: Options) => close(context, parts, options));
+  const attach = cluster
+    .command("attach")
+    .summary("turn a stopped single node into the first node of a cluster")
+    .description(
+      "Writes the node's own log to its store, and then deletes the log. Start the node with " +
+        "--etcd afterwards, and run `cluster recover --nodes 1`.",
+    );
+  addConversion(attach, "attach", { context, parts });
+  const detach = cluster
+    .command("detach")
+    .summary("turn a stopped member of a cluster, or a copy of one, into a single node")
+    .description(
+      "Gives the directory a log of its own, and prints the log index that its data has reached. " +
+        "The node's group must own all hash slots. etcd is not needed, and not changed.",
+    );
+  addConversion(detach, "detach", { context, parts });
+}

@@ -1,0 +1,93 @@
+/**
+ * Lets empty nodes create a new database. Hazard: after a loss of etcd, an empty node cannot tell
+ * that the database exists on the disks of other nodes. So it creates one only together with as
+ * many empty nodes as the group has: one surviving disk prevents it.
+ * docs/decisions/0104-recovery.md.
+ * @module
+ */
+import type { Alarm } from "../../base/alarm.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Clock, Scheduler } from "../../base/ports.ts";
+import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
+
+export interface FoundingDeps {
+  readonly recovery: LogRecovery;
+  readonly peerAddress: string;
+  /** Number of nodes of the group; undefined: this node founds nothing. */
+  readonly founders: number | undefined;
+  /** The reason why this node must not found a database; null if there is none. */
+  readonly objection: string | null;
+  /** Creates the keys. */
+  readonly create: () => Promise<{ readonly document: Buffer; readonly entry: Buffer }>;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly alarm: Alarm;
+  readonly stopping: () => boolean;
+}
+
+/** The nodes of a new cluster may start this long after each other without an alarm. */
+const patienceMs = 3000;
+/** Pause between two offers, before and after `patienceMs`. */
+const pausesMs = { first: 50, later: 400 } as const;
+/** An offer counts for this long after this node has seen it change. */
+const offerValidMs = 2000;
+
+/** Counts the nodes whose offers are being renewed. The offer of a dead process stays in etcd. */
+class Offers {
+  private readonly seen = new Map<string, { version: number; changedMs: number }>();
+
+  count(offers: ReadonlyMap<string, number>, nowMs: number): number {
+    let count = 0;
+    for (const [address, version] of offers) {
+      const seen = this.seen.get(address) ?? { version, changedMs: Number.NEGATIVE_INFINITY };
+      if (seen.version !== version) Object.assign(seen, { version, changedMs: nowMs });
+      this.seen.set(address, seen);
+      if (nowMs - seen.changedMs <= offerValidMs) count++;
+    }
+    return count;
+  }
+}
+
+function obstacleIn({ isLost, hasEntries, hasMembers }: LogCondition): string | null {
+  if (isLost) return "etcd has lost the log, or it is closed: run `strongroom cluster recover`";
+  if (hasMembers) return "nodes with data run, and have not written their keys to etcd yet";
+  return hasEntries ? "etcd has a log without its keys: start a node that has the data" : null;
+}
+
+/**
+ * Waits until the group has a keyring document: because this node or another one has founded the
+ * database, or after a recovery.
+ * @returns the document, not verified.
+ * @throws NODE_STOPPING, LOG_UNREACHABLE, LOG_ACCESS_DENIED, and the errors of `create`.
+ */
+export async function awaitDocument(deps: FoundingDeps): Promise<Buffer> {
+  const { recovery, clock, scheduler, alarm, stopping } = deps;
+  const beganMs = clock.monotonicMs();
+  const offers = new Offers();
+  let reported: string | null = null;
+  while (!stopping()) {
+    const seen = await recovery.inspect();
+    if (seen.document !== null) return seen.document;
+    const obstacle = obstacleIn(seen) ?? deps.objection ?? (await tryToFound(deps, offers));
+    const isLate = clock.monotonicMs() - beganMs > patienceMs;
+    if (obstacle !== null && obstacle !== reported && (isLate || deps.founders === undefined)) {
+      reported = obstacle;
+      alarm("founding-waits", new StrongroomError("CLUSTER_NOT_FOUNDED", obstacle));
+    }
+    await scheduler.delay(isLate ? pausesMs.later : pausesMs.first);
+  }
+  throw new StrongroomError("NODE_STOPPING");
+}
+
+/** @returns what is missing; null if etcd may have a document now. */
+async function tryToFound(deps: FoundingDeps, offers: Offers): Promise<string | null> {
+  const { recovery, founders, clock } = deps;
+  if (founders === undefined) return "this node was started without --founders";
+  const offered = await recovery.offer(deps.peerAddress);
+  if (offered === null) return null;
+  const count = offers.count(offered, clock.monotonicMs());
+  if (count < founders) return `${count} of ${founders} founders run`;
+  const { document, entry } = await deps.create();
+  await recovery.found(document, entry);
+  return null;
+}

@@ -1,0 +1,83 @@
+/**
+ * Brings the keyring file of a node into the history that a recovery has chosen. Hazard: the file
+ * is written before the store, so it can name keys whose entries are lost. The chosen history may
+ * give the same ids to other keys. docs/formats/keyring-file.md.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { activeKey, type KeyringFileDocument } from "../../control/document.ts";
+import { documentOf } from "../../control/keyring-file.ts";
+import { firstKeyIds } from "../../control/planning.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
+import { claimedDocument, compareDocuments, encodeDocument } from "../document.ts";
+
+/** The keyring document of this node's group in etcd. */
+export interface GroupDocument {
+  /** Null if there is none that this node accepts. @throws KEK_*, LOG_UNREACHABLE. */
+  read(): Promise<KeyringFileDocument | null>;
+  /**
+   * Replaces the keyring file by a result of `read` if that is newer, and keeps the node's epochs.
+   * The node must open its keys again afterwards.
+   * @returns true if it has replaced the file.
+   */
+  take(document: KeyringFileDocument | null): Promise<boolean>;
+}
+
+/**
+ * Removes from the keyring file all changes that the node's state does not have. The epochs stay.
+ * The node must open its keys again before it applies further entries.
+ * @throws SIDECAR_NEWER if the store has data under a key that would be removed.
+ */
+export async function rewindKeyringFile({ node, control, store, executor }: Replica) {
+  const { keeper, identity } = node;
+  if (keeper.document.appliedIndex <= control.keyringIndex) return;
+  await executor.unwrapMissing();
+  // This cuts off an unfinished flush, and signs the manifest under a key that stays.
+  await store.rotate();
+  const lost = store.stats().keys.find(({ keyId }) => keyId !== 0 && !control.keys.has(keyId));
+  if (lost !== undefined)
+    throw new StrongroomError("SIDECAR_NEWER", `the store has data under key ${lost.keyId}`);
+  const document = documentOf(control, identity.id, (id) => keeper.epochOf(id), keeper.document);
+  assert(document !== null, "a node without a state has nothing to rewind to");
+  await keeper.write(document);
+}
+
+/**
+ * Takes a newer document, for a node whose state the log continues.
+ * @returns `taken`: the node must open its keys again. `retired`: the document lacks a key that the
+ *   store needs, so the node needs a snapshot.
+ */
+export async function takeDocument(
+  replica: Replica,
+  shared: GroupDocument,
+): Promise<"taken" | "retired" | "unchanged"> {
+  const { node, control, store } = replica;
+  const document = await shared.read();
+  if (document === null || compareDocuments(document, node.keeper.document) <= 0)
+    return "unchanged";
+  const used = store.stats().keys.filter(({ records, bytes }) => records + bytes > 0);
+  const needed = [control.active("storage")?.id ?? 0, ...used.map(({ keyId }) => keyId)];
+  if (needed.some((keyId) => document.keys.get(keyId)?.state === "retired")) return "retired";
+  const isRecovered = document.generation > node.keeper.document.generation;
+  if (isRecovered && control.keyringIndex > 0) await rewindKeyringFile(replica);
+  await shared.take(document);
+  return "taken";
+}
+
+/**
+ * Puts this node's keys into etcd if it has a newer peer key, while the log is lost. Nodes that
+ * have missed the rotation could not take part in the recovery otherwise.
+ * @param seen - The document in etcd.
+ */
+export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Buffer | null) {
+  const { node, control } = replica;
+  const own = node.keeper.document;
+  const claimed = claimedDocument(seen, root.place);
+  const known = claimed === null ? firstKeyIds.peer : activeKey(claimed, "peer");
+  // A key whose entry is lost must not become the floor of other nodes.
+  if (activeKey(own, "peer") <= known || own.appliedIndex > control.keyringIndex) return;
+  const bytes = encodeDocument(own, root.place, node);
+  await (seen === null ? root.createKeyring(bytes) : root.replaceKeyring(seen, bytes));
+}

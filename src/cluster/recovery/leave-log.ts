@@ -1,0 +1,70 @@
+/**
+ * The steps of a running node that cannot follow the log any more. Hazard: the node opens its group
+ * again afterwards, and forgets what is only in memory. After a loss of etcd, that is the only copy
+ * of the last seconds of writes. So the node flushes first.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { reportLoss, standingOf } from "./standing.ts";
+
+/** Pause between two flushes on a full disk. */
+const retryMs = 1000;
+
+/** True for a halt after which the node opens its group again, and compares it with the log. */
+export function isDeparture(error: unknown): boolean {
+  return isStrongroomError(error, "NODE_LEFT_BEHIND", "LOG_LOST", "LOG_REPLACED");
+}
+
+/**
+ * Saves the state of this node, if the error means that the log does not continue it.
+ * @param error - Has ended the application of entries.
+ * @param stopping - True once the node stops.
+ * @returns the reason for the halt of the group.
+ */
+export async function leaveLog(
+  replica: Replica,
+  error: Error,
+  stopping: () => boolean,
+): Promise<Error> {
+  const { cluster: log, node, applier } = replica;
+  assert(log !== null && node.cluster !== null);
+  if (applier.haltedBy !== null) return error;
+  if (isStrongroomError(error, "LOG_TRUNCATED")) {
+    await flush(replica).catch(() => {});
+    return new StrongroomError("NODE_LEFT_BEHIND");
+  }
+  const reason = await reasonOf(replica, error);
+  if (reason === null) return error;
+  replica.waits = reason;
+  log.wait(true);
+  // Another node may have applied an entry that the log has lost, so no client gets an error.
+  replica.proposer.abandon();
+  replica.follow(reason);
+  // After a failure, the node reports the loss while it waits.
+  void reportLoss(replica, node.cluster.root.recovery).catch(() => {});
+  while (!stopping() && applier.haltedBy === null) {
+    try {
+      await flush(replica);
+      break;
+    } catch {
+      // The flusher has raised an alarm. Any error but a full disk halts the group.
+      await node.scheduler.delay(retryMs);
+    }
+  }
+  return reason;
+}
+
+async function reasonOf(replica: Replica, error: Error): Promise<StrongroomError | null> {
+  if (isStrongroomError(error, "LOG_LOST", "LOG_REPLACED")) return error;
+  if (!isStrongroomError(error, "LOG_HISTORY_BROKEN")) return null;
+  const standing = await standingOf(replica).catch(() => null);
+  return standing === "fork" ? new StrongroomError("LOG_REPLACED", error.detail) : null;
+}
+
+/** A node whose store is not registered cannot flush. It has acknowledged no write. */
+async function flush({ storageKeys, machine, store, flusher }: Replica): Promise<void> {
+  const isDue = machine.appliedIndex > store.durable.appliedIndex;
+  if (isDue && storageKeys.mayWrite && !machine.midEntry) await flusher.flush();
+}

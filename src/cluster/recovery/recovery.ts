@@ -1,0 +1,201 @@
+/**
+ * Directs `cluster recover` at the node that the operator asks: closes the log, waits until no node
+ * can serve reads, collects the positions of the nodes, and lets the one that contains all others
+ * continue the log. Each call takes one step, so nothing happens once the operator has stopped
+ * asking. Until the last step, nothing is deleted. docs/decisions/0104-recovery.md.
+ * @module
+ */
+import type { LogIndex } from "../../base/brand.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { TurnQueue } from "../../base/turn-queue.ts";
+import { type Position, positionAt } from "../../control/positions.ts";
+import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
+import type { PeerCalls } from "../../replica/api/peer-api.ts";
+import type {
+  PositionReport,
+  RecoveryNode,
+  RecoveryProgress,
+  RecoveryRequest,
+} from "../../replica/api/recovery-api.ts";
+import type { NodeContext } from "../../replica/node-context.ts";
+import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
+import type { LogRecovery } from "../../storage/log/cluster-recovery.ts";
+import { askPositions, type PositionAnswer } from "./ask.ts";
+import { lineageOf } from "./standing.ts";
+
+export interface RecoveryDeps {
+  readonly recovery: LogRecovery;
+  /** The node and its membership, which are replaced whenever it opens its group again. */
+  readonly present: () => { readonly node: NodeContext; readonly log: ClusterLog };
+  /** The calls to any node of the group, also to this one. */
+  readonly to: (member: Member) => PeerCalls;
+}
+
+/** No renewal is valid for more than 30 s, and clocks may differ in speed by a tenth. */
+const readWindowsMs = 33_000;
+/** The recovery is over after this time, even if no node leads yet. */
+const startMsMax = 60_000;
+const jobsMax = 16;
+
+interface Answer extends PositionAnswer {
+  readonly report: PositionReport;
+}
+
+type Progress = Omit<RecoveryProgress, "isNew">;
+
+/** A recovery that an operator has asked for. */
+interface Job {
+  /** That of its last step. */
+  phase: string;
+  /** True once it has seen the log closed. It does not close an open log again. */
+  hasClosed: boolean;
+  /** Set once it has told a node to continue the log, whose answer may be lost. */
+  ordered: { member: Member; progress: Progress; atMs: number } | null;
+}
+
+const nothing = { leftMs: 0, nodes: [], logLast: 0, chosen: "" } as const;
+
+export class Recovery {
+  private readonly deps: RecoveryDeps;
+  private readonly turns = new TurnQueue();
+  /** By id, the one with the oldest last step first. */
+  private readonly jobs = new Map<string, Job>();
+  /** The closure that this node has seen last, and when it saw it first. */
+  private closed = { closure: "", atMs: 0 };
+
+  constructor(deps: RecoveryDeps) {
+    this.deps = deps;
+  }
+
+  /** `ClusterMembership.recover`. */
+  step(request: RecoveryRequest): Promise<RecoveryProgress> {
+    return this.turns.run(async () => {
+      const job = this.jobs.get(request.id) ?? { phase: "", hasClosed: false, ordered: null };
+      this.jobs.delete(request.id);
+      this.jobs.set(request.id, job);
+      if (this.jobs.size > jobsMax) this.jobs.delete(this.jobs.keys().next().value as string);
+      const progress = await this.advance(request, job);
+      const isNew = progress.phase !== job.phase;
+      job.phase = progress.phase;
+      return { ...progress, isNew };
+    });
+  }
+
+  private async advance(request: RecoveryRequest, job: Job): Promise<Progress> {
+    const { node, log } = this.deps.present();
+    const seen = await this.deps.recovery.inspect();
+    if (lineageOf(seen, node) === "foreign") throw new StrongroomError("RECOVERY_OTHER_DATABASE");
+    if (seen.hasEntries && !seen.isLost) {
+      if (job.ordered !== null) return this.starting(job.ordered);
+      if (job.hasClosed || request.from === "") return { ...nothing, phase: "intact" };
+    }
+    // A mistyped id must not stop a cluster.
+    if (!job.hasClosed && request.from !== "") needRunning(log, request.from);
+    const closure = await this.deps.recovery.close();
+    job.hasClosed = true;
+    return this.choose(request, job, closure);
+  }
+
+  private leftMs(closure: string): number {
+    const { clock, options } = this.deps.present().node;
+    if (closure !== this.closed.closure) this.closed = { closure, atMs: clock.monotonicMs() };
+    const endMs = this.closed.atMs + (options.recoveryWaitMs ?? readWindowsMs);
+    return Math.max(0, Math.ceil(endMs - clock.monotonicMs()));
+  }
+
+  private ask(members: readonly Member[], others: Position[] = []): Promise<PositionAnswer[]> {
+    const { to, present } = this.deps;
+    return askPositions(members, (one) => to(one).position(others), present().node.scheduler);
+  }
+
+  /** Takes the steps that follow the closing. */
+  private async choose(request: RecoveryRequest, job: Job, closure: string): Promise<Progress> {
+    const leftMs = this.leftMs(closure);
+    const { log } = this.deps.present();
+    await log.refresh();
+    const all = await this.ask(runningNodes(log));
+    const nodes = all.map((answer) => describe(answer, closure));
+    const progress = { ...nothing, leftMs, nodes, logLast: log.last };
+    if (leftMs > 0) return { ...progress, phase: "closed" };
+    const answers = all.filter((one): one is Answer => one.report?.settledIn === closure);
+    const counted = nodes.filter(({ state }) => state === "ready").length;
+    // A node that runs and is silent may have the newest data, however many others have answered.
+    const areEnough = counted >= request.nodes && answers.length === all.length;
+    const [newest] = answers.toSorted((a, b) => b.report.position.index - a.report.position.index);
+    const named = answers.find(({ member }) => member.nodeId === request.from);
+    const chosen = request.from === "" ? (areEnough ? newest : undefined) : named;
+    if (chosen === undefined || !log.self.alive) return { ...progress, phase: "positions" };
+    const { member, report } = chosen;
+    if (report.position.index === 0) throw new StrongroomError("RECOVERY_NO_DATA", member.nodeId);
+    const objection = request.from === "" ? await this.objection(chosen, answers, log) : null;
+    if (objection !== null) return { ...progress, phase: objection };
+    const generation = Math.max(...answers.map((one) => one.report.generation));
+    const starting = { ...progress, phase: "starting", chosen: member.nodeId } as const;
+    const atMs = this.deps.present().node.clock.monotonicMs();
+    job.ordered = { member, progress: starting, atMs };
+    try {
+      await this.deps.to(member).adopt({ closure, position: report.position, generation });
+      return starting;
+    } catch (error) {
+      if (!isStrongroomError(error, "RECOVERY_INTERRUPTED", "PEER_UNREACHABLE")) throw error;
+      if (error.code === "RECOVERY_INTERRUPTED") job.ordered = null;
+      return { ...progress, phase: "positions" };
+    }
+  }
+
+  /** Null if the node contains the positions of all nodes, and the end of the log. */
+  private async objection(
+    { member, report }: Answer,
+    answers: readonly Answer[],
+    log: ClusterLog,
+  ): Promise<"fork" | "later-entries" | "positions" | null> {
+    const end = await endOf(log);
+    if (end === null) return "positions";
+    const others = [...answers.map((one) => one.report.position), end];
+    const [{ report: again }] = await this.ask([member], others);
+    if (again?.position.index !== report.position.index) return "positions";
+    const lacking = again.contains.indexOf(false);
+    if (lacking === -1) return null;
+    return lacking === answers.length ? "later-entries" : "fork";
+  }
+
+  private async starting({ member, progress, atMs }: NonNullable<Job["ordered"]>) {
+    const { node } = this.deps.present();
+    const status = await (async () => this.deps.to(member).status())().catch(() => null);
+    const serves = status?.state === "serving" && typeof status.cluster?.leader === "string";
+    const isOver = serves || node.clock.monotonicMs() - atMs > startMsMax;
+    return isOver ? { ...progress, phase: "done" as const } : progress;
+  }
+}
+
+/** The live members. A node that opens its group again has two for a moment. */
+function runningNodes({ members }: ClusterLog): Member[] {
+  const byId = new Map(members.filter(({ alive }) => alive).map((one) => [one.nodeId, one]));
+  return [...byId.values()].sort((one, other) => (one.nodeId < other.nodeId ? -1 : 1));
+}
+
+function needRunning(log: ClusterLog, nodeId: string): void {
+  const running = runningNodes(log).map((one) => one.nodeId);
+  if (running.includes(nodeId)) return;
+  throw new StrongroomError("CLUSTER_NODE_UNKNOWN", `${nodeId}; these run: ${running.join(", ")}`);
+}
+
+function describe({ member: { nodeId }, report }: PositionAnswer, closure: string): RecoveryNode {
+  if (report === null) return { nodeId, ...positionAt(0, 0n), state: "unreachable" };
+  const node = { nodeId, ...report.position };
+  if (report.settledIn === closure) return { ...node, state: report.hasData ? "ready" : "empty" };
+  return { ...node, state: report.haltReason === "" ? "busy" : "halted" };
+}
+
+/** The position of the log's last entry, by its header; null if the log has changed. */
+async function endOf(log: ClusterLog): Promise<Position | null> {
+  const last: LogIndex = log.last;
+  if (last < log.first) return positionAt(0, 0n);
+  try {
+    for await (const { entry } of log.follow(last, last))
+      return positionAt(last, entryHeaderIn(entry)?.session ?? 0n);
+  } catch (error) {
+    if (!isStrongroomError(error, "LOG_TRUNCATED", "LOG_CLOSED")) throw error;
+  }
+  return null;
+}

@@ -1,0 +1,75 @@
+/**
+ * Compares the data of this node with the shared log. Hazard: etcd can lose entries, and another
+ * node can write other entries at their indexes. The node's store may then be the only copy of
+ * acknowledged writes. docs/decisions/0104-recovery.md.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import type { LogIndex } from "../../base/brand.ts";
+import { equalBytes } from "../../base/bytes.ts";
+import { isStrongroomError } from "../../base/errors.ts";
+import { entryHeaderIn, logDigestOf } from "../../formats/codec/log-entry.ts";
+import type { NodeContext } from "../../replica/node-context.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
+import { claimedDocument } from "../document.ts";
+
+/**
+ * `continues`: the log has the node's last entry, or begins with its successor. `behind`: the log
+ * begins later. `ahead`: it ends earlier, or is empty. `fork`: it has another entry there.
+ */
+export type Standing = "continues" | "behind" | "ahead" | "fork";
+
+/** Waits while etcd does not answer. @throws LOG_CLOSED. */
+export async function standingOf({ log, machine, control }: Replica): Promise<Standing> {
+  const { appliedIndex } = machine;
+  if (log.last < Math.max(1, appliedIndex)) return "ahead";
+  if (log.first > appliedIndex + 1) return "behind";
+  if (appliedIndex === 0) return "continues";
+  const at = Math.max(appliedIndex, log.first) as LogIndex;
+  try {
+    for await (const { entry } of log.follow(at, at)) {
+      const digest =
+        at === appliedIndex
+          ? logDigestOf(entry, control.deps.sha256)
+          : entryHeaderIn(entry)?.previous;
+      return digest !== undefined && equalBytes(digest, control.logDigest) ? "continues" : "fork";
+    }
+  } catch (error) {
+    if (!isStrongroomError(error, "LOG_TRUNCATED")) throw error;
+  }
+  return "behind";
+}
+
+/**
+ * Compares the keyring document in etcd with this node's file. The document is not verified, so the
+ * result must never be a reason to change a file.
+ * @returns `foreign` for another database; `recovered` if it counts more recoveries.
+ */
+export function lineageOf(
+  { document }: LogCondition,
+  { keeper, cluster }: NodeContext,
+): "same" | "foreign" | "recovered" {
+  assert(cluster !== null);
+  const own = keeper.document;
+  const claimed = claimedDocument(document, cluster.root.place);
+  if (claimed === null) return "same";
+  if (!claimed.cluster.equals(own.cluster)) return "foreign";
+  return claimed.generation > own.generation ? "recovered" : "same";
+}
+
+/** The newest entry of which this node knows. Its keyring file can be ahead of its store. */
+export function knownIndex({ machine, node }: Replica): number {
+  return Math.max(1, machine.appliedIndex, node.keeper.document.appliedIndex);
+}
+
+/**
+ * Keeps every node from leading a log that ends before an entry of this node. A node whose history
+ * an operator has given up, and one of another database, must not stop the group.
+ * @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED.
+ */
+export async function reportLoss(replica: Replica, recovery: LogRecovery): Promise<void> {
+  const seen = await recovery.inspect();
+  if (seen.isLost || lineageOf(seen, replica.node) !== "same") return;
+  await recovery.reportLoss(seen, knownIndex(replica));
+}

@@ -1,0 +1,202 @@
+/**
+ * Decides how a node that has opened its store enters its group: it follows the log, it copies the
+ * data of another node, or it waits. A waiting node neither serves nor leads, and keeps its store.
+ * It tells its position, and a recovery may choose it to continue the log.
+ *
+ * Hazard: the store may be the only copy of acknowledged writes. So only a node that contains its
+ * position may replace it, and the keyring file changes only once the log has continued it.
+ * docs/decisions/0104-recovery.md.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import type { LogIndex } from "../../base/brand.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { TurnQueue } from "../../base/turn-queue.ts";
+import { describePosition } from "../../control/positions.ts";
+import type { ClusterParts } from "../../replica/api/peer-api.ts";
+import type { AdoptionOrder } from "../../replica/api/recovery-api.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { type ClusterLog, liveOthers, type Member } from "../../storage/log/cluster-log.ts";
+import type { LogCondition } from "../../storage/log/cluster-recovery.ts";
+import { encodeDocument } from "../document.ts";
+import { askPositions } from "./ask.ts";
+import { continuingEntry } from "./first-entries.ts";
+import { type GroupDocument, offerPeerKey, rewindKeyringFile, takeDocument } from "./generation.ts";
+import { knownIndex, lineageOf, reportLoss, type Standing, standingOf } from "./standing.ts";
+
+/** `reopen`: the keyring file or the log has changed. A list: copy from one of these nodes. */
+export type Entrance = "follow" | "reopen" | readonly Member[];
+
+const pauseMs = 250;
+const stopPollMs = 50;
+
+export class Waiting {
+  /** Id of the closure under which this node has applied all that it can. */
+  settledIn: string | null = null;
+  private readonly replica: Replica;
+  private readonly log: ClusterLog;
+  private readonly parts: ClusterParts;
+  private readonly shared: GroupDocument;
+  private readonly turns = new TurnQueue();
+  private standing: Standing = "continues";
+  /** The error of an entry of the closed log that this node cannot apply. */
+  private stuck: Error | null = null;
+  private reported = "";
+
+  constructor(replica: Replica, shared: GroupDocument) {
+    assert(replica.cluster !== null && replica.node.cluster !== null);
+    this.replica = replica;
+    this.log = replica.cluster;
+    this.parts = replica.node.cluster;
+    this.shared = shared;
+  }
+
+  /**
+   * Resolves once the node can enter its group.
+   * @param prefersCopy - True: copy the data of another node even if the log has all entries.
+   * @param onWait - Called each time that the node has to wait.
+   * @throws NODE_STOPPING, LOG_ACCESS_DENIED, and errors of this node's disk.
+   */
+  async entrance(prefersCopy: boolean, onWait: () => void): Promise<Entrance> {
+    const { replica } = this;
+    for (;;) {
+      const found = await this.untilStopped(this.turns.run(() => this.examine(prefersCopy)));
+      if (found instanceof StrongroomError) {
+        this.wait(found);
+        onWait();
+      } else if (found !== null) {
+        this.settledIn = null;
+        this.log.wait(false);
+        // The node may have applied entries, and etcd may have forgotten it.
+        return found === "follow" && replica.waits !== null ? "reopen" : found;
+      }
+      await replica.node.scheduler.delay(pauseMs);
+    }
+  }
+
+  /** Reads of the log last as long as etcd does not answer. */
+  private async untilStopped<T>(work: Promise<T>): Promise<T> {
+    const { scheduler, stopping } = this.replica.node;
+    let isOver = false;
+    const ended = work.catch(() => {}).then(() => (isOver = true));
+    while (!isOver && !stopping()) await Promise.race([ended, scheduler.delay(stopPollMs)]);
+    if (stopping()) throw new StrongroomError("NODE_STOPPING");
+    return work;
+  }
+
+  private wait(reason: StrongroomError): void {
+    const { replica } = this;
+    replica.waits = reason;
+    replica.follow(reason);
+    this.log.wait(true);
+    if (reason.message === this.reported) return;
+    this.reported = reason.message;
+    if (reason.code === "LOG_LOST") replica.node.alarm("recovery-needed", reason);
+    else if (reason.code === "NODE_NO_SENDER") replica.node.alarm("snapshot-waits", reason);
+    else replica.node.alarm("history-forked", reason);
+  }
+
+  /** @returns an error if the node has to wait; null if the log has changed meanwhile. */
+  private async examine(prefersCopy: boolean): Promise<Entrance | StrongroomError | null> {
+    const { replica, log } = this;
+    const { root } = this.parts;
+    const { recovery } = root;
+    try {
+      await log.refresh();
+      const { isLost, last } = log;
+      this.standing = await standingOf(replica);
+      const seen = await recovery.inspect();
+      if (seen.isLost !== isLost) return null;
+      const lineage = lineageOf(seen, replica.node);
+      const isApart = this.standing === "ahead" || this.standing === "fork";
+      if (lineage === "foreign" && isApart) return this.forked("etcd has another database");
+      // The document of a lost log may be that of a waiting node.
+      if (this.standing === "continues" && (!isLost || lineage === "recovered")) {
+        const outcome = await takeDocument(replica, this.shared);
+        if (outcome === "taken") return "reopen";
+        if (outcome === "retired") this.standing = "behind";
+      }
+      if (isLost && lineage === "same") await offerPeerKey(replica, root, seen.document);
+      if (isLost) return await this.settle(seen, last);
+      const lacksKeys = lineage === "same" && last < knownIndex(replica);
+      if (this.standing !== "ahead" && !lacksKeys) return await this.enter(prefersCopy);
+      if (lineage !== "same") return this.forked("a recovery has chosen another node");
+      await reportLoss(replica, recovery);
+      return this.lost();
+    } catch (error) {
+      if (isStrongroomError(error, "LOG_UNREACHABLE", "LOG_TRUNCATED")) return null;
+      throw error;
+    }
+  }
+
+  private get held(): string {
+    return `this node has ${describePosition(this.replica.position)}`;
+  }
+
+  private lost(): StrongroomError {
+    const stuck = this.stuck === null ? "" : `, and cannot apply the next: ${this.stuck.message}`;
+    return new StrongroomError("LOG_LOST", this.held + stuck);
+  }
+
+  private forked(cause: string): StrongroomError {
+    return new StrongroomError("LOG_REPLACED", `${this.held}; ${cause}`);
+  }
+
+  /** Applies the entries of a log that nobody can extend. */
+  private async settle({ closure }: LogCondition, last: LogIndex): Promise<StrongroomError> {
+    const { applier, machine } = this.replica;
+    if (this.standing === "continues" && machine.appliedIndex < last && this.stuck === null) {
+      this.replica.follow(this.lost());
+      await applier.follow(last).catch((error: Error) => {
+        if (applier.haltedAt === 0) throw error;
+        this.stuck = error;
+      });
+    }
+    this.settledIn = closure;
+    return this.lost();
+  }
+
+  /** For a log that is open, and does not end before this node's last entry. */
+  private async enter(prefersCopy: boolean): Promise<Entrance | StrongroomError> {
+    const { log, replica, standing } = this;
+    if (standing === "fork") return this.forked("the log has another entry there");
+    if (standing === "continues" && !prefersCopy) return "follow";
+    const { position } = replica;
+    const { scheduler } = replica.node;
+    const ask = (member: Member) => this.parts.peers.to(member).position([position]);
+    const answers = (await askPositions(liveOthers(log), ask, scheduler)).flatMap(
+      ({ member, report }) => {
+        const isCurrent = report?.follows === true && report.position.index >= log.first - 1;
+        return isCurrent ? [{ member, contains: report.contains[0] }] : [];
+      },
+    );
+    const senders = answers.filter(({ contains }) => contains).map(({ member }) => member);
+    if (senders.length > 0) return senders;
+    if (standing === "continues") return "follow";
+    if (answers.length === 0) return new StrongroomError("NODE_NO_SENDER", this.held);
+    return this.forked("no other node has it");
+  }
+
+  /** `PeerCalls.adopt`. The node opens its group again when it finds the log open. */
+  adopt({ closure, position, generation }: AdoptionOrder): Promise<void> {
+    return this.turns.run(async () => {
+      const { replica, shared } = this;
+      const { keeper, alarm } = replica.node;
+      const isUnchanged = replica.position.index === position.index && replica.contains(position);
+      if (this.settledIn !== closure || !isUnchanged)
+        throw new StrongroomError("RECOVERY_INTERRUPTED");
+      const before = Math.max(generation, (await shared.read())?.generation ?? 0);
+      await rewindKeyringFile(replica);
+      const entry = await continuingEntry(replica);
+      const { root } = this.parts;
+      const next = { ...keeper.document, generation: before + 1 };
+      const document = encodeDocument(next, root.place, replica.node);
+      const index = position.index + 1;
+      const keepsEarlier = this.standing === "continues";
+      const adoption = { closure, index, entry, document, keepsEarlier };
+      if (!(await root.recovery.adopt(adoption))) throw new StrongroomError("RECOVERY_INTERRUPTED");
+      this.settledIn = null;
+      alarm("log-continued", `after ${describePosition(position)}`);
+    });
+  }
+}

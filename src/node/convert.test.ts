@@ -1,0 +1,141 @@
+// Goal: a directory moves between a single node and a cluster with all its writes, also if the
+// conversion crashes. A start in the wrong mode is refused, and `verify` accepts a member's copy.
+// Method: whole nodes on in-memory disks, which stop at each operation of a conversion in turn.
+
+import { expect, test } from "vitest";
+import { closeAll, inStep, recover, TestCluster } from "../cluster/testing/nodes.ts";
+import { loadPrimitives } from "../platform/crypto/primitives.ts";
+import { systemRandom } from "../platform/crypto/random.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { sized } from "../platform/testing/sized.ts";
+import type { NodeOptions } from "../replica/api/api.ts";
+import { convertDirectory } from "./open.ts";
+import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
+import { verifyDirectory } from "./verify/directory.ts";
+
+const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
+
+function convert(how: "attach" | "detach", disk: MemoryDisk, options: Partial<NodeOptions> = {}) {
+  provideKek();
+  return convertDirectory(how, { ...smallOptions, ...options }, { disk });
+}
+
+async function damageOf(disk: MemoryDisk): Promise<string[]> {
+  provideKek();
+  const deps = { disk, random: systemRandom, primitives: loadPrimitives(), stateDir: "" };
+  const { damage } = await verifyDirectory(deps, "/data", smallOptions.keks);
+  return damage.map(({ problem }) => problem);
+}
+
+async function count({ run }: TestNode, times: number): Promise<void> {
+  for (let n = 0; n < times; n++) await run("incr", "n");
+}
+
+/** The disk of a killed single node. Its store has counted to 20, its log to 120. */
+async function killedSingle(options: Partial<NodeOptions> = {}): Promise<MemoryDisk> {
+  const disk = new MemoryDisk();
+  const single = await openTestNode(disk, { ...rareFlushes, nodeId: "a", ...options });
+  await count(single, 20);
+  await single.node.checkpoint();
+  await count(single, 100);
+  const killed = disk.fork({ kind: "kept" });
+  await single.node.close();
+  return killed;
+}
+
+/** The disk of a killed member. It has the store of another node, and keys of later entries. */
+async function killedMember(): Promise<{ disk: MemoryDisk; index: number }> {
+  const cluster = new TestCluster();
+  const a = await cluster.open("a");
+  await count(a, 7);
+  await a.node.checkpoint();
+  const b = await cluster.open("b", rareFlushes);
+  await a.node.keys.rotate(fresh(), "log", 0);
+  await inStep([a, b]);
+  const index = b.node.status().durableIndex;
+  await cluster.kill(b);
+  await a.node.close();
+  return { disk: cluster.disks.get("b") as MemoryDisk, index };
+}
+
+async function needCountAlone(disk: MemoryDisk, value: number, options = {}): Promise<void> {
+  const single = await openTestNode(disk, options);
+  expect(await single.run("incr", "n")).toBe(`:${value + 1}\r\n`);
+  await single.node.close();
+  expect(await damageOf(disk)).toEqual([]);
+}
+
+test.for(["on", "off"] as const)("attach, then detach: with encryption %s", async (encryption) => {
+  const cluster = new TestCluster();
+  const options = { encryption };
+  const disk = await killedSingle(options);
+  cluster.disks.set("a", disk);
+  await expect(cluster.start("a", options)).rejects.toMatchObject({
+    code: "DATA_DIR_OF_SINGLE_NODE",
+  });
+  await expect(convert("detach", disk, options)).rejects.toMatchObject({
+    code: "DETACH_NOT_MEMBER",
+  });
+  const position = await convert("attach", disk, options);
+  expect(await convert("attach", disk, options)).toEqual(position);
+  expect(disk.list("/data")).not.toContain("log");
+  await expect(openTestNode(disk, options)).rejects.toMatchObject({ code: "DATA_DIR_OF_MEMBER" });
+  const a = await cluster.start("a", options);
+  await expect(convert("detach", disk, options)).rejects.toMatchObject({ code: "DATA_DIR_IN_USE" });
+  expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done", nodes: [position] });
+  const b = await cluster.open("b", options);
+  expect(await a.run("incr", "n")).toBe(":121\r\n");
+  await inStep([a, b]);
+  const { appliedIndex } = b.node.status();
+  await closeAll([b, a]);
+  const member = cluster.disks.get("b") as MemoryDisk;
+  expect(await damageOf(member)).toEqual([]);
+  expect(await convert("detach", member, options)).toMatchObject({ index: appliedIndex });
+  await needCountAlone(member, 121, options);
+});
+
+test("detach: a killed member has the data of its store, and verify accepts its copy", async () => {
+  const { disk, index } = await killedMember();
+  expect(await damageOf(disk)).toEqual([]);
+  const damaged = disk.fork({ kind: "kept" });
+  const segment = disk.list("/data/store").find((name) => name.endsWith(".segment"));
+  damaged.rot(`/data/store/${segment}`, 4200);
+  expect(await damageOf(damaged)).not.toEqual([]);
+  expect(await convert("detach", disk)).toMatchObject({ index });
+  await needCountAlone(disk, 7);
+});
+
+test("convert: a single node whose log was deleted does not pass for a member", async () => {
+  const disk = await killedSingle();
+  for (const name of disk.list("/data/log")) disk.unlink(`/data/log/${name}`);
+  disk.removeDirectory("/data/log");
+  expect((await damageOf(disk)).join()).toContain("NODE_LOG_BEHIND");
+  await expect(convert("attach", disk)).rejects.toMatchObject({ code: "NODE_LOG_BEHIND" });
+  await expect(convert("detach", disk)).rejects.toMatchObject({ code: "DETACH_NOT_MEMBER" });
+  await expect(convert("attach", new MemoryDisk())).rejects.toMatchObject({
+    code: "DATA_DIR_EMPTY",
+  });
+});
+
+test("detach: a member of one of several groups is refused", async () => {
+  const cluster = new TestCluster();
+  const a = await cluster.open("a");
+  await a.node.engine.slots.change([{ name: "owned", from: "", to: "0-8191" }]);
+  await a.node.close();
+  const disk = cluster.disks.get("a") as MemoryDisk;
+  await expect(convert("detach", disk)).rejects.toMatchObject({ code: "DETACH_SEVERAL_GROUPS" });
+  await (await cluster.open("a")).node.close();
+});
+
+test.for(["attach", "detach"] as const)("%s: a crash at any step loses nothing", async (how) => {
+  const before = how === "attach" ? await killedSingle() : (await killedMember()).disk;
+  for (let steps = 0, isDone = false; !isDone; steps += sized(5, 1)) {
+    const disk = before.fork({ kind: "kept" });
+    disk.stopAfter(steps);
+    isDone = await convert(how, disk).then(Boolean, () => false);
+    disk.crash({ kind: steps % 2 === 0 ? "dropped" : "kept" });
+    await convert(how, disk).catch((error) => expect(error.code).toBe("DETACH_NOT_MEMBER"));
+    if (how === "attach") await convert("detach", disk);
+    await needCountAlone(disk, how === "attach" ? 120 : 7);
+  }
+});

@@ -1,0 +1,93 @@
+/**
+ * `cluster attach` and `cluster detach`: convert the directory of a stopped node between a single
+ * node and a member of a cluster. Hazard: a crash in between. The manifest of the local log decides
+ * what the directory is (`directory-kind.ts`), and it changes only while the store has all entries.
+ * So both commands may be repeated. docs/operations/attach-detach.md.
+ * @module
+ */
+import { assert } from "../base/assert.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { allSlots } from "../base/slots.ts";
+import { rewindKeyringFile } from "../cluster/recovery/generation.ts";
+import { removeFolder } from "../cluster/snapshot/send.ts";
+import { firstGeneration } from "../control/document.ts";
+import { readKeyringFile } from "../control/keeper.ts";
+import type { Position } from "../control/positions.ts";
+import { keyringGroup } from "../replica/api/data-directory.ts";
+import type { NodeSystem } from "../replica/node-context.ts";
+import type { Replica } from "../replica/replica.ts";
+import { createSegmentLog } from "../storage/log/segments/create.ts";
+import { manifestName } from "../storage/log/segments/format.ts";
+import { hasOwnLog, isMember } from "./directory-kind.ts";
+import { tidySnapshots } from "./open-member.ts";
+
+/** A locked data directory. Each call closes the group of the call before it. */
+export interface StoppedNode {
+  readonly system: NodeSystem;
+  /** Opens the group with the state of its store. */
+  withStore(): Promise<Replica>;
+  /** Opens the group as a single node does: replays the log, and registers. */
+  withLog(): Promise<Replica>;
+}
+
+/** Removes the files that an interrupted conversion has left in `log/`. */
+function tidyLog({ disk, options: { dataDir } }: NodeSystem): void {
+  const found = readKeyringFile(disk, dataDir);
+  // The caller verifies the file before it changes anything else.
+  if (found === null || !isMember(disk, dataDir, found.document)) return;
+  removeFolder(disk, keyringGroup(dataDir).log);
+  disk.syncDirectory(dataDir);
+}
+
+/** Writes all entries to the store, and the generation to the keyring file. */
+async function flushAs({ flusher, store, log, node }: Replica, generation: number): Promise<void> {
+  await flusher.flush();
+  assert(store.durable.appliedIndex === log.last, "an entry that is not in the store");
+  await node.keeper.write({ ...node.keeper.document, generation });
+}
+
+/**
+ * Makes a member of a single node. Does nothing for a member.
+ * @returns the position at which `cluster recover` continues.
+ * @throws the error of an entry that cannot be applied; STORE_DISK_FULL.
+ */
+export async function attach(stopped: StoppedNode): Promise<Position> {
+  const { disk, options } = stopped.system;
+  const { dataDir } = options;
+  const found = readKeyringFile(disk, dataDir);
+  if (found === null || !isMember(disk, dataDir, found.document)) {
+    const replica = await stopped.withLog();
+    await flushAs(replica, firstGeneration);
+    await replica.log.close();
+    disk.unlink(`${keyringGroup(dataDir).log}/${manifestName}`);
+    disk.syncDirectory(keyringGroup(dataDir).log);
+  }
+  tidyLog(stopped.system);
+  return (await stopped.withStore()).position;
+}
+
+/**
+ * Makes a single node of a member.
+ * @returns the position of the member's store. Later entries of the cluster's log are not in it.
+ * @throws DETACH_SEVERAL_GROUPS, DATA_DIR_EMPTY, DETACH_NOT_MEMBER.
+ */
+export async function detach(stopped: StoppedNode): Promise<Position> {
+  const { disk, options } = stopped.system;
+  const { dataDir } = options;
+  tidyLog(stopped.system);
+  const member = await stopped.withStore();
+  const { position, node, place, engine } = member;
+  if (node.keeper.document.generation < firstGeneration)
+    throw new StrongroomError("DETACH_NOT_MEMBER", dataDir);
+  if (!hasOwnLog(disk, dataDir)) {
+    if (position.index === 0) throw new StrongroomError("DATA_DIR_EMPTY", "its store is empty");
+    const { text } = engine.slots;
+    if (text !== allSlots) throw new StrongroomError("DETACH_SEVERAL_GROUPS", `slots ${text}`);
+    await rewindKeyringFile(member);
+    tidySnapshots(stopped.system);
+    createSegmentLog(disk, keyringGroup(dataDir).log, place, position.index + 1);
+  }
+  // The flush also replaces the node id of a store that came from another node.
+  await flushAs(await stopped.withLog(), 0);
+  return position;
+}

@@ -1,0 +1,73 @@
+/**
+ * The messages of a recovery: between nodes, and between a node and its operator. All of them fit
+ * into JSON.
+ * @module
+ */
+import type { Position } from "../../control/positions.ts";
+
+/** A node's answer to the question for its position. */
+export interface PositionReport {
+  readonly position: Position;
+  /** For each position of the question: true if the node has passed it. */
+  readonly contains: readonly boolean[];
+  /** The generation in the node's keyring file. */
+  readonly generation: number;
+  /** False for a node that began with an empty directory, and has not joined yet. */
+  readonly hasData: boolean;
+  /** True if the node follows the log or leads. Only such a node sends a snapshot. */
+  readonly follows: boolean;
+  /** Id of a closure of the log under which the node has applied all that it can; else null. */
+  readonly settledIn: string | null;
+  /** The reason why the node has halted; empty if it has not. */
+  readonly haltReason: string;
+}
+
+/** Tells the chosen node to continue the log. */
+export interface AdoptionOrder {
+  readonly closure: string;
+  /** The position for which the node was chosen. */
+  readonly position: Position;
+  /** The highest generation of all nodes that have answered. */
+  readonly generation: number;
+}
+
+export interface RecoveryRequest {
+  /** The same in all steps of one recovery. */
+  readonly id: string;
+  /** Number of nodes with data that must tell their positions. */
+  readonly nodes: number;
+  /** Id of the node whose data continues the log; empty: the one with the newest data. */
+  readonly from: string;
+}
+
+export interface RecoveryNode extends Position {
+  readonly nodeId: string;
+  /** `ready`: the position is final. `empty`: so is this one, but the node does not count. */
+  readonly state: "ready" | "empty" | "busy" | "halted" | "unreachable";
+}
+
+export interface RecoveryProgress {
+  /**
+   * In order: `closed` while read windows may be open, `positions` while nodes are missing,
+   * `starting` until a node leads, `done`. `intact`: the log needs no recovery. `fork` and
+   * `later-entries`: no node has all writes, and the log stays closed.
+   */
+  readonly phase:
+    | "closed"
+    | "positions"
+    | "starting"
+    | "done"
+    | "intact"
+    | "fork"
+    | "later-entries";
+  /** True in the first step, and in each that reaches another phase. */
+  readonly isNew: boolean;
+  /** Milliseconds until the phase `closed` ends. */
+  readonly leftMs: number;
+  /** The nodes that run. */
+  readonly nodes: readonly RecoveryNode[];
+  /** The last entry that the closed log has. */
+  readonly logLast: number;
+  /** Id of the node that continues the log; empty before `starting`. */
+  readonly chosen: string;
+}

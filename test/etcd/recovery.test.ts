@@ -1,0 +1,280 @@
+// Goal: no loss or restore of etcd, and no order of an operator's steps, destroys the newest data.
+// Method: whole nodes on a real etcd, whose files are deleted or replaced by older ones.
+// @module-tag etcd
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import {
+  closeAll,
+  hashOf,
+  inStep,
+  leaderOf,
+  recover,
+  untilWaiting,
+} from "../../src/cluster/testing/nodes.ts";
+import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
+import { until } from "../../src/platform/testing/wait.ts";
+import { EtcdCluster } from "../support/etcd.ts";
+import { newRoot } from "../support/etcd-log.ts";
+import { EtcdNodes } from "../support/etcd-nodes.ts";
+
+let etcd: EtcdCluster;
+beforeAll(async () => {
+  etcd = await EtcdCluster.start({ flags: ["--heartbeat-interval=20", "--election-timeout=100"] });
+});
+afterAll(() => etcd.stop());
+
+const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
+const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
+
+function startAll(cluster: EtcdNodes, names: string, options = {}): Promise<TestNode[]> {
+  return Promise.all([...names].map((name) => cluster.start(name, { founders: 3, ...options })));
+}
+
+async function count(nodes: readonly TestNode[], times: number): Promise<void> {
+  const leader = await leaderOf(nodes);
+  for (let n = 0; n < times; n++) expect(await leader.run("incr", "n")).toMatch(/^:/);
+  await inStep(nodes);
+}
+
+/** All nodes serve the same data, and the counter has this value. */
+async function needCount(nodes: readonly TestNode[], value: number): Promise<void> {
+  await until(() => nodes.every(({ node }) => node.cluster?.mayReadLocally === true));
+  expect(await (await leaderOf(nodes)).run("get", "n")).toBe(bulk(String(value)));
+  await inStep(nodes);
+  expect(new Set(nodes.map(hashOf)).size).toBe(1);
+}
+
+/** Stops all nodes, and restores etcd. Node a has counted to 10, etcd to 20, b and c to 50. */
+async function restored(): Promise<EtcdNodes> {
+  const cluster = new EtcdNodes(etcd);
+  const [a, ...others] = await startAll(cluster, "abc");
+  await count([a, ...others], 10);
+  await a.node.close();
+  await count(others, 10);
+  await closeAll(others);
+  await etcd.interrupt("save");
+  const again = await startAll(cluster, "bc");
+  await count(again, 30);
+  await closeAll(again);
+  await etcd.interrupt("restore");
+  return cluster;
+}
+
+test("etcd lost: running nodes keep unflushed writes, and continue without a restart", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const nodes = await startAll(cluster, "abc", rareFlushes);
+  await count(nodes, 40);
+  expect(await recover(nodes[0], { nodes: 3 })).toMatchObject({ phase: "intact" });
+  await etcd.interrupt("lose");
+  await untilWaiting(nodes, "LOG_LOST");
+  for (const { node, run, alarms } of nodes) {
+    await until(() => alarms.some((text) => text.startsWith("recovery-needed")));
+    expect(node.status().durableIndex).toBe(node.status().appliedIndex);
+    expect(await run("incr", "n")).toContain("LOG_LOST");
+  }
+  // Two operators at once.
+  const ends = await Promise.all([0, 1].map((at) => recover(nodes[at], { nodes: 3 })));
+  expect(ends.map(({ phase }) => phase)).toContain("done");
+  await needCount(nodes, 40);
+  nodes.push(await cluster.open("d", { founders: undefined }));
+  await count(nodes, 1);
+  await needCount(nodes, 41);
+  await closeAll(nodes);
+});
+
+test("etcd restored and closed: an outdated node does not lead, and the newest wins", async () => {
+  const cluster = await restored();
+  await cluster.operate((recovery) => recovery.close());
+  // A node that has lost its disk replays the restored log, and must not count.
+  const nodes = await startAll(cluster, "ad");
+  await untilWaiting(nodes, "LOG_LOST");
+  const early = await recover(nodes[0], { nodes: 2 }, (progress) => {
+    return progress.nodes.map(({ state }) => state).join() === "ready,empty";
+  });
+  expect(early.phase).toBe("positions");
+  nodes.push(...(await startAll(cluster, "bc")));
+  const { phase, chosen } = await recover(nodes[0], { nodes: 3 });
+  expect([phase, chosen]).toEqual(["done", expect.stringMatching(/[bc]/)]);
+  await needCount(nodes, 50);
+  await closeAll(nodes);
+});
+
+test("etcd restored: a newer node stops an outdated leader; only --from decides", async () => {
+  const cluster = await restored();
+  const a = await cluster.open("a");
+  await count([a], 1);
+  const nodes = [a, ...(await startAll(cluster, "bc"))];
+  await untilWaiting(nodes, "LOG_LOST");
+  expect(await recover(a, { nodes: 3 })).toMatchObject({ phase: "fork" });
+  await expect(recover(a, { from: "z" })).rejects.toMatchObject({ code: "CLUSTER_NODE_UNKNOWN" });
+  expect(await recover(a, { from: "b" })).toMatchObject({ phase: "done", chosen: "b" });
+  await until(() => a.alarms.some((text) => text.startsWith("history-forked")));
+  expect(await a.run("get", "n")).toBe(bulk("21"));
+  // The node that lost is no obstacle for a rotation.
+  await (await leaderOf(nodes)).node.keys.rotate(fresh(), "storage", 0);
+  expect(await recover(nodes[1], { nodes: 2 })).toMatchObject({ phase: "intact" });
+  await closeAll(nodes);
+});
+
+test("etcd restored: no snapshot of another history replaces the newest store", async () => {
+  const cluster = await restored();
+  const others = [await cluster.open("a"), await cluster.open("d")];
+  await count(others, 100);
+  await (await leaderOf(others)).node.keys.rotate(fresh(), "storage", 0);
+  for (const { node } of others) await node.checkpoint();
+  const keyringFile = () => cluster.disks.get("b")?.readFile("/data/encryption/keys.json");
+  const before = keyringFile();
+  // The log still has the other entry at the node's index, and then it has not.
+  for (const cause of ["the log has another entry there", "no other node has it"]) {
+    const b = await cluster.start("b");
+    await until(() => b.node.status().writesRefused?.includes(cause) === true);
+    expect(await b.run("get", "n")).toBe(bulk("50"));
+    // A waiting node does not keep entries in the log.
+    await until(async () => (await cluster.purge()) > b.node.status().appliedIndex + 1);
+    await b.node.close();
+  }
+  expect(keyringFile()).toEqual(before);
+  // The operator prefers the older history. The nodes of the other one cannot stop it.
+  const b = await cluster.start("b");
+  expect(await recover(b, { from: "b" })).toMatchObject({ phase: "done" });
+  await untilWaiting(others, "LOG_REPLACED");
+  const nodes = [b, await cluster.open("c")];
+  await count(nodes, 1);
+  await needCount(nodes, 51);
+  for (const { run } of others) expect(await run("get", "n")).toBe(bulk("120"));
+  await closeAll([...nodes, ...others]);
+});
+
+test("recovery: it refuses while etcd has entries that no running node has", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const [a, ...others] = await startAll(cluster, "abc");
+  await count([a, ...others], 5);
+  await a.node.close();
+  await count(others, 5);
+  await until(async () => (await cluster.purge()) > a.node.status().appliedIndex + 2);
+  await closeAll(others);
+  const nodes = await startAll(cluster, "a");
+  await untilWaiting(nodes, "NODE_NO_SENDER");
+  await cluster.operate((recovery) => recovery.close());
+  expect(await recover(nodes[0], { nodes: 1 })).toMatchObject({ phase: "later-entries" });
+  nodes.push(await cluster.start("b"));
+  expect(await recover(nodes[0], { nodes: 2 })).toMatchObject({ phase: "done", chosen: "b" });
+  await needCount(nodes, 10);
+  await closeAll(nodes);
+});
+
+test("recovery: entries that only etcd has stay, and no node adopts before the wait", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const killed = await startAll(cluster, "abc", rareFlushes);
+  await count(killed, 25);
+  await Promise.all(killed.map((node) => cluster.kill(node)));
+  await cluster.operate((recovery) => recovery.close());
+  const nodes = await Promise.all([
+    cluster.start("a", { recoveryWaitMs: undefined }),
+    ...[..."bc"].map((name) => cluster.start(name)),
+  ]);
+  const waited = await recover(nodes[0], { nodes: 3 }, (progress) => {
+    return progress.nodes.filter(({ state }) => state === "ready").length === 3;
+  });
+  expect(waited).toMatchObject({ phase: "closed", chosen: "" });
+  expect(await recover(nodes[1], { nodes: 3 })).toMatchObject({ phase: "done" });
+  await needCount(nodes, 25);
+  await closeAll(nodes);
+});
+
+test("recovery: keys whose entries are lost give way to new keys with the same ids", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const killed = await startAll(cluster, "abc", rareFlushes);
+  await count(killed, 5);
+  for (const { node } of killed) await node.checkpoint();
+  const lost = await (await leaderOf(killed)).node.keys.rotate(fresh(), "log", 0);
+  await inStep(killed);
+  await Promise.all(killed.map((node) => cluster.kill(node)));
+  await etcd.interrupt("lose");
+  const nodes = await startAll(cluster, "ab");
+  expect(await recover(nodes[0], { nodes: 2 })).toMatchObject({ phase: "done" });
+  await needCount(nodes, 5);
+  const again = await (await leaderOf(nodes)).node.keys.rotate(fresh(), "storage", 0);
+  expect(again.keyId).toBe(lost.keyId);
+  await count(nodes, 5);
+  await until(async () => {
+    for (const { node } of nodes) await node.checkpoint();
+    return (await cluster.purge()) > again.appliedIndex;
+  });
+  nodes.push(await cluster.open("c"));
+  expect(nodes[2].alarms.join()).toContain("snapshot-received");
+  await needCount(nodes, 10);
+  await closeAll(nodes);
+});
+
+test("recovery: a node that has missed a rotation of the peer key takes part", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const [a, ...others] = await startAll(cluster, "abc", rareFlushes);
+  await count([a, ...others], 5);
+  await a.node.close();
+  await count(others, 5);
+  await (await leaderOf(others)).node.keys.rotate(fresh(), "peer", 0);
+  await Promise.all(others.map((node) => cluster.kill(node)));
+  await etcd.interrupt("lose");
+  const nodes = await startAll(cluster, "abc");
+  expect(await recover(nodes[0], { nodes: 3 })).toMatchObject({ phase: "done" });
+  await needCount(nodes, 10);
+  await closeAll(nodes);
+});
+
+test("founding: empty nodes create no database while one disk has the old one", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const first = await startAll(cluster, "abc");
+  await count(first, 3);
+  await closeAll(first);
+  await etcd.interrupt("lose");
+  const alarms: string[] = [];
+  const deps = { alarm: (event: string, detail: string) => void alarms.push(`${event} ${detail}`) };
+  // The offer of a process that has ended does not count.
+  await cluster.operate((recovery) => recovery.offer("dead:1"));
+  const starting = [..."de"].map((name) => cluster.open(name, { founders: 3 }, deps));
+  starting.push(cluster.open("f", { founders: undefined }, deps));
+  for (const reason of ["2 of 3 founders", "without --founders"])
+    await until(() => alarms.some((text) => text.includes(reason)));
+  expect(await cluster.operate((recovery) => recovery.inspect())).toMatchObject({ document: null });
+  const a = await cluster.start("a");
+  starting.push(cluster.open("g", { founders: 1 }));
+  expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done" });
+  const nodes = [a, ...(await Promise.all(starting))];
+  await needCount(nodes, 3);
+  await closeAll(nodes);
+});
+
+test("recovery: a node at the root of another database does not stop that one", async () => {
+  const [mine, other] = [new EtcdNodes(etcd), new EtcdNodes(etcd)];
+  const a = await mine.open("a");
+  await count([a], 30);
+  await a.node.close();
+  const stranger = await other.open("b");
+  mine.root = other.root;
+  await expect(mine.start("a")).rejects.toMatchObject({ code: "SIDECAR_FOREIGN" });
+  await count([stranger], 1);
+  // An unused root is like an empty etcd.
+  mine.root = `${newRoot()}/0`;
+  const moved = await mine.start("a");
+  expect(await recover(moved, { nodes: 1 })).toMatchObject({ phase: "done" });
+  await needCount([moved], 30);
+  await closeAll([moved, stranger]);
+});
+
+test("recovery: late copies of its transactions have no effect", async () => {
+  await new EtcdNodes(etcd).operate(async (recovery) => {
+    const before = await recovery.inspect();
+    const closure = await recovery.close();
+    expect(await recovery.close()).toBe(closure);
+    const [entry, document] = [Buffer.from("entry"), Buffer.from("keys")];
+    const adoption = { closure, index: 9, entry, document, keepsEarlier: false };
+    await recovery.found(Buffer.from("new"), entry);
+    expect([await recovery.adopt(adoption), await recovery.adopt(adoption)]).toEqual([true, true]);
+    await recovery.reportLoss(before, 100);
+    expect(await recovery.inspect()).toMatchObject({ isLost: false, document });
+    await recovery.close();
+    expect(await recovery.adopt({ ...adoption, index: 5 })).toBe(false);
+    expect(await recovery.inspect()).toMatchObject({ isLost: true, hasEntries: true });
+  });
+});

@@ -1,0 +1,50 @@
+/**
+ * Whole nodes in the test's process, with in-memory disks and a real etcd.
+ * @module
+ */
+import { TestCluster } from "../../src/cluster/testing/nodes.ts";
+import type { ClusterRoot } from "../../src/storage/log/cluster-log.ts";
+import type { LogRecovery } from "../../src/storage/log/cluster-recovery.ts";
+import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
+import type { EtcdCluster } from "./etcd.ts";
+import { newRoot, openTestRoot } from "./etcd-log.ts";
+
+export class EtcdNodes extends TestCluster {
+  /** Prefix of the group's keys for the next nodes. */
+  root = `${newRoot()}/0`;
+  private readonly etcd: EtcdCluster;
+  private readonly logs: EtcdLog[] = [];
+
+  constructor(etcd: EtcdCluster) {
+    super();
+    this.etcd = etcd;
+  }
+
+  protected override connect(): ClusterRoot {
+    const { root } = openTestRoot(this.etcd, { root: this.root, limits: { keptMs: 300_000 } });
+    const openLog = root.openLog.bind(root);
+    root.openLog = async (...all) => {
+      const log = await openLog(...all);
+      this.logs.push(log);
+      return log;
+    };
+    return root;
+  }
+
+  protected override disconnect(nodeId: string): void {
+    for (const log of this.logs) if (log.self.nodeId === nodeId) log.abandon();
+  }
+
+  /** Acts on the group's keys without a node, as `cluster close` does. */
+  async operate<T>(work: (recovery: LogRecovery) => Promise<T>): Promise<T> {
+    const root = this.connect();
+    return work(root.recovery).finally(() => root.close());
+  }
+
+  /** Deletes the entries that the stores of the running nodes have. */
+  async purge(): Promise<number> {
+    const leader = this.logs.find(({ leads }) => leads);
+    await leader?.purge(0 as never);
+    return leader?.first ?? 0;
+  }
+}
