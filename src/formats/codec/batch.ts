@@ -43,17 +43,22 @@ export class BatchDecoder {
   starts: number[] = [];
   ends: number[] = [];
 
-  begin(buffer: Buffer, at: number, end: number): void {
+  /** Goes to the first command, also in a batch whose header is not written yet. */
+  skipHeader(buffer: Buffer, at: number, end: number): void {
     this.buffer = buffer;
     this.at = at;
     this.end = end;
     this.need(batchHeaderBytes);
+    this.at = at + batchHeaderBytes;
+  }
+
+  begin(buffer: Buffer, at: number, end: number): void {
+    this.skipHeader(buffer, at, end);
     this.hlcMs = buffer.readUIntBE(at, 6);
     this.hlcLogical = buffer.readUInt16BE(at + 6);
     this.count = buffer.readUInt32BE(at + 8);
     this.budget = buffer.readInt32BE(at + 12);
     if (this.budget < 1) throw new StrongroomError("FORMAT_RANGE", "the budget of a batch");
-    this.at = at + batchHeaderBytes;
   }
 
   need(bytes: number): void {

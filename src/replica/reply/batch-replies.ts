@@ -289,7 +289,7 @@ export function failAll(batch: PendingBatch, error: Error, from = 0): void {
 function specsOf(batch: PendingBatch): (CommandSpec | null)[] {
   const reader = new BatchDecoder();
   const payload = batch.payload();
-  reader.begin(payload, 1, payload.length);
+  reader.skipHeader(payload, 1, payload.length);
   return batch.clients.map((_, ordinal) => {
     reader.anyCommand();
     return batch.transactions.has(ordinal) ? null : (codeToSpec(reader.code) ?? null);
