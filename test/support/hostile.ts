@@ -52,8 +52,9 @@ export class AttackedCluster {
       peerAddress: `127.0.0.1:${port}`,
       clientAddress: `${name}:6379`,
     };
-    const node = await openTestNode(disk, { nodeId: name, ...options }, { cluster });
+    const node = await openTestNode(disk, { nodeId: name, founders: 1, ...options }, { cluster });
     this.opened.push(node);
+    await node.node.joined;
     return node;
   }
 

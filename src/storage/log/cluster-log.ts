@@ -106,8 +106,6 @@ export interface KnownNode {
 
 /** This process, for `ClusterRoot.openLog`. The other nodes see it as a `Member`. */
 export interface LocalMember {
-  /** True for a node that has neither keys nor data yet. Its life cannot have a MAC. */
-  readonly empty?: boolean;
   readonly nodeId: string;
   readonly peerAddress: string;
   readonly clientAddress: string;

@@ -37,7 +37,7 @@ const signedText = (key: Buffer, fields: Buffer): Buffer =>
 
 /** @param keys - Null: the life gets no MAC. */
 export function encodeLife(key: Buffer, life: LifeRecord, keys: LifeKeys | null): Buffer {
-  const text = JSON.stringify({ ...life, empty: life.empty === true });
+  const text = JSON.stringify(life);
   if (keys === null) return Buffer.from(text);
   const fields = text.slice(0, -1);
   const { keyId, tag } = keys.sign(signedText(key, Buffer.from(fields)));
@@ -53,18 +53,17 @@ export function decodeLife(value: Buffer): LifeRecord {
   } catch {
     return unreadable;
   }
-  const { nodeId, peerAddress, clientAddress, empty, validMs, clockMs } = found ?? {};
+  const { nodeId, peerAddress, clientAddress, validMs, clockMs } = found ?? {};
   const texts = [nodeId, peerAddress, clientAddress].every((text) => typeof text === "string");
   const numbers = [validMs, clockMs].every((number) => Number.isSafeInteger(number));
   if (!texts || !numbers) return unreadable;
   const bounded = Math.min(Math.max(validMs as number, 1), validMsMax);
-  return { ...(found as LifeRecord), empty: empty === true, validMs: bounded };
+  return { ...(found as LifeRecord), validMs: bounded };
 }
 
 /**
  * Checks that a holder of a current peer key has written this value for this key. An honest node
- * can have an `invalid` life while the nodes learn of a rotation, but only an empty node
- * has an `unsigned` one.
+ * can have an `invalid` life while the nodes learn of a rotation, but never an `unsigned` one.
  */
 export function checkLife(key: Buffer, value: Buffer, keys: LifeKeys): LifeVerdict {
   const found = value.length > lifeBytesMax ? null : macFields.exec(value.toString("latin1"));

@@ -90,7 +90,7 @@ export class GroupView {
     const seen = { createRevision, modRevision, seenMs, provedMs, isMember: isProved || stays };
     // Nothing that a client or an operator sees comes from a value without a valid MAC.
     this.lives.set(incarnation, { ...(stays ? before : record), ...seen });
-    if (verdict === "unsigned" ? record.empty !== true : !isProved && !mayRotate)
+    if (verdict === "unsigned" || (!isProved && !mayRotate))
       keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `life ${incarnation}`));
     if (incarnation !== this.self.incarnation) this.noteClock(incarnation, record);
   }
