@@ -25,6 +25,7 @@ import type { StopRequest } from "./serve/stop.ts";
 import { checkEnvironment } from "./settings/environment.ts";
 import { settingsOf } from "./settings/read.ts";
 import { renderStatus } from "./status.ts";
+import { addUpgrade } from "./upgrade.ts";
 import { type VerifyParts, verify } from "./verify/command.ts";
 
 export interface Parts<Node extends ServedNode>
@@ -204,6 +205,7 @@ function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): Command
   addStatus(program, on.context);
   addRotate(program, on.context);
   addVerify(program, on, end);
+  addUpgrade(program, on.context);
   addForget(program, on.context);
   addImport(program, on.context, on.stop);
   // A command may report once for each group of a cluster.

@@ -17,6 +17,10 @@ export function renderStatus(status: NodeStatus): string[] {
     ...(refused ? [["writes", `REFUSED: ${status.writesRefused}`]] : []),
     ["encryption", status.encryption ? "on" : "OFF: all data is written as plaintext"],
     ["cryptography", status.primitives === "native" ? "native addon" : "node:crypto"],
+    [
+      "feature level",
+      `${status.featureLevel}; this version supports up to ${status.featureLevelMax}`,
+    ],
     ["applied", `up to log entry ${status.appliedIndex}; flushed up to ${status.durableIndex}`],
     ["log", `entries ${log.first} to ${log.last}, ${renderBytes(log.bytes)}`],
     [

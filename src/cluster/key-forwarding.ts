@@ -21,6 +21,7 @@ const leaderOperations = [
   "replaceKek",
   "fence",
   "retire",
+  "raiseLevel",
 ] as const;
 
 const storeOperations = [

@@ -5,8 +5,10 @@
  * an attacker who can only write to the log cannot advance a session.
  * @module
  */
+
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { thisBuild } from "../base/feature-level.ts";
 import {
   type ControlOpcode,
   controlOpcodes,
@@ -195,7 +197,10 @@ function applyChange(
 ): Outcome {
   if (change.kind === "clear-index-key") return noop("unauthenticated");
   // Check this change before the session is advanced, because it is the only one that can halt.
-  if (change.kind === "feature-level" && change.level > (state.deps.featureLevelMax ?? 1))
+  if (
+    change.kind === "feature-level" &&
+    change.level > (state.deps.featureLevelMax ?? thisBuild.levelMax)
+  )
     return applyFeatureLevel(state, index, change.level, draft);
   const turn = takeTurn(state, header);
   if (turn !== null) return turn;

@@ -5,6 +5,7 @@
  * docs/formats/log-entry.md.
  * @module
  */
+import { thisBuild } from "../base/feature-level.ts";
 import { type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
 import { sameWraps } from "../formats/codec/wraps.ts";
@@ -176,7 +177,7 @@ export function applyFeatureLevel(
   level: number,
   draft: Draft,
 ): Outcome {
-  const max = state.deps.featureLevelMax ?? 1;
+  const max = state.deps.featureLevelMax ?? thisBuild.levelMax;
   if (level > max)
     return halt("CONTROL_FEATURE_UNKNOWN", `level ${level}, this build knows ${max}`);
   if (level === state.featureLevel) return noop("replayed");

@@ -67,7 +67,7 @@ export interface Incarnation {
 export interface ControlDeps {
   readonly sha256: (data: Uint8Array) => Buffer;
   readonly group: GroupId;
-  /** The newest feature level of this build. Default 1. */
+  /** The newest feature level of this build. Default: that of `thisBuild`. */
   readonly featureLevelMax?: number;
 }
 

@@ -89,6 +89,23 @@ export async function needKekAtMembers(replica: Replica, kekIds: readonly string
   if (problem !== null) throw incapable(problem);
 }
 
+/** @throws UPGRADE_REFUSED unless every node of the group runs and supports the feature level. */
+export async function needLevelAtMembers(replica: Replica, level: number): Promise<void> {
+  const refuse = (detail: string): never => {
+    throw new StrongroomError("UPGRADE_REFUSED", detail);
+  };
+  const lacks = (max: number) => (max >= level ? null : `it supports only level ${max}`);
+  const { build, identity } = replica.node;
+  if (build.levelMax < level) refuse(`node ${identity.id}: ${lacks(build.levelMax)}`);
+  await needAllRunning(replica).catch((error: StrongroomError) => {
+    if (error.code !== "KEY_NODE_DOWN") throw error;
+    refuse(`${error.detail}, does not run`);
+  });
+  const ask = async (member: PeerCalls) => lacks((await member.status()).featureLevelMax);
+  const problem = await firstProblem(replica, ask);
+  if (problem !== null) refuse(`node ${problem.nodeId}: ${problem.text}`);
+}
+
 /** @throws KEY_NODE_DOWN if a node of the cluster does not run. */
 async function needAllRunning(replica: Replica): Promise<void> {
   const { identity, cluster } = replica.node;

@@ -26,6 +26,7 @@ import { fence, retire } from "./retirement.ts";
 import { Rewrapping } from "./rewrap.ts";
 import { Rotation } from "./rotation.ts";
 import { skip } from "./skip.ts";
+import { raiseLevel } from "./upgrade.ts";
 import { capabilityOf, historyOf, keyringOf } from "./views.ts";
 
 export function keyOperations(replica: Replica): KeyOperations {
@@ -54,6 +55,7 @@ export function keyOperations(replica: Replica): KeyOperations {
     replaceKek: (request, kekId, spec) => rewrapping.replace(request, kekId, spec),
     fence: (request, keyId) => fence(requests, request, keyId),
     retire: (request, keyId) => retire(requests, request, keyId),
+    raiseLevel: (request, level) => raiseLevel(requests, request, level),
     proof: (keyId) => proofOf(replica, keyId),
     skip: (request, index, reason) => skip(requests, request, index, reason),
     ...rewriting(requests),

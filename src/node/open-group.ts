@@ -3,6 +3,8 @@
  * step fails, everything opened before it is closed in reverse order.
  * @module
  */
+import { StrongroomError } from "../base/errors.ts";
+import type { Build } from "../base/feature-level.ts";
 import { activeKey, bornEncrypted } from "../control/document.ts";
 import { explainStoreFailure, type Reconciliation, reconcile } from "../control/reconcile.ts";
 import { fromRecords } from "../control/restore.ts";
@@ -49,11 +51,15 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const place = { cluster: document.cluster, group };
   const encrypted = bornEncrypted(document);
   const port = new StorageKeyProvider(keystore, group, identity.node16, encrypted);
+  needLevel(node.build, document.featureLevel);
   const store = openStore(node, at, port);
   closers.push(() => store.close());
   const records = [...store.controls()];
   const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
-  const state = fromRecords(controlRows(records), { sha256, group }, document.cluster);
+  const deps = { sha256, group, featureLevelMax: node.build.levelMax };
+  const state = fromRecords(controlRows(records), deps, document.cluster);
+  // A snapshot of another node may be newer than the keyring file.
+  needLevel(node.build, Math.max(state.featureLevel, document.featureLevel));
   port.state = state;
   const reconciled = reconcile(document, state, options.encryption);
   const cluster = await joinLog(node);
@@ -69,6 +75,13 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   closers.push(() => replica.stop());
   restoreRows(replica, records);
   return { replica, reconciled };
+}
+
+/** Runs before the store opens, whose format may be unknown. @throws FEATURE_LEVEL_UNSUPPORTED. */
+function needLevel({ levelMin, levelMax }: Build, level: number): void {
+  if (level >= levelMin && level <= levelMax) return;
+  const detail = `the level is ${level}, and this version supports ${levelMin} to ${levelMax}`;
+  throw new StrongroomError("FEATURE_LEVEL_UNSUPPORTED", detail);
 }
 
 function openStore(node: NodeContext, at: GroupPlace, keys: StorageKeyProvider): SegmentStore {

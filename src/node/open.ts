@@ -8,6 +8,7 @@
 import { type Audit, noAudit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { type Build, thisBuild } from "../base/feature-level.ts";
 import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { ClusterTrust } from "../cluster/trust.ts";
@@ -61,6 +62,8 @@ const aliveMs = 60_000;
 
 /** Replacements for the system's resources, for tests and host programs. */
 export interface NodeDeps {
+  /** The feature levels of another version. */
+  readonly build?: Build;
   readonly clock?: Clock;
   readonly disk?: Disk;
   readonly random?: Random;
@@ -136,6 +139,7 @@ function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const observers = new Observers(alarmCounts.alarm);
   return {
     options,
+    build: deps.build ?? thisBuild,
     startedMs: clock.monotonicMs(),
     disk,
     clock,

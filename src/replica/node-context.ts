@@ -6,6 +6,7 @@
 
 import type { Audit } from "../audit/event.ts";
 import type { Alarm } from "../base/alarm.ts";
+import type { Build } from "../base/feature-level.ts";
 import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
 import type { TurnQueue } from "../base/turn-queue.ts";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
@@ -25,6 +26,7 @@ import type { NodeSettings } from "./settings.ts";
 /** The resources of the system, and the connections to the host program. */
 export interface NodeSystem {
   readonly options: NodeOptions;
+  readonly build: Build;
   /** On the monotonic clock. */
   readonly startedMs: number;
   readonly disk: Disk;

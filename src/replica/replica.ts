@@ -5,6 +5,7 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
+import { hasCommand } from "../base/feature-level.ts";
 import { verifierOf } from "../control/macs.ts";
 import type { Position } from "../control/positions.ts";
 import { type Proposal, payloadOf } from "../control/start.ts";
@@ -13,6 +14,7 @@ import type { PhysicalKeys } from "../crypto/physical-keys.ts";
 import type { SealedPlace } from "../formats/sealed/place.ts";
 import { nativeEntries } from "../platform/native/entries.ts";
 import { afterTick } from "../platform/net/after-tick.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
 import { codeToSpec } from "../state/commands/table.ts";
 import { Databases } from "../state/keyspace/databases.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
@@ -115,6 +117,9 @@ export class Replica implements ApplyObserver {
   /** Lower limit for the time of new entries, from the log. */
   clockFloorMs = 0;
   phase: "starting" | "serving" | "stopping" = "starting";
+  /** True if the command exists at the feature level of the last applied entry. */
+  private readonly hasCommand = ({ name }: CommandSpec): boolean =>
+    hasCommand(this.node.build, this.control.featureLevel, name);
 
   constructor(node: NodeContext, deps: ReplicaDeps) {
     this.node = node;
@@ -138,6 +143,7 @@ export class Replica implements ApplyObserver {
     this.executor = this.makeExecutor();
     this.machine = new StateMachine(this.databases, codeToSpec, this.executor, node.scripts);
     const { machine, databases, executor } = this;
+    machine.inner.exists = this.hasCommand;
     this.flusher = new Flusher(new GroupFlush(this));
     this.catalog.attach(databases, this.flusher);
     store.compactor.flushDeletions = () => flushDeletions(this);
@@ -225,6 +231,7 @@ export class Replica implements ApplyObserver {
       flusher: this.flusher,
       space: this.space,
       role: this.role,
+      hasCommand: this.hasCommand,
       log: this.log,
       source,
       catalog: this.catalog,

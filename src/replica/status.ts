@@ -19,7 +19,10 @@ import type { Proposer } from "./propose/proposer.ts";
 
 /** The parts of a group that the status needs. */
 export interface StatusSource {
-  readonly node: Pick<NodeContext, "keeper" | "primitives" | "keystore" | "kekSet" | "trust">;
+  readonly node: Pick<
+    NodeContext,
+    "build" | "keeper" | "primitives" | "keystore" | "kekSet" | "trust"
+  >;
   readonly executor: { readonly waiting: boolean };
   readonly machine: StateMachine;
   readonly applier: ApplyLoop;
@@ -88,6 +91,8 @@ export function statusOf(group: StatusSource): NodeStatus {
     },
     keys,
     primitives: node.primitives.kind,
+    featureLevel: control.featureLevel,
+    featureLevelMax: node.build.levelMax,
     ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),
   };
 }

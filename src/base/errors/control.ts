@@ -320,6 +320,24 @@ export const controlErrors = {
     kept: "the node stopped before the entry and changed nothing",
     todo: "start the node with the newer version",
   },
+  FEATURE_LEVEL_UNSUPPORTED: {
+    retryable: false,
+    what: "this version of Strongroom does not support the feature level of the database",
+    kept: "the data was not changed",
+    todo: "start a version that supports this level; see docs/operations/upgrade.md",
+  },
+  FEATURE_LEVEL_TOO_LOW: {
+    retryable: false,
+    what: "the command needs a higher feature level than the database has",
+    kept: "the command was not executed",
+    todo: "run `strongroom upgrade` once all nodes have the new version",
+  },
+  UPGRADE_REFUSED: {
+    retryable: true,
+    what: "not every node is known to support the new feature level",
+    kept: "the level of that node's group was not changed, and the old version can still return",
+    todo: "start the new version on that node, or remove it with `cluster remove`; then repeat",
+  },
   CONTROL_FEATURE_BACKWARDS: {
     retryable: false,
     what: "the feature level cannot be lowered",

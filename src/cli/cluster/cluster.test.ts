@@ -8,6 +8,8 @@ function member(nodeId: string, changes: Partial<ClusterMember> = {}): ClusterMe
   return {
     configuredKekIds: [],
     peerKeyFloors: {},
+    featureLevel: 1,
+    featureLevelMax: 1,
     nodeId,
     incarnation: nodeId,
     clientAddress: `${nodeId}:6380`,

@@ -89,6 +89,9 @@ export interface NodeStatus {
   readonly active: Readonly<Record<KeyStatus["purpose"], number>>;
   readonly keys: readonly KeyStatus[];
   readonly primitives: "native" | "node";
+  /** The feature level of the database, and the highest one that this node supports. */
+  readonly featureLevel: number;
+  readonly featureLevelMax: number;
   /** Absent for a node with an embedded log. */
   readonly cluster?: ClusterStatus;
 }

@@ -204,6 +204,8 @@ export interface KeyOperations {
   fence(request: RequestId, keyId: number): Promise<Applied>;
   /** Fences the key first if necessary. Refused while any data is sealed under the key. */
   retire(request: RequestId, keyId: number): Promise<Applied>;
+  /** Raises the feature level. Refused unless every node of the group supports it. */
+  raiseLevel(request: RequestId, level: number): Promise<Applied>;
   proof(keyId: number): Promise<Proof>;
   /** Skips the entry at which the node halted. Refused on a node that is not halted. */
   skip(request: RequestId, index: number, reason: string): Promise<Applied>;

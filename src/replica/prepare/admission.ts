@@ -17,13 +17,18 @@ const noSpace = new StrongroomError("NODE_DISK_FULL");
 /** The reasons to refuse a write before it is proposed. */
 export interface AdmissionDeps {
   readonly space: DiskSpace;
+  /** False for a command of a later feature level. */
+  readonly hasCommand: (spec: CommandSpec) => boolean;
   /** `refusal`: the error reply for writes while another node leads; null on the leader. */
   readonly role: { readonly refusal: CommandError | null };
 }
 
 /** @throws CommandError if the write must be refused. */
-export function admitWrite({ space, role }: AdmissionDeps, spec: CommandSpec, args: Args): void {
+export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args): void {
+  const { space, role } = deps;
   if (role.refusal !== null) throw role.refusal;
+  if (!deps.hasCommand(spec))
+    throw commandErrorOf(new StrongroomError("FEATURE_LEVEL_TOO_LOW", spec.name), "ERR ");
   const { starts, ends, first, count } = args;
   const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];
   if (!space.admits(bytes, spec.frees === true))

@@ -150,6 +150,8 @@ function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
     },
     active: keyring.active,
     keys,
+    featureLevel: node.featureLevel,
+    featureLevelMax: node.featureLevelMax,
     primitives: node.primitives as NodeStatus["primitives"],
   };
   return { node: status, keyring };

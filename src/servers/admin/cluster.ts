@@ -96,6 +96,8 @@ export async function clusterMembers(backend: AdminBackend): Promise<MemberInit[
       appliedIndex: BigInt(status?.appliedIndex ?? 0),
       problem: status === null ? "" : problemOf(status),
       configuredKekIds: [...(status?.cluster?.configuredKekIds ?? [])],
+      featureLevel: status?.featureLevel ?? 0,
+      featureLevelMax: status?.featureLevelMax ?? 0,
       peerKeyFloors: status?.cluster?.peerKeyFloors ?? {},
     };
   });

@@ -204,6 +204,7 @@ type KeyChanges = Pick<
   | "fenceKey"
   | "retireKey"
   | "skipEntry"
+  | "raiseFeatureLevel"
 >;
 
 function keyChanges({ backend: { keys } }: HandlerDeps, changes: Changes): KeyChanges {
@@ -221,6 +222,8 @@ function keyChanges({ backend: { keys } }: HandlerDeps, changes: Changes): KeyCh
     registerWriter: (request) => changes.run(request, "keys", (id) => keys.registerWriter(id)),
     fenceKey: (request) => changes.run(request, "keys", (id) => keys.fence(id, request.keyId)),
     retireKey: (request) => changes.run(request, "keys", (id) => keys.retire(id, request.keyId)),
+    raiseFeatureLevel: (request) =>
+      changes.run(request, "free", (id) => keys.raiseLevel(id, request.level)),
     skipEntry: (request) =>
       changes.run(request, "keys", async (id) => {
         const reason = bounded("reason", request.reason, reasonBytesMax);

@@ -17,7 +17,12 @@ import type { ScriptPermissions } from "./script-permissions.ts";
 export class EntryCommands implements InnerCommands {
   readonly scripts: ScriptRuntime;
   readonly isRead = false;
-  readonly find: InnerCommands["find"] = findCallable;
+  /** False for a command of a later feature level, which a replica with an older build lacks. */
+  exists: (spec: CommandSpec) => boolean = () => true;
+  readonly find: InnerCommands["find"] = (name, args) => {
+    const spec = findCallable(name, args);
+    return spec && !this.exists(spec) ? undefined : spec;
+  };
   readonly permissions: ScriptPermissions;
   private refusesWrites = false;
   private sink: BatchSink | null = null;

@@ -38,6 +38,8 @@ export const nodeStatus: NodeStatus = {
     { id: 3, purpose: "index", state: "active", bytes: 30, records: 3 },
   ],
   primitives: "node",
+  featureLevel: 1,
+  featureLevelMax: 1,
 };
 
 function keyInfo(id: number, purpose: KeyInfo["purpose"], state: KeyInfo["state"]): KeyInfo {
@@ -261,6 +263,10 @@ export class NodeDouble implements AdminBackend, KeyOperations {
 
   async replaceKek(request: string, kekId: string, spec: string) {
     return { ...(await this.change("replaceKek", request, kekId, spec)), kekId: "file:44556677" };
+  }
+
+  raiseLevel(request: string, level: number): Promise<Applied> {
+    return this.change("raiseLevel", request, level);
   }
 
   fence(request: string, keyId: number): Promise<Applied> {

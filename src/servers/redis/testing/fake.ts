@@ -166,6 +166,8 @@ export class FakeEngine implements Engine {
       active: { storage: 1, log: 2, index: 3, peer: 5001 },
       keys: [],
       primitives: "node",
+      featureLevel: 1,
+      featureLevelMax: 1,
     };
   }
   counters(): ReturnType<Engine["counters"]> {

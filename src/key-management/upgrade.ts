@@ -1,0 +1,34 @@
+/**
+ * Raises the feature level of a group. Hazard: a node that does not support the new level halts at
+ * the entry, and cannot start again. So every known node must run and support it.
+ * @module
+ */
+import { StrongroomError } from "../base/errors.ts";
+import { proposeChange } from "../control/start.ts";
+import type { Applied, RequestId } from "../replica/api/key-api.ts";
+import { needLevelAtMembers } from "./members.ts";
+import { doneBefore, type KeyRequests } from "./requests.ts";
+
+/**
+ * KeyOperations.raiseLevel.
+ * @throws UPGRADE_REFUSED, CONTROL_FEATURE_BACKWARDS.
+ */
+export function raiseLevel(
+  requests: KeyRequests,
+  request: RequestId,
+  level: number,
+): Promise<Applied> {
+  const { replica } = requests;
+  return requests.mutate(request, doneBefore("feature-level"), async (id) => {
+    const { featureLevel } = replica.control;
+    if (level === featureLevel)
+      return { appliedIndex: replica.machine.appliedIndex, changed: false };
+    if (level < featureLevel)
+      throw new StrongroomError("CONTROL_FEATURE_BACKWARDS", `the level is ${featureLevel}`);
+    await needLevelAtMembers(replica, level);
+    return requests.entry({
+      stamp: requests.stamp(id),
+      make: (stamp) => proposeChange({ kind: "feature-level", level }, stamp),
+    });
+  });
+}

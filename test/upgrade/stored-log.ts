@@ -1,0 +1,57 @@
+/**
+ * The stored log of a feature level: the files of a node that was killed before it flushed, and the
+ * digest of its data.
+ * @module
+ */
+import { gunzipSync, gzipSync } from "node:zlib";
+import { openTestNode } from "../../src/node/testing/harness.ts";
+import { systemClock } from "../../src/platform/process/clock.ts";
+import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
+import { serveRedis } from "../../src/servers/net/listen.ts";
+import { commands } from "../../src/state/commands/table.ts";
+import { Client } from "../support/resp.ts";
+
+export interface StoredLog {
+  /** The reply of DEBUG DIGEST. */
+  readonly digest: string;
+  readonly disk: MemoryDisk;
+}
+
+export const pathOf = (level: number): URL =>
+  new URL(`testdata/level-${level}.json.gz`, import.meta.url);
+
+/** The time stands still, so that the same keys have expired in every run. */
+const clock = { ...systemClock, nowMs: () => Date.UTC(2027, 0) };
+const calm = { flushIntervalMs: 3_600_000, flushBytes: 1 << 28, cacheBytes: 1 << 30 };
+
+/** Starts a node on the disk. */
+export async function serve(disk: MemoryDisk) {
+  const { node } = await openTestNode(disk, calm, clock);
+  const report = (error: unknown): never => {
+    throw error;
+  };
+  const settings = { "enable-debug-command": "yes" } as const;
+  const server = await serveRedis({ engine: node.engine, commands, port: 0, report, settings });
+  const client = await Client.open({ port: server.port });
+  const close = async (): Promise<void> => {
+    client.close();
+    await server.close();
+    await node.close();
+  };
+  return { node, client, close };
+}
+
+export function pack({ digest, disk }: StoredLog): Buffer {
+  const files = [...disk.contents()].map(([path, bytes]) => [path, bytes.toString("base64")]);
+  return gzipSync(JSON.stringify({ digest, files }));
+}
+
+export function unpack(packed: Buffer): StoredLog {
+  const { digest, files } = JSON.parse(gunzipSync(packed).toString());
+  const disk = new MemoryDisk();
+  for (const [path, text] of files as [string, string][]) {
+    disk.makeDirectory(path.slice(0, path.lastIndexOf("/")));
+    disk.replaceFile(path, Buffer.from(text, "base64"));
+  }
+  return { digest, disk };
+}
