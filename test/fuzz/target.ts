@@ -155,14 +155,15 @@ export class Target {
     const checker = new ReplyChecker();
     const socket = this.client(node, checker);
     const ended = closed(socket);
+    // A node reads only some input behind a command that waits, and cannot see the end then.
+    const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
+    const isHidden = mayWait && bytes > blockedBytesMax;
+    const timer = isHidden ? setTimeout(() => socket.destroy(), patienceMs) : undefined;
     for (const piece of pieces) {
       await new Promise((resolve) => socket.write(piece, resolve));
       await nextTurn();
     }
     socket.end();
-    // A node reads only some input behind a command that waits, and cannot see the end then.
-    const isHidden = mayWait && socket.bytesWritten > blockedBytesMax;
-    const timer = isHidden ? setTimeout(() => socket.destroy(), patienceMs) : undefined;
     await ended;
     clearTimeout(timer);
     return mayWait || socket.bytesRead > receivedBytesMax ? null : checker;
@@ -171,7 +172,7 @@ export class Target {
   private async session({ node, commands, stays }: Session): Promise<void> {
     if (stays) {
       const socket = this.stay(node, commands);
-      await new Promise((resolve) => socket.write("", resolve));
+      await until(() => !socket.connecting);
       return;
     }
     const { follower } = this.nodes;

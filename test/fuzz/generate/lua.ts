@@ -29,8 +29,8 @@ const functions = Object.entries(libraries).flatMap(([library, names]) =>
 const events = `index index index newindex call tostring concat eq lt le len unm add gc mode
 metatable`.split(/\s/);
 /** Fields that give a result or an error a meaning. */
-const fields = `err ok double map set big_number verbatim_string verbatim_string format string
-source line`.split(/\s/);
+const fields = `err ok double map set big_number verbatim_string verbatim_string verbatim_string
+format string source line`.split(/\s/);
 const numbers = ["0", "1", "-1", "2", "3", "0.5", "-0", "0/0", "1/0", "-1/0", "1e308", "7999"];
 const texts = [
   ...["", "txt", "a\r\n+b", "\xff\xfe", "\0", "count", "collect", "step", "setpause", "kv", "#"],
@@ -106,9 +106,20 @@ export class Scripts {
     // The key makes a difference between the replicas visible.
     const all = "tostring(a) .. tostring(b) .. tostring(c) .. gcinfo() .. math.random()";
     const note = c.once(2) ? `redis.pcall('set', 'seen', redis.sha1hex(${all}))` : "";
-    const result = c.once(2) ? this.table(3) : this.value(3);
+    const result = c.once(6) ? this.lazy() : c.once(2) ? this.table(3) : this.value(3);
     const end = c.once(6) ? `error(${result})` : `return ${result}`;
     return [start, ...c.list(c.below(4), guarded), note, end].join(" ");
+  }
+
+  /** A result whose missing fields run code, at any depth. */
+  private lazy(): string {
+    const { c } = this;
+    let result = `setmetatable({}, {__index = ${this.function(1)}})`;
+    for (let depth = c.below(4); depth > 0; depth--)
+      result = c.once(2)
+        ? `{${"1, ".repeat(c.below(9))}${result}}`
+        : `{${c.of(fields)} = ${result}}`;
+    return result;
   }
 
   private statement(depth: number): string {
