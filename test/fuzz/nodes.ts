@@ -92,6 +92,7 @@ export class Nodes {
         ...smallOptions,
         ...{ nodeId, dataDir: `${place}-data`, stateDir: `${place}-state`, worker: onDisk },
         cacheBytes: number === smallCache ? cacheBytes.small : cacheBytes.large,
+        founders: 1,
         compress: number === 1,
         valueBytesMax: 512 << 20,
         workBudget: isLarge ? budgets.large : budgets.usual,
