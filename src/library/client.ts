@@ -126,8 +126,10 @@ export class LibraryClient implements Client {
     const { engine } = this.node;
     const all = commands.map(prepared);
     const writes = all.some(({ spec }) => isWrite(spec));
+    // The estimate of a copy must see the earlier writes.
+    const copies = all.some(({ spec }) => spec.changes === "copies");
     return this.enqueue((call) => {
-      if (writes ? engine.busy : !this.idle) return false;
+      if ((writes && engine.busy) || ((!writes || copies) && !this.idle)) return false;
       const queued = all.map((each) => ({ ...this.permitted(user, each), db, local: null }));
       this.submit(call, () => engine.exec(this, queued, []));
       return true;

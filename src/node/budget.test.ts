@@ -46,6 +46,13 @@ test.each([
 test.each([
   ["far bits", numbers(3).map((n) => ["setbit", `k${n}`, String(2 ** 30), "1"])],
   [
+    "one key that is made again",
+    numbers(3).flatMap((n) => [
+      n === "1" ? ["set", "k0", ""] : ["del", "k0"],
+      ["setbit", "k0", String(2 ** 30), "1"],
+    ]),
+  ],
+  [
     "copies of a new string",
     [
       ["setrange", "k0", "99999999", "x"],

@@ -336,7 +336,7 @@ export class WritePreloader implements KeyPreload {
     if (resident.holds === "all" || this.scriptUnitsLeft <= 0) return;
     databases.nowMs = this.nowMs;
     databases.counting = databases.accesses.noting = false;
-    databases.isScripted = true;
+    databases.isScripted = this.rehearsal.changes.isScripted = true;
     const { used, left } = budget;
     budget.allow(this.scriptUnitsLeft);
     try {
@@ -344,7 +344,7 @@ export class WritePreloader implements KeyPreload {
     } catch (error) {
       if (isStrongroomError(error)) throw error;
     } finally {
-      databases.isScripted = false;
+      databases.isScripted = this.rehearsal.changes.isScripted = false;
     }
     this.scriptUnitsLeft -= budget.used - used;
     budget.allow(left);

@@ -40,6 +40,12 @@ export function isReadingExec({ name }: TableEntry, { transaction }: Session): b
   return transaction !== null && name === "exec" && !transaction.writes;
 }
 
+/** True for an EXEC that copies values. Its estimate must see the client's earlier writes. */
+export function isCopyingExec({ name }: TableEntry, { transaction }: Session): boolean {
+  if (transaction === null || name !== "exec") return false;
+  return transaction.commands.some(({ spec }) => spec?.changes === "copies");
+}
+
 /**
  * True if the name of a command is the first word of an HTTP request. A browser may have been
  * tricked into sending it (cross-protocol scripting).

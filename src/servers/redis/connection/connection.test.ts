@@ -387,3 +387,26 @@ test("connection: CLIENT PAUSE delays commands until it ends", () => {
   other.settle();
   expect(other.transport.sent()).toBe("+OK\r\n");
 });
+
+test("connection: after long work, a pipeline waits for the next turn", async () => {
+  const client = new FakeServer().connect();
+  const { engine, host } = client.server;
+  engine.isTurnLong = true;
+  expect(client.call("get a", "ping", "ping")).toBe("$-1\r\n");
+  engine.isTurnLong = false;
+  await engine.nextTurn();
+  host.settle();
+  expect(client.transport.sent()).toBe("+PONG\r\n+PONG\r\n");
+});
+
+test("connection: a transaction that copies is submitted after the earlier writes", () => {
+  const client = new FakeServer().connect();
+  const { engine, host } = client.server;
+  client.send("set a 1", "multi", "copy a b", "exec");
+  engine.apply();
+  host.settle();
+  expect(client.transport.sent()).toBe("+OK\r\n+OK\r\n+QUEUED\r\n");
+  engine.apply();
+  host.settle();
+  expect(client.transport.sent()).toBe("*1\r\n:1\r\n");
+});

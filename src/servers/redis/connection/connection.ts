@@ -31,6 +31,7 @@ import { endCaching, notes } from "../tracking.ts";
 import { ClientRelay, type RelayedConnection } from "./client-relay.ts";
 import {
   execRefusal,
+  isCopyingExec,
   isHeldAsWrite,
   isHttp,
   isPlainData,
@@ -738,7 +739,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const command = entry.server!;
     const reads = isReadingExec(entry, this.session);
     const inOrder = command.when === "in-order" || this.relay?.inFlight === true;
-    if (!this.idle && (inOrder || reads)) {
+    if (!this.idle && (inOrder || reads || isCopyingExec(entry, this.session))) {
       this.waitWith(order, entry, args);
       return;
     }

@@ -32,7 +32,7 @@ interface Pending {
 }
 
 export class FakeEngine implements Engine {
-  readonly isTurnLong = false;
+  isTurnLong = false;
   readonly nextTurn = (): Promise<void> => Promise.resolve();
   busy = false;
   readonly observers = new Observers();

@@ -22,6 +22,8 @@ export class RehearsedChanges {
    * True if the command has announced the size of a new value. Its changes do not count.
    */
   replaces = false;
+  /** True while a script is rehearsed. */
+  isScripted = false;
   /** The largest of the carried values that the command has looked up. */
   read: ValueSize | null = null;
   /** The lengths with which strings and roots were counted in this request, by name. */
@@ -72,5 +74,7 @@ export class RehearsedChanges {
 
   replace(name: string, { units, bytes }: ValueSize): void {
     Object.assign(this.growing(name), { units, bytes, isReplaced: true });
+    // A value that was shortened counts again when it grows.
+    this.rewritten.set(name, bytes);
   }
 }

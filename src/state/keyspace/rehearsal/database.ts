@@ -17,6 +17,7 @@ import type {
 import { type Budget, keyOverheadBytes, keyUnits, price, ValueSize } from "../budget.ts";
 import type { HashView, ListView, SetView, SortedSetView, StreamView } from "../collections.ts";
 import type { EncodingLimits } from "../encoding-limits.ts";
+import { CommandError } from "../errors.ts";
 import type { TextRows } from "../stored-rows.ts";
 import type { StoredHash } from "../types/hash.ts";
 import type { StoredList } from "../types/list.ts";
@@ -39,6 +40,9 @@ const ignored = (): boolean => true;
 
 /** The internal database has no such key. */
 const noKey = Buffer.alloc(0);
+
+/** Ends a command whose estimate is complete. */
+const rehearsed = new CommandError("ERR the rehearsal has ended");
 
 const viewNames = {
   hash: "hash",
@@ -182,7 +186,6 @@ class RehearsalDatabase implements Database {
     budget.change(keyOverheadBytes + key.length + size.bytes);
     budget.check();
     changes.replace(name, size);
-    changes.rewritten.set(name, size.bytes);
   }
 
   /** The result may be as large as a source that earlier commands of the request have made. */
@@ -190,6 +193,8 @@ class RehearsalDatabase implements Database {
     const { read } = this.changes;
     this.store(key, read !== null && read.bytes > size.bytes ? read : size);
     this.changes.replaces = true;
+    // The rest of the command needs no record. Only a script needs its reply.
+    if (!this.changes.isScripted) throw rehearsed;
   }
 
   /** Needs no record that the key's preload has not loaded. */
