@@ -184,6 +184,19 @@ export async function acceptDocument(
   }
 }
 
+/**
+ * Checks the peer key that a node is about to use. A check at the start is not enough: the shared
+ * storage can show a current document once, and hide it from the next read.
+ * @throws CLUSTER_DOCUMENT_REFUSED if the join token says that the key is old.
+ */
+export function needPeerKey(
+  keyId: number,
+  { peerKeyMin = 0 }: { readonly peerKeyMin?: number | undefined },
+): void {
+  if (keyId < peerKeyMin)
+    refuse(`the join token or --peer-key-min asks for peer key ${peerKeyMin}`);
+}
+
 /** True if `acceptDocument` has refused the document for good. */
 export function isRefusal(error: unknown): error is StrongroomError {
   return isStrongroomError(error) && !error.retryable && error.code !== "NODE_STOPPING";

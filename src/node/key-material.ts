@@ -12,6 +12,7 @@ import {
   acceptDocument,
   encodeDocument,
   isRefusal,
+  needPeerKey,
   peekDocument,
   withoutEpochs,
 } from "../cluster/document.ts";
@@ -318,7 +319,8 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
  * @throws SIDECAR_FOREIGN, CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
 async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
-  needPeerKey(options, (await sharedDocument(options, own, deps)) ?? own);
+  const shared = await sharedDocument(options, own, deps);
+  needPeerKey(activeKey(shared ?? own, "peer"), options);
 }
 
 /**
@@ -364,13 +366,6 @@ async function isStranger(
     if (!isRefusal(error)) throw error;
     return false;
   }
-}
-
-/** @throws CLUSTER_DOCUMENT_REFUSED if the join token says that the node's peer key is old. */
-function needPeerKey({ peerKeyMin = 0 }: NodeOptions, document: KeyringFileDocument): void {
-  if (activeKey(document, "peer") >= peerKeyMin) return;
-  const detail = `the join token or --peer-key-min asks for peer key ${peerKeyMin}`;
-  throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail);
 }
 
 const newNodeId = (random: Random): string => `node-${random.bytes(8).toString("hex")}`;

@@ -6,6 +6,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { needPeerKey, peerKeyIdOf } from "../cluster/document.ts";
 import { Membership } from "../cluster/membership.ts";
 import { PeerService } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
@@ -119,6 +120,7 @@ export class MemberOpening {
     // The group may have rotated its peer key while this node was away.
     this.trust.reread();
     await this.trust.settled();
+    needPeerKey(this.trust.keysOf()?.active ?? 0, node.options);
     await log.refresh();
     await needOwnId(node, log);
     await node.cluster?.root.enroll(log.self);
@@ -171,6 +173,8 @@ export class MemberOpening {
     const { service, changed } = view;
     assert(node.cluster !== null && cluster !== null && service !== null);
     const { encryption } = node.options;
+    // Only the keys in the file bind the log to the history in which the old log key is fenced.
+    needPeerKey(peerKeyIdOf(node.keeper.document), node.options);
     this.onGroup(replica);
     const parts = { ...node.cluster, trust: this.trust };
     const membership = new Membership(replica, cluster, parts, encryption, changed);

@@ -263,3 +263,17 @@ test("hostile etcd: a replaced peer key opens no link, no life and no group", as
   expect(replicaOf(restarted).node.trust?.keysOf(1)).toBeNull();
   await expect(cluster.open("d", { group: 1, peerKeyMin: 5002 })).rejects.toThrow(/was replaced/);
 });
+
+test("hostile etcd: a node with a new token never runs with its old peer key", async () => {
+  const leader = await cluster.open("a");
+  await (await cluster.open("b")).node.close();
+  await leader.node.keys.rotate(fresh(), "peer", 0);
+  await until(async () => `${await cluster.get("0/keyring")}`.includes('"peer": 5002'));
+  await leader.node.close();
+  for (const documentReads of [0, 1, 2]) {
+    const away = cluster.open("b", { peerKeyMin: 5002, documentReads });
+    await expect(away).rejects.toThrow(/asks for peer key 5002/);
+  }
+  const back = await cluster.open("b", { peerKeyMin: 5002 });
+  expect(back.node.status().active.peer).toBe(5002);
+});

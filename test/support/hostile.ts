@@ -24,6 +24,8 @@ export interface NodePlace {
   readonly group?: number;
   /** As `--groups`. */
   readonly count?: number;
+  /** The node finds the keyring document only in so many reads. Default: in all. */
+  readonly documentReads?: number;
 }
 
 export class AttackedCluster {
@@ -40,7 +42,7 @@ export class AttackedCluster {
 
   /** Starts the node of this name, on the disk that it had before. */
   async open(name: string, given: NodePlace & Partial<NodeOptions> = {}): Promise<TestNode> {
-    const { group = 0, count = 1, ...options } = given;
+    const { group = 0, count = 1, documentReads = Infinity, ...options } = given;
     const disk = this.disks.get(name) ?? new MemoryDisk();
     this.disks.set(name, disk);
     const port = await freePort();
@@ -52,6 +54,9 @@ export class AttackedCluster {
       peerAddress: `127.0.0.1:${port}`,
       clientAddress: `${name}:6379`,
     };
+    const keyring = cluster.root.keyring.bind(cluster.root);
+    let reads = 0;
+    cluster.root.keyring = async () => (reads++ < documentReads ? keyring() : null);
     const node = await openTestNode(disk, { nodeId: name, founders: 1, ...options }, { cluster });
     this.opened.push(node);
     await node.node.joined;
