@@ -12,10 +12,16 @@ import {
   untilWaiting,
 } from "../../src/cluster/testing/nodes.ts";
 import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
+import { systemRandom } from "../../src/platform/crypto/random.ts";
+import { systemClock } from "../../src/platform/process/clock.ts";
+import { systemScheduler } from "../../src/platform/process/scheduler.ts";
 import { until } from "../../src/platform/testing/wait.ts";
+import { closeEtcdLogs } from "../../src/storage/log/etcd/close.ts";
+import { Network } from "../support/cuttable.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot } from "../support/etcd-log.ts";
 import { EtcdNodes } from "../support/etcd-nodes.ts";
+import { AttackedCluster } from "../support/hostile.ts";
 
 let etcd: EtcdCluster;
 beforeAll(async () => {
@@ -260,6 +266,48 @@ test("recovery: a node at the root of another database does not stop that one", 
   expect(await recover(moved, { nodes: 1 })).toMatchObject({ phase: "done" });
   await needCount([moved], 30);
   await closeAll([moved, stranger]);
+});
+
+test("recovery: after a second loss, a node tells the position of its store", async () => {
+  const cluster = new EtcdNodes(etcd);
+  const killed = await cluster.open("a", rareFlushes);
+  await count([killed], 5);
+  await killed.node.checkpoint();
+  await count([killed], 5);
+  await cluster.kill(killed);
+  await cluster.operate((recovery) => recovery.close());
+  const a = await cluster.start("a");
+  expect(await a.run("get", "n")).toBe(bulk("10"));
+  await etcd.interrupt("lose");
+  expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done" });
+  await needCount([a], 5);
+  await a.node.close();
+});
+
+test("recovery: each group is closed and recovered, and the groups meet again", async () => {
+  const cluster = new AttackedCluster(etcd);
+  const nodes = await Promise.all(
+    [0, 1].map((group) => cluster.open(`n${group}`, { group, count: 2 })),
+  );
+  const haveMet = () =>
+    nodes.every(
+      ({ node }) => node.cluster?.groups?.all.filter(({ leader }) => leader).length === 2,
+    );
+  await until(haveMet);
+  for (const node of nodes) await count([node], 3);
+  const servers = { connect: new Network().connect, endpoints: etcd.endpoints };
+  const ports = { clock: systemClock, random: systemRandom, scheduler: systemScheduler };
+  const close = () => closeEtcdLogs({ ...ports, servers, root: cluster.root, count: 1 }, null);
+  expect(await close()).toEqual([0, 1].map((group) => ({ group, wasKnown: true })));
+  await untilWaiting(nodes, "LOG_LOST");
+  await etcd.interrupt("lose");
+  for (const node of nodes) {
+    expect(await recover(node, { nodes: 1 })).toMatchObject({ phase: "done" });
+    await needCount([node], 3);
+  }
+  await until(haveMet);
+  expect(nodes.map(({ node }) => node.engine.slots.text)).toEqual(["0-8191", "8192-16383"]);
+  await cluster.close();
 });
 
 test("recovery: late copies of its transactions have no effect", async () => {

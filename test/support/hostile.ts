@@ -57,7 +57,11 @@ export class AttackedCluster {
     const keyring = cluster.root.keyring.bind(cluster.root);
     let reads = 0;
     cluster.root.keyring = async () => (reads++ < documentReads ? keyring() : null);
-    const node = await openTestNode(disk, { nodeId: name, founders: 1, ...options }, { cluster });
+    const node = await openTestNode(
+      disk,
+      { nodeId: name, founders: 1, recoveryWaitMs: 0, ...options },
+      { cluster },
+    );
     this.opened.push(node);
     await node.node.joined;
     return node;

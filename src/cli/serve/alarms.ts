@@ -10,6 +10,8 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "control-refused": "a key change was refused",
   "data-dir-gone": "the data directory was removed; the node starts with an empty one",
   "disk-full": "the disk is full; the node waits for free space",
+  "document-refused":
+    "the keyring document in etcd is missing or not authentic; the node ignores it",
   "entry-skipped": "skipped a log entry as an operator requested; its writes are lost",
   "flush-failed": "changes could not be flushed to the store; they are safe in the log",
   "founding-waits": "etcd has no database for this node; the node waits",
@@ -23,6 +25,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "keyring-not-published": "new nodes cannot join the cluster with the newest keys yet",
   "leadership-failed": "the node could not take over, and lets another one lead",
   "left-behind": "the node was behind for too long, and takes the data of another one",
+  "life-refused": "etcd has the record of a node that is not authentic; the node ignores it",
   "log-continued": "the cluster's log continues with the data of this node",
   "log-truncate": "old log files could not be deleted; the next flush tries again",
   "observer-failed": "a bug has lost a reply, an event or a statistic; the data is not affected",

@@ -107,6 +107,9 @@ export class Waiting {
       this.standing = await standingOf(replica);
       const seen = await recovery.inspect();
       if (seen.isLost !== isLost) return null;
+      // Entries of a closed log are only in memory. Without that log, the store is all that counts.
+      const isUnflushed = replica.machine.appliedIndex > replica.store.durable.appliedIndex;
+      if (isUnflushed && this.standing !== "continues") return "reopen";
       const lineage = lineageOf(seen, replica.node);
       const isApart = this.standing === "ahead" || this.standing === "fork";
       if (lineage === "foreign" && isApart) return this.forked("etcd has another database");

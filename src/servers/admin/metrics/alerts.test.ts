@@ -83,6 +83,7 @@ const cases: readonly Case[] = [
   ["NoLeader", 6, { strongroom_cluster_leader_known: always(0) }],
   ["NodeMissing", 6, { strongroom_cluster_nodes: always(1) }],
   ["NodeBehind", 6, { strongroom_cluster_behind_entries: always(20_000) }],
+  ["EtcdRecordRefused", 6, { 'strongroom_alarms_total{event="life-refused"}': event }],
   ["SnapshotsRepeat", 6, { 'strongroom_alarms_total{event="snapshot-received"}': "0+1x90" }],
   ["EtcdAlmostFull", 6, { strongroom_cluster_etcd_used_ratio: always(0.45) }],
 ];
