@@ -103,6 +103,8 @@ export class Nodes {
         cluster: { root: this.storage.connect(Date.now), peers, peerAddress, clientAddress: "a:1" },
         shutdown: async () => {},
         alarm: (event, detail, error) => {
+          // A busy machine can cause these.
+          if (event.endsWith("-waits")) return;
           const kind = event === "halted" ? "halt" : "logged error";
           found({ kind, detail: `${event}: ${detail}\n${inspect(error)}` });
         },

@@ -30,6 +30,8 @@ const session: RelayedSession = {
   tracking: { mode: "broadcast", prefixes: ["h"], ignoresOwn: false, caching: null },
 };
 
+const position = { index: 3, session: "0".repeat(16) };
+
 export class Protocols {
   private readonly c: Choices;
   private readonly commands: Commands;
@@ -96,6 +98,10 @@ export class Protocols {
         const args = c.list(c.below(4), () => this.anything());
         return [this.json({ operation: c.of(sharedOperations), args })];
       }
+      case serviceNumbers.position:
+        return [this.json([position])];
+      case serviceNumbers.adopt:
+        return [this.json({ closure: "x", position, generation: 1 })];
       case serviceNumbers.users: {
         const to = c.of(["on nopass ~* +@all", "", "(", "+foo", "on #0 \u0100"]);
         return [this.json([{ name: c.of(["bob", "", "a b"]), from: "", to }])];
