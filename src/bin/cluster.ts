@@ -58,7 +58,7 @@ export function closeLogs(settings: Settings, group: number | null): Promise<Clo
 
 /** @throws CONFIG_INVALID, LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
 export async function clusterOf(settings: Settings): Promise<Cluster> {
-  const { peerHost, peerAddress, clientAddress } = clusterAddresses(settings);
+  const { peerHost, peerAddress, clientAddress, tlsPort } = clusterAddresses(settings);
   const peers = new PeerConnections({ host: peerHost, port: settings["peer-port"] });
   const { group, groups: count } = settings;
   const servers = serversOf(settings);
@@ -73,5 +73,5 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
     limits: { confirmReads: settings["confirm-reads"] },
     durable: (member) => peers.to(member).durable(),
   });
-  return { root, groups, peers, peerAddress, clientAddress };
+  return { root, groups, peers, peerAddress, clientAddress, tlsPort };
 }

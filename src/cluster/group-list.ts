@@ -3,7 +3,8 @@
  * group has accepted, so that the shared storage can neither exchange a group nor bring back an old
  * peer key. The list is part of the rows of the slots (`StoredRows`):
  *
- *   group:NUMBER   "cluster floor": the cluster id, and the highest active peer key so far
+ *   group:NUMBER   "cluster floor": the cluster id, and the highest active peer key so far.
+ *                  The word "removed" may follow
  * @module
  */
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
@@ -13,6 +14,8 @@ export interface ListedGroup {
   readonly cluster: string;
   /** 0 while the group has no keys. It never falls. */
   readonly floor: number;
+  /** True after `cluster remove-group`. Nobody accepts a group with this number again. */
+  readonly removed?: boolean;
 }
 
 /** By number. */
@@ -24,19 +27,26 @@ export function readGroupList(rows: ReadonlyMap<string, string>): GroupList {
   const list = new Map<number, ListedGroup>();
   for (const [name, text] of rows) {
     if (!name.startsWith(prefix)) continue;
-    const [cluster = "", floor] = text.split(" ");
-    list.set(Number(name.slice(prefix.length)), { cluster, floor: Number(floor) });
+    const [cluster = "", floor, mark] = text.split(" ");
+    list.set(Number(name.slice(prefix.length)), {
+      cluster,
+      floor: Number(floor),
+      removed: mark === "removed",
+    });
   }
   return list;
 }
 
-/** The changes that add the accepted groups to the list, and raise their floors. */
+/** The changes that add the accepted groups to the list, raise their floors, and mark removals. */
 export function listChanges(rows: ReadonlyMap<string, string>, accepted: GroupList): RowChange[] {
   const list = readGroupList(rows);
-  return [...accepted].flatMap(([group, { cluster, floor }]) => {
+  return [...accepted].flatMap(([group, { cluster, floor, removed = false }]) => {
     const listed = list.get(group);
-    if (listed !== undefined && (listed.cluster !== cluster || listed.floor >= floor)) return [];
+    if (listed !== undefined && (listed.cluster !== cluster || listed.removed)) return [];
+    if (listed !== undefined && listed.floor >= floor && !removed) return [];
     const name = prefix + group;
-    return [{ name, from: rows.get(name) ?? "", to: `${cluster} ${floor}` }];
+    return [
+      { name, from: rows.get(name) ?? "", to: `${cluster} ${floor}${removed ? " removed" : ""}` },
+    ];
   });
 }

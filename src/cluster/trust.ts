@@ -119,7 +119,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     this.list = list;
     for (const [group, { cluster, floor }] of this.accepted) {
       const listed = list.get(group);
-      if (listed === undefined || (listed.cluster === cluster && listed.floor <= floor)) continue;
+      const fits = listed?.cluster === cluster && listed.floor <= floor && !listed.removed;
+      if (listed === undefined || fits) continue;
       this.replace(group, null);
       this.readings.delete(group);
     }
@@ -136,7 +137,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   }
 
   get listed(): readonly number[] {
-    return [...(this.list?.keys() ?? [])];
+    return [...(this.list ?? [])].flatMap(([group, { removed }]) => (removed ? [] : [group]));
   }
 
   get floors(): Readonly<Record<number, number>> {
@@ -186,6 +187,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   /** One read runs at a time. */
   reread(group = this.own): void {
     const { clock } = this.system;
+    if (this.list?.get(group)?.removed) return;
     const reading = this.readings.get(group) ?? { nextMs: 0, judged: null };
     if (clock.monotonicMs() < reading.nextMs || (group !== this.own && this.list === null)) return;
     this.readings.set(group, reading);

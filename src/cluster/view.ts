@@ -7,12 +7,7 @@ import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Position } from "../control/positions.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
-import type {
-  ClusterMembership,
-  ClusterParts,
-  PeerCalls,
-  SlotCalls,
-} from "../replica/api/peer-api.ts";
+import type { ClusterMembership, ClusterParts, PeerCalls } from "../replica/api/peer-api.ts";
 import type {
   PositionReport,
   RecoveryProgress,
@@ -24,6 +19,9 @@ import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.t
 import type { Membership } from "./membership.ts";
 import type { PeerService } from "./peer-service.ts";
 import { Recovery } from "./recovery/recovery.ts";
+import { removeGroup } from "./remove-group.ts";
+import { differences } from "./slots/environment.ts";
+import type { RemoteSide } from "./slots/wire.ts";
 
 export class MemberView implements ClusterMembership {
   readonly groups: ClusterGroups | null;
@@ -139,7 +137,20 @@ export class MemberView implements ClusterMembership {
     await root.forget(nodeId);
   }
 
-  slotsOf(group: number): SlotCalls {
+  async compareGroups(one: number, other: number): Promise<string[]> {
+    const [first, second] = [this.slotsOf(one), this.slotsOf(other)];
+    return differences(await first.environment(), await second.environment());
+  }
+
+  async removeGroup(group: number, force: boolean): Promise<void> {
+    // The other groups close their links to this node before the last one has answered.
+    if (group === this.groups?.own)
+      throw new StrongroomError("GROUP_REMOVAL_REFUSED", "ask a node of another group");
+    const groups = this.groups?.all.map((one) => one.group) ?? [];
+    await removeGroup({ groups, sideOf: (number) => this.slotsOf(number) }, group, force);
+  }
+
+  slotsOf(group: number): RemoteSide {
     if (this.groups === null) throw new StrongroomError("CLUSTER_NONE", "there is only one group");
     if (this.membership === null) throw new StrongroomError("PEER_BEHIND");
     return this.membership.slotsOf(group);

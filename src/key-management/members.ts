@@ -107,7 +107,7 @@ export async function needLevelAtMembers(replica: Replica, level: number): Promi
 }
 
 /** @throws KEY_NODE_DOWN if a node of the cluster does not run. */
-async function needAllRunning(replica: Replica): Promise<void> {
+export async function needAllRunning(replica: Replica): Promise<void> {
   const { identity, cluster } = replica.node;
   const alive = new Set([identity.id, ...others(replica).map(({ nodeId }) => nodeId)]);
   for (const { nodeId, clientAddress } of (await cluster?.root.nodes()) ?? [])

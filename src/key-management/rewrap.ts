@@ -16,7 +16,7 @@ import { wrapsDigest } from "../formats/codec/key-change.ts";
 import { type Wrap, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { whyNotOpen } from "./kek-watch.ts";
-import { needKekAtMembers } from "./members.ts";
+import { needAllRunning, needKekAtMembers } from "./members.ts";
 import { purgeRemovedWraps } from "./removed-wraps.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
@@ -152,6 +152,9 @@ export class Rewrapping {
           `at most ${wrapsPerKeyMax} KEKs are possible`,
         );
       const kekIds = wraps.map(({ kekId }) => kekId);
+      // A node that does not run may have only this KEK, and its keyring file keeps the old wrap.
+      if (row.wraps.some(({ kekId }) => !kekIds.includes(kekId)))
+        await needAllRunning(requests.replica);
       await needKekAtMembers(requests.replica, kekIds);
       changes.push({ row, wraps, replaces: wrapsDigest(row.wraps, control.deps.sha256) });
     }

@@ -124,8 +124,9 @@ export async function joinLog({
   trust,
 }: NodeContext): Promise<ClusterLog | null> {
   if (cluster === null || trust === null) return null;
-  const { peerAddress, clientAddress } = cluster;
-  return cluster.root.openLog({ nodeId: identity.id, peerAddress, clientAddress }, trust.lifeKeys);
+  const { peerAddress, clientAddress, tlsPort } = cluster;
+  const self = { nodeId: identity.id, peerAddress, clientAddress, tlsPort };
+  return cluster.root.openLog(self, trust.lifeKeys);
 }
 
 function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: GroupPlace) {

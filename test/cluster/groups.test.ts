@@ -13,6 +13,7 @@ import { settingsInToken } from "../../src/cli/cluster/token.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { KeyringInfo } from "../../src/replica/api/key-api.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
+import { Client } from "../support/resp.ts";
 import { freePort, runProgram, temporaryFolder } from "../support/server.ts";
 
 const flags = ["--nodes", "2", "--groups", "2"];
@@ -228,4 +229,24 @@ test("groups: no acknowledged write is lost when leaders and then all processes 
     // An increment without a reply may have been executed.
     expect(Number(await client.get(name))).toBeGreaterThanOrEqual(value);
   }
+});
+
+test("groups: a group is removed only after its slots have moved to an equal one", async () => {
+  const [asked] = cluster.nodes;
+  const run = (...words: string[]): Promise<string> => ask(asked, ...words).catch(String);
+  const leader = await cluster.leader(cluster.nodes.filter(({ name }) => /^group-1/.test(name)));
+  const direct = await Client.open({ port: leader.port });
+  const library = "#!lua name=l\nredis.register_function('f', function() end)";
+  await direct.call("FUNCTION", "LOAD", library);
+  await direct.call("ACL", "SETUSER", "ann");
+  direct.close();
+  const move = ["move", "--from", "1", "--to", "0", "--count", "8192"];
+  expect(await run("remove-group", "1")).toMatch(/GROUP_REMOVAL_REFUSED.*owns the slots/);
+  expect(await run("remove-group", "1", "--force")).toMatch(/do not own all slots/);
+  expect(await run(...move)).toMatch(/SLOTS_GROUPS_DIFFER.*ACL users and functions/);
+  expect(await run(...move, "--force")).toMatch(/group 0 now owns/);
+  await until(async () => /is removed/.test(await run("remove-group", "1")));
+  await until(async () => !/^ +1 /m.test(await run("slots")));
+  expect(await run("move", "--from", "0", "--to", "1", "--count", "1")).toMatch(/GROUP_UNKNOWN/);
+  expect(await run("remove-group", "1")).toMatch(/is removed/);
 });

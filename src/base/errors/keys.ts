@@ -26,13 +26,13 @@ export const keyErrors = {
   KEY_IN_USE: {
     retryable: true,
     what: "some data is still encrypted under the key",
-    kept: "the key was kept, and its data stays readable",
+    kept: "the key was kept, and all data stays readable",
     todo: "rewrite the data (`strongroom keys rewrite ID --wait`), then try again",
   },
   KEY_NODE_DOWN: {
     retryable: true,
-    what: "a node of the cluster does not run, and its disk may have data under the key",
-    kept: "the key was kept, and its data stays readable",
+    what: "a node of the cluster does not run, and its disk may still need the key",
+    kept: "the key was kept, and all data stays readable",
     todo: "start the node, or remove it with `strongroom cluster remove NODE` if its data is gone",
   },
   KEY_LAST_WRAP: {

@@ -198,6 +198,20 @@ export const peerErrors = {
     kept: "the slots stay at their group, which has served them all the time",
     todo: "delete the element (`CLUSTER GETKEYSINSLOT` lists keys), or leave its slot out",
   },
+  SLOTS_GROUPS_DIFFER: {
+    retryable: false,
+    what: "clients could behave differently at the group that would get the slots",
+    kept: "no slot was moved",
+    todo:
+      "run the same ACL SETUSER, FUNCTION LOAD and CONFIG SET commands in both groups, or add " +
+      "--force",
+  },
+  GROUP_REMOVAL_REFUSED: {
+    retryable: false,
+    what: "the group cannot be removed yet",
+    kept: "the group and its data stay in the cluster",
+    todo: "move all its slots away with `cluster move`, wait a moment, and repeat the command",
+  },
   SLOTS_MOVE_FAILED: {
     retryable: true,
     what: "the slots could not be moved",

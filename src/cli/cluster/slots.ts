@@ -18,6 +18,8 @@ const pollMs = 300;
 /** A move is tried again if the leader of a group has changed. */
 const attemptsMax = 5;
 
+const forceHelp = "move although the groups have different users, functions or settings";
+
 export function renderGroups(groups: readonly SlotGroup[]): string[] {
   const rows = groups.map(({ group, slots, leader, move }) => [
     group,
@@ -60,7 +62,7 @@ async function carryOut(context: CliContext, options: Options, move: PlannedMove
   for (let attempt = 1; ; attempt++) {
     try {
       const { number } = await change(context, {}, (requestId) =>
-        client.moveSlots({ ...move, requestId }),
+        client.moveSlots({ ...move, force: options.force === true, requestId }),
       );
       await ended(client, move.source, number);
       return;
@@ -95,7 +97,32 @@ function slotsOf(options: Options, groups: readonly SlotGroup[], source: number)
   }
 }
 
+function addRemoveGroup(cluster: Command, context: CliContext): void {
+  addTarget(cluster.command("remove-group"))
+    .summary("remove a group that has no slots")
+    .description(
+      "Removes a group for good. First move its slots away. Its number cannot be used again.",
+    )
+    .argument("<group>", "number of the group")
+    .option("--force", "do not ask the group itself, because its nodes are gone")
+    .addHelpText("after", "\nExample:\n  $ strongroom cluster remove-group 2 --data-dir rooms")
+    .action(async (given: string, options: Options) => {
+      const group = numberOf({ group: given }, "group");
+      const { groups } = await (await clientOf(context, options)).getStatus();
+      const other = groups.find((one) => one !== group);
+      const client = await clientOf(context, { ...options, group: other });
+      const force = options.force === true;
+      await change(context, options, (requestId) =>
+        client.removeGroup({ group, force, requestId }),
+      );
+      print(context, options, { group }, () => [
+        `group ${group} is removed: stop its nodes, and delete their data directories`,
+      ]);
+    });
+}
+
 export function addSlots(cluster: Command, context: CliContext): void {
+  addRemoveGroup(cluster, context);
   addTarget(cluster.command("slots"))
     .summary("show which group owns which slots")
     .description("Shows the groups of the cluster, their hash slots and their last moves.")
@@ -114,6 +141,7 @@ export function addSlots(cluster: Command, context: CliContext): void {
     .requiredOption("--to <group>", "number of the group that gets them")
     .option("--slots <list>", "slots such as 0-99,200")
     .option("--count <number>", "instead: how many slots")
+    .option("--force", forceHelp)
     .addHelpText(
       "after",
       "\nExample:\n  $ strongroom cluster move --from 0 --to 1 --slots 100-200 --data-dir rooms",
@@ -130,6 +158,7 @@ export function addSlots(cluster: Command, context: CliContext): void {
     .description(
       "Moves slots until every group owns the same number. Clients can use them meanwhile.",
     )
+    .option("--force", forceHelp)
     .addHelpText("after", "\nExample:\n  $ strongroom cluster balance --data-dir rooms")
     .action(async (options: Options) => {
       const moves = planBalance((await (await clientOf(context, options)).getSlots()).groups);

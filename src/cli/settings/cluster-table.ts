@@ -113,6 +113,13 @@ export const clusterSettings = {
     default: undefined,
     help: "address at which clients and other nodes reach this node; default: --bind and --port",
   },
+  "announce-tls-port": {
+    kind: "count",
+    min: 1,
+    max: 65_535,
+    default: undefined,
+    help: "port at which TLS clients reach the host of --announce; default: --tls-port",
+  },
   "announce-peer": {
     kind: "text",
     placeholder: "host:port",

@@ -2,7 +2,7 @@
  * The addresses of a node in a cluster, from its settings.
  * @module
  */
-import { parseBind } from "../../base/address.ts";
+import { parseBind, splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Settings } from "./resolve.ts";
 
@@ -12,6 +12,8 @@ export interface ClusterAddresses {
   /** `HOST:PORT` for other nodes and for clients. */
   readonly peerAddress: string;
   readonly clientAddress: string;
+  /** For clients with TLS; absent without a TLS port. */
+  readonly tlsPort?: number;
 }
 
 const wildcards = ["0.0.0.0", "::"];
@@ -41,9 +43,12 @@ export function clusterAddresses(settings: Settings): ClusterAddresses {
   }
   const host = announce === undefined ? (own as string) : hostOf("announce", announce);
   if (peer !== undefined) hostOf("announce-peer", peer);
+  const clientAddress = announce ?? join(host, port);
+  const ownTlsPort = settings.port === 0 ? splitAddress(clientAddress).port : settings["tls-port"];
   return {
     peerHost: own,
     peerAddress: peer ?? join(host, peerPort),
-    clientAddress: announce ?? join(host, port),
+    clientAddress,
+    ...(ownTlsPort === 0 ? {} : { tlsPort: settings["announce-tls-port"] ?? ownTlsPort }),
   };
 }

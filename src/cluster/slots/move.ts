@@ -15,6 +15,7 @@ import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import {
   type IncomingMove,
   type OutgoingMove,
+  removedRow,
   SlotState,
   type SlotTable,
 } from "../../state/keyspace/slots/state.ts";
@@ -100,6 +101,7 @@ class Move {
       const state = await target.state();
       // The next leader of the source may have ended this move already.
       if ((state.incoming(deps.source)?.number ?? 0) >= move.number) throw undone();
+      if (state.rows.has(removedRow)) throw failed("the target was removed from the cluster");
       const changes = steps.receiveSlots(state, deps.source, move);
       const isClean = !haveCommon(state.leftover, move.slots);
       if (isClean && (await target.change(changes))) return;

@@ -13,6 +13,7 @@ import {
   type SlotTable,
 } from "../../state/keyspace/slots/state.ts";
 import { type CopiesDeps, SlotCopies } from "./copies.ts";
+import { environmentOf } from "./environment.ts";
 import { OwnSide } from "./group-side.ts";
 import { beginMove, finishMove, type MoveDeps, runMove } from "./move.ts";
 import { answer, RemoteSide } from "./wire.ts";
@@ -77,7 +78,8 @@ export class SlotMoves {
 
   /** Answers the leader of another group, or a node that wants to move slots of this one. */
   answer(request: Buffer): Promise<Buffer> {
-    return answer(this.own, (target, slots) => this.begin(target, slots), request);
+    const begin = (target: number, slots: SlotTable) => this.begin(target, slots);
+    return answer(this.own, begin, request, () => environmentOf(this.replica));
   }
 
   /**

@@ -6,6 +6,7 @@
 //   "state"                                                         name, text, name, text …
 //   "change" | for each row: name, expected text, new text          "1", or "0": refused
 //   "begin" | target group, slots                                   number of the new move
+//   "environment"                                                   digests (environment.ts)
 //   "time"                                                          ms since 1970
 //   "write" | one row | for each key: name, expiry, payload         "1", or "0": refused
 /**
@@ -65,6 +66,10 @@ export class RemoteSide implements GroupSide {
     return Number(decode(reply)[0]);
   }
 
+  async environment(): Promise<string[]> {
+    return decode(await this.call(encode(["environment"]))).map(String);
+  }
+
   async nowMs(): Promise<number> {
     return Number(decode(await this.call(encode(["time"])))[0]);
   }
@@ -88,6 +93,7 @@ export async function answer(
   side: GroupSide,
   begin: (target: number, slots: SlotTable) => Promise<number>,
   request: Buffer,
+  environment: () => Promise<string[]> = async () => [],
 ): Promise<Buffer> {
   const [kind, ...parts] = decode(request);
   const text = (at: number): string => parts[at]?.toString("latin1") ?? "";
@@ -104,6 +110,8 @@ export async function answer(
       return encode([...(await side.state()).rows].flat());
     case "begin":
       return encode([String(await begin(Number(text(0)), parseSlots(text(1))))]);
+    case "environment":
+      return encode(await environment());
     case "time":
       return encode([String(await side.nowMs())]);
     case "change":

@@ -179,6 +179,16 @@ export interface ClusterMembership extends ClusterView {
   remove(nodeId: string): Promise<void>;
   /** The slots of a group. @throws CLUSTER_NONE: there is only one group. */
   slotsOf(group: number): SlotCalls;
+  /**
+   * The kinds of state, such as "ACL users", in which two groups differ. @throws as `SlotCalls`.
+   */
+  compareGroups(one: number, other: number): Promise<string[]>;
+  /**
+   * Removes a group without slots from the lists of all other groups.
+   * @param force - Do not ask the group itself.
+   * @throws GROUP_REMOVAL_REFUSED, and as `SlotCalls`.
+   */
+  removeGroup(group: number, force: boolean): Promise<void>;
 }
 
 /** The calls to the leader of any group. They throw CLUSTER_NO_LEADER, SLOTS_GROUP_UNKNOWN. */
@@ -201,4 +211,6 @@ export interface ClusterParts {
   /** `HOST:PORT` at which other nodes, and clients, reach this one. */
   readonly peerAddress: string;
   readonly clientAddress: string;
+  /** See `Member.tlsPort`. */
+  readonly tlsPort?: number | undefined;
 }

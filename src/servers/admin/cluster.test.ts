@@ -31,6 +31,8 @@ const cluster: ClusterMembership = {
   leads: false,
   groups: null,
   changeUsers: async () => false,
+  compareGroups: async () => [],
+  removeGroup: async () => {},
   administer: async (_, request) => request,
   onAdmin: async (request) => request,
   slotsOf: () => {

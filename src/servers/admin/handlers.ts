@@ -28,7 +28,7 @@ import { wireError } from "./errors.ts";
 import { OtherGroups } from "./groups.ts";
 import { type MutationLimits, Mutations } from "./mutations.ts";
 import { checkPreconditions, type GateKind, type KeyringFileProbe } from "./preconditions.ts";
-import { beginMove, slotGroups } from "./slots.ts";
+import { beginMove, removeGroup, slotGroups } from "./slots.ts";
 import { Streams, watchRewrite } from "./streams.ts";
 
 export interface HandlerDeps {
@@ -337,6 +337,10 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
       return { applied };
     },
     recoverLog: answering((request) => recoverLog(backend, request)),
+    removeGroup: async (request) => {
+      const remove = () => removeGroup(backend, request.group, request.force);
+      return { applied: (await changes.local(request, "free", remove)).applied };
+    },
     moveSlots: async (request) => {
       const { applied, value } = await changes.local(request, "free", () =>
         beginMove(backend, request),

@@ -42,17 +42,29 @@ function messageOf({ number, state, target, slots, problem }: OutgoingMove) {
 
 /**
  * @returns the number of the move.
- * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, and as `GroupSlots.begin`.
+ * @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, SLOTS_GROUPS_DIFFER, and as `GroupSlots.begin`.
  */
 export async function beginMove(
   { cluster }: AdminBackend,
-  { source, target, slots }: Pick<MoveSlotsRequest, "source" | "target" | "slots">,
+  { source, target, slots, force }: Omit<MoveSlotsRequest, "$typeName" | "requestId">,
 ): Promise<number> {
   if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
   const isKnown = cluster.groups.all.some(({ group }) => group === target);
   if (!isKnown || target === source)
     throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${target}`);
-  return cluster.slotsOf(source).begin(target, tableOf(slots));
+  const table = tableOf(slots);
+  const differing = force ? [] : await cluster.compareGroups(source, target);
+  if (differing.length > 0) {
+    const detail = `groups ${source} and ${target} have different ${differing.join(" and ")}`;
+    throw new StrongroomError("SLOTS_GROUPS_DIFFER", detail);
+  }
+  return cluster.slotsOf(source).begin(target, table);
+}
+
+/** @throws CLUSTER_NONE, and as `ClusterMembership.removeGroup`. */
+export async function removeGroup({ cluster }: AdminBackend, group: number, force: boolean) {
+  if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
+  await cluster.removeGroup(group, force);
 }
 
 function tableOf(text: string): Uint8Array {

@@ -100,6 +100,17 @@ export interface ClusterAccess {
   handOver(): Promise<void>;
 }
 
+/** True if a client has connected to the TLS port of this node. */
+export function usesTls(settings: { get(name: string): string | null }, localAddress: string) {
+  const tlsPort = settings.get("tls-port");
+  return tlsPort !== "0" && localAddress.endsWith(`:${tlsPort}`);
+}
+
+/** `HOST:PORT` at which a client with or without TLS reaches a node. */
+export function addressOf({ clientAddress, tlsPort }: Member, tls: boolean): string {
+  return tls && tlsPort !== undefined ? clientAddress.replace(/\d+$/, `${tlsPort}`) : clientAddress;
+}
+
 /** Number of nodes that follow the leader. */
 export function countFollowers(cluster: ClusterAccess | null): number {
   if (cluster === null) return 0;

@@ -17,6 +17,8 @@ export interface Member {
   readonly peerAddress: string;
   /** `HOST:PORT` for clients. */
   readonly clientAddress: string;
+  /** Port for clients with TLS, on the host of `clientAddress`. Absent: the node has none. */
+  readonly tlsPort?: number | undefined;
   /** The member's store is durable up to this entry. */
   readonly synced: LogIndex;
   /** False once the member was silent for too long. Other nodes may replace it. */
@@ -109,6 +111,7 @@ export interface LocalMember {
   readonly nodeId: string;
   readonly peerAddress: string;
   readonly clientAddress: string;
+  readonly tlsPort?: number | undefined;
 }
 
 export interface LifeMac {

@@ -13,6 +13,7 @@ const member = (port: number): Member => ({
   nodeId: `n${port}`,
   peerAddress: `h:${port + 1000}`,
   clientAddress: `h:${port}`,
+  tlsPort: port + 2000,
   synced: 0 as never,
   alive: true,
 });
@@ -22,7 +23,7 @@ const summary = (group: number, slots: string, leader: Member | null): GroupSumm
 };
 
 /** Slots of the keys: foo 12182, bar 5061, hello 866, {a}1 and {a}2 15495. */
-function serverWith({ leads = true, slots = "0-9999", hasLeader = true }) {
+function serverWith({ settings = {}, leads = true, slots = "0-9999", hasLeader = true }) {
   const groups = {
     own: 0,
     firstSlots: slots,
@@ -45,7 +46,7 @@ function serverWith({ leads = true, slots = "0-9999", hasLeader = true }) {
     view: view as unknown as ClusterView,
     relay: () => relay,
   } as Partial<ClusterAccess>;
-  const server = new FakeServer({}, access as ClusterAccess);
+  const server = new FakeServer(settings, access as ClusterAccess);
   const own = (text: string): void => {
     server.engine.slots.table = parseSlots(text);
     server.engine.report((observer) => observer.slotsChanged?.());
@@ -124,4 +125,10 @@ test("slots: a subscription to a shard channel ends when its slot moves", () => 
   own("0-999");
   expect(client.call("ping")).toMatch(/^\*3\r\n\$12\r\nsunsubscribe\r\n\$3\r\nbar\r\n:1\r\n\*2/);
   expect(server.connect().call("pubsub shardchannels")).toBe("*1\r\n$5\r\nhello\r\n");
+});
+
+test("slots: a client of the TLS port is sent to TLS ports", () => {
+  const { localAddress } = serverWith({}).client.transport;
+  const { client } = serverWith({ settings: { "tls-port": Number(localAddress.split(":")[1]) } });
+  expect(client.call("get foo")).toBe("-MOVED 12182 h:2002\r\n");
 });

@@ -4,6 +4,7 @@
  * submitted, because the slot may be given away later.
  * @module
  */
+
 import {
   crossing,
   dividedRefusal,
@@ -13,6 +14,7 @@ import {
 } from "../../../state/acl/slots.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { slotOf } from "../../../state/commands/slot.ts";
+import { addressOf, usesTls } from "../cluster-api.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
 
@@ -52,12 +54,14 @@ function isServed(
 }
 
 /** Redirects the client to the leader of the group that owns the slot. */
-function redirection({ cluster, engine }: ConnectionServer, slot: number): string {
+function redirection(server: ConnectionServer, client: ClientConnection, slot: number): string {
+  const { cluster, engine, settings } = server;
+  const tls = usesTls(settings, client.transport.localAddress);
   const isOwn = engine.slots.table?.[slot] === 1;
   const groups = cluster?.view.groups ?? null;
   const other = groups?.all.find(({ group, slots }) => group !== groups.own && slots[slot] === 1);
   const leader = isOwn ? cluster?.view.leader : other?.leader;
-  if (leader?.alive === true) return `MOVED ${slot} ${leader.clientAddress}`;
+  if (leader?.alive === true) return `MOVED ${slot} ${addressOf(leader, tls)}`;
   void groups?.refresh();
   return down;
 }
@@ -86,9 +90,9 @@ export function presentSlotError(
   const isExec = entry.name === "exec" && transaction !== null;
   // Another node knows whether the watched key has changed since.
   const gone = isExec && watches.find(({ key }) => table[slotOf(key)] === 0);
-  if (gone) return redirection(server, slotOf(gone.key));
+  if (gone) return redirection(server, client, slotOf(gone.key));
   const slot = isExec ? slotOfTransaction(server, transaction) : slotOfKeys(entry.access, args);
   if (slot === crossing) return crossSlot;
   const isHere = slot === noSlot || (table[slot] === 1 && isServed(server, client, entry));
-  return isHere ? dividedRefusal(entry.access, args) : redirection(server, slot);
+  return isHere ? dividedRefusal(entry.access, args) : redirection(server, client, slot);
 }

@@ -8,6 +8,7 @@
  *   out        "number state target slots problem" of the last move to another group
  *   in:GROUP   "number state slots parts" of the last move from that group
  *   leftover   slots that the group does not own, and of which it may still have keys
+ *   removed    exists if the group takes no more slots, because it leaves the cluster
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -47,6 +48,7 @@ export interface IncomingMove {
 }
 
 export const leftoverRow = "leftover";
+export const removedRow = "removed";
 /** The row of the last move from a group. */
 const incomingRow = (source: number): string => `in:${source}`;
 const noSlots = "none";

@@ -13,7 +13,13 @@
  */
 import { difference, union } from "../../../base/slots.ts";
 import type { RowChange } from "../stored-rows.ts";
-import type { IncomingMove, OutgoingMove, SlotState, SlotTable } from "./state.ts";
+import {
+  type IncomingMove,
+  type OutgoingMove,
+  removedRow,
+  type SlotState,
+  type SlotTable,
+} from "./state.ts";
 
 /** Source: the first step. The last move must have ended. */
 export function beginMove(state: SlotState, target: number, slots: SlotTable): RowChange[] {
@@ -49,6 +55,7 @@ export function receiveSlots(state: SlotState, source: number, move: OutgoingMov
   return [
     state.setIncoming(source, { number, state: "receiving", slots, parts: 0 }),
     state.setLeftover(state.leftover),
+    { name: removedRow, from: "", to: "" },
   ];
 }
 

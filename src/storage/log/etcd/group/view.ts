@@ -123,11 +123,12 @@ export class GroupView {
   member(incarnation: string): Member | null {
     const life = this.lives.get(incarnation);
     if (life?.isMember !== true) return null;
-    const { nodeId, peerAddress, clientAddress } = life;
+    const { nodeId, peerAddress, clientAddress, tlsPort } = life;
     const held = this.synced.get(incarnation) ?? 0;
     const synced = Math.max(0, held) as LogIndex;
     const alive = this.isAlive(life);
-    return { incarnation, nodeId, peerAddress, clientAddress, synced, alive, waits: held < 0 };
+    const addresses = { peerAddress, clientAddress, ...(tlsPort === undefined ? {} : { tlsPort }) };
+    return { incarnation, nodeId, ...addresses, synced, alive, waits: held < 0 };
   }
 
   get members(): Member[] {

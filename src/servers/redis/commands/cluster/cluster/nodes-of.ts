@@ -8,14 +8,18 @@ import { parseSlots, slotRanges } from "../../../../../base/slots.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { GroupSummary } from "../../../../../storage/log/cluster-groups.ts";
 import type { Member } from "../../../../../storage/log/cluster-log.ts";
-import type { ClusterAccess } from "../../../cluster-api.ts";
+import { addressOf, type ClusterAccess, usesTls } from "../../../cluster-api.ts";
 import type { Call, ServerContext } from "../../../context.ts";
 
 export interface ClusterNode {
   /** 40 hexadecimal digits. */
   readonly id: string;
   readonly host: string;
+  /** The port for the client that asks, with or without TLS. */
   readonly port: number;
+  /** Equal to `tlsPort` if the node accepts only TLS. */
+  readonly plainPort: number;
+  readonly tlsPort: number | undefined;
   readonly peerPort: number;
   readonly isSelf: boolean;
   readonly isMaster: boolean;
@@ -53,6 +57,7 @@ function describe(
   server: ServerContext,
   cluster: ClusterAccess,
   { members, leader }: Pick<GroupSummary, "members" | "leader">,
+  tls = false,
 ): ClusterNode[] {
   const { self } = cluster.view;
   const nodes = members.map((member): ClusterNode => {
@@ -60,7 +65,9 @@ function describe(
     const applied = isSelf ? server.engine.status().appliedIndex : cluster.appliedBy(member);
     return {
       id: nodeIdOf(server, member),
-      ...splitAddress(member.clientAddress),
+      ...splitAddress(addressOf(member, tls)),
+      plainPort: splitAddress(member.clientAddress).port,
+      tlsPort: member.tlsPort,
       peerPort: splitAddress(member.peerAddress).port,
       isSelf,
       isMaster: member.incarnation === leader?.incarnation,
@@ -72,17 +79,18 @@ function describe(
 }
 
 /** All groups of the cluster. Every node describes the same distribution of slots. */
-export function shardsOf({ server }: Pick<Call, "server">): ClusterShard[] {
+export function shardsOf({ server, client }: Pick<Call, "server" | "client">): ClusterShard[] {
+  const tls = usesTls(server.settings, client.transport.localAddress);
   const cluster = clusterOf({ server });
   const { view } = cluster;
   const { groups } = view;
   const known = groups?.all ?? [];
   const shards = known.map(({ group, slots, ...seen }): ClusterShard => {
     const state = group === groups?.own ? view : seen;
-    return { ranges: slotRanges(slots), nodes: describe(server, cluster, state) };
+    return { ranges: slotRanges(slots), nodes: describe(server, cluster, state, tls) };
   });
   if (known.some(({ group }) => group === groups?.own)) return shards;
   // Nobody has published the slots of this group yet.
   const ranges = slotRanges(parseSlots(server.engine.slots.text));
-  return [{ ranges, nodes: describe(server, cluster, view) }, ...shards];
+  return [{ ranges, nodes: describe(server, cluster, view, tls) }, ...shards];
 }

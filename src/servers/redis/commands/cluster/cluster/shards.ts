@@ -6,10 +6,11 @@ import type { Call } from "../../../context.ts";
 import { type ClusterNode, shardsOf } from "./nodes-of.ts";
 
 function writeNode({ reply }: Call, node: ClusterNode): void {
-  const { id, port, host, isMaster, offset, alive } = node;
+  const { id, plainPort, tlsPort, host, isMaster, offset, alive } = node;
   const fields: [string, string | number][] = [
     ["id", id],
-    ["port", port],
+    ...(plainPort === tlsPort ? [] : [["port", plainPort] as [string, number]]),
+    ...(tlsPort === undefined ? [] : [["tls-port", tlsPort] as [string, number]]),
     ["ip", host],
     ["endpoint", host],
     ["role", isMaster ? "master" : "replica"],
