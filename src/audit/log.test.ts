@@ -126,7 +126,7 @@ test("audit log: with a full disk, events wait and one message is logged", async
   await until(() => world.delays.length > 0);
   expect(world.failures).toEqual(["ENOSPC"]);
   world.delays.shift()?.();
-  await until(() => !log.measures.failing);
+  await until(() => log.measures.written === 3);
   expect(world.lines().map(({ what }) => what)).toEqual(["a", "b", "c"]);
   expect(log.measures).toMatchObject({ written: 3, lost: 0, failing: false });
 });

@@ -209,7 +209,10 @@ test("membership: every node accepts key operations, and the leader runs them on
     ...{ code: "CONTROL_MEMBER_INCAPABLE", message: expect.stringMatching(/d: .*test:a/) },
   });
   await joined.node.close();
+  await expect(one.removeKek(fresh(), "test:b")).rejects.toMatchObject({ code: "KEY_NODE_DOWN" });
+  await leader.node.cluster?.remove("d");
   await one.removeKek(fresh(), "test:b");
+  await inStep(nodes);
   expect(other.keyring().keys[0]?.kekIds).toEqual(["test:a"]);
   await closeAll(nodes);
 });

@@ -22,7 +22,7 @@ import { GroupCalls } from "./slots/group-calls.ts";
 import { SlotMoves } from "./slots/slot-moves.ts";
 import { RemoteSide } from "./slots/wire.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
-import { StorageRegistration } from "./storage-registration.ts";
+import { finalRefusals, StorageRegistration } from "./storage-registration.ts";
 import type { ClusterTrust } from "./trust.ts";
 
 const pollMs = 10;
@@ -119,7 +119,9 @@ export class Membership {
       await node.scheduler.delay(pollMs);
     }
     // A node that cannot apply an entry starts halted, so that an operator can examine it.
-    if (applier.haltedAt === 0 || this.mustReopen) throw applier.haltedBy;
+    // The entry with a refusal of this node may arrive before the answer of the leader.
+    const isRefused = isStrongroomError(applier.haltedBy, ...finalRefusals);
+    if (applier.haltedAt === 0 || isRefused || this.mustReopen) throw applier.haltedBy;
   }
 
   /** Call it a few times per second. */

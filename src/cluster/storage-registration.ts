@@ -31,7 +31,7 @@ export function refuseOldCopy({ node, control }: Replica, keyId: number): void {
 }
 
 /** After these refusals this node must stop. All other errors are problems of the leader. */
-const final = ["NODE_ID_COLLISION", "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
+export const finalRefusals = ["NODE_ID_COLLISION", "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 /** Refusals that may end with the next attempt: this node has not applied a key change yet. */
 const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_FENCED"] as const;
 /** A new directory may also not have applied the registrations of the lost one yet. */
@@ -88,7 +88,8 @@ export class StorageRegistration {
       await this.peers.to(leader).propose(encodeRegistration(this.planned));
     } catch (error) {
       const isOld = isStrongroomError(error, ...this.passing);
-      if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...final))) throw error;
+      if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...finalRefusals)))
+        throw error;
       this.replica.knowsOldKey = isOld;
       if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
       if (isOld) this.planned = null;

@@ -162,7 +162,7 @@ export const fileErrors = {
   LOG_REPLACED: {
     retryable: false,
     what: "the log in etcd continues another history than the data of this node",
-    kept: "this node keeps its data and waits; it may have writes that the cluster lacks",
+    kept: "this node waits and keeps its data, which may have writes that the cluster lacks",
     todo:
       "check --etcd-root; then save those writes with `strongroom cluster detach` on a copy and " +
       "empty the data directory, or continue with them instead of the cluster's with " +

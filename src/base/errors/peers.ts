@@ -141,7 +141,7 @@ export const peerErrors = {
   RECOVERY_INTERRUPTED: {
     retryable: true,
     what: "the recovery was interrupted",
-    kept: "every node keeps its data; the log may still be closed",
+    kept: "every node keeps its data, and the log may still be closed",
     todo: "repeat `strongroom cluster recover`",
   },
   DATA_DIR_OF_SINGLE_NODE: {
