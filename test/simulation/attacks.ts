@@ -1,0 +1,87 @@
+/**
+ * An attacker who reads and writes all of etcd, and has no KEK (docs/threat-model.md). He may stop
+ * the service and drop writes. He must not read or forge data, become a member, set the clock far
+ * ahead, make a node overwrite a newer store, or crash a process.
+ * @module
+ */
+import { type Cluster, etcdRoot } from "./cluster.ts";
+import type { EtcdStore, Version } from "./etcd/store.ts";
+import type { Machine } from "./machine.ts";
+import type { Action } from "./operator.ts";
+
+const kinds = ["e/", "e/", "life/", "held/", "leader", "keyring", "lost", "node/", "parts/"];
+const yearMs = 365 * 86_400_000;
+
+interface Target {
+  readonly store: EtcdStore;
+  /** Of the group's keys. */
+  readonly prefix: string;
+  /** The present keys of one kind, and all values that the attacker has seen of that kind. */
+  readonly present: readonly Version[];
+  readonly seen: readonly Version[];
+}
+
+function attack(run: (target: Target, cluster: Cluster) => void, only?: string): Action {
+  return (machine: Machine, cluster) => {
+    const store = cluster.etcd.storeOf(machine.name);
+    const prefix = `${etcdRoot}/${machine.group.number}/`;
+    const kind = prefix + (only ?? cluster.world.pick(kinds));
+    const seen = [store, ...cluster.backups]
+      .flatMap(({ history }) => history)
+      .filter(({ key, value }) => key.startsWith(kind) && value !== null);
+    const present = store.below(kind).slice(-3);
+    machine.note(`the attacker turns to ${kind}`);
+    if (present.length > 0) run({ store, prefix, present, seen }, cluster);
+  };
+}
+
+function damaged({ world }: Cluster, value: Buffer | null): Buffer {
+  const copy = Buffer.from(value ?? "");
+  const at = Math.floor(world.between(0, copy.length));
+  if (world.chance() < 0.2) return copy.subarray(0, at);
+  copy[at] ^= 1 << world.pick([0, 1, 2, 3, 4, 5, 6, 7]);
+  return copy;
+}
+
+export const attacks: Readonly<Record<string, Action>> = {
+  "delete a key": attack(({ store, present }, { world }) => {
+    store.write(world.pick(present).key, null);
+  }),
+  "edit a value": attack(({ store, present }, cluster) => {
+    const { key, value } = cluster.world.pick(present);
+    store.write(key, damaged(cluster, value));
+  }),
+  "replay a value": attack(({ store, seen }, { world }) => {
+    const { key, value } = world.pick(seen);
+    store.write(key, value);
+  }),
+  "move a value": attack(({ store, present, seen }, { world }) => {
+    store.write(world.pick(present).key, world.pick(seen).value);
+  }),
+  "plant an entry": attack(({ store, prefix, present, seen }, cluster) => {
+    const last = Number.parseInt(present[present.length - 1].key.slice(-16), 16);
+    const index = last + cluster.world.pick([1, 1, 1, 2, 5]);
+    const { value } = cluster.world.pick(seen);
+    const planted = cluster.world.pick([value, damaged(cluster, value)]);
+    store.write(`${prefix}e/${index.toString(16).padStart(16, "0")}`, planted);
+  }, "e/"),
+  "invent a life": attack(({ store, prefix }, { world }) => {
+    const name = world.random.bytes(16).toString("hex");
+    const addresses = { peerAddress: "attacker:1", clientAddress: "attacker:2" };
+    const life = { nodeId: "x", ...addresses, validMs: 2000, clockMs: Math.floor(world.wallMs) };
+    store.write(
+      `${prefix}life/${name}`,
+      Buffer.from(JSON.stringify({ ...life, clockMs: life.clockMs + yearMs })),
+    );
+    store.write(`${prefix}held/${name}`, Buffer.from("999999"));
+    if (world.chance() < 0.5) store.write(`${prefix}leader`, Buffer.from(name));
+  }, "life/"),
+  "claim that stores hold everything": attack(({ store, present }) => {
+    for (const { key } of present) store.write(key, Buffer.from("999999"));
+  }, "held/"),
+  "show a node another etcd": ({ name }, { etcd, world, backups }) => {
+    etcd.forks.set(name, world.pick([etcd.store, etcd.store, ...backups.slice(-1)]).copy());
+    etcd.disconnect();
+  },
+  "show all nodes the etcd of one": ({ name }, { etcd }) => etcd.replace(etcd.storeOf(name)),
+};

@@ -1,0 +1,128 @@
+/**
+ * The clients of a group. They send each command to any node that believes that it leads, also to a
+ * paused or deposed one, and record the result for `history.ts`.
+ * @module
+ */
+import { StrongroomError } from "../../src/base/errors.ts";
+import { call } from "../../src/replica/api/call.ts";
+import { ReplyError, type Value } from "../../src/resp/values.ts";
+import { Args } from "../../src/state/commands/args.ts";
+import type { CommandSpec } from "../../src/state/commands/command.ts";
+import { commandNamed } from "../../src/state/commands/table.ts";
+import type { Group } from "./cluster.ts";
+import { checkList, type Operation } from "./history.ts";
+import type { Machine, NodeProcess } from "./machine.ts";
+import { Finding, NoAnswer } from "./world.ts";
+
+/** Part of every key and value. It must not appear in etcd or on a disk. */
+export const secret = "s3cr3t";
+/** Hash tags of slots that the first and the second of two groups own. */
+const tags = ["{b}", "{a}"];
+const patienceMs = 4000;
+
+export class Clients {
+  private readonly group: Group;
+  private readonly prefix: string;
+  private readonly lists: Map<string, Operation[]>;
+  /** The process that has acknowledged a write, and the last entry that it had applied then. */
+  private readonly witnesses = new Map<Operation, { process: NodeProcess; index: number }>();
+  private tokens = 0;
+
+  constructor(group: Group) {
+    this.group = group;
+    this.prefix = `${tags[group.number]}${secret}`;
+    this.lists = new Map([0, 1].map((n) => [`${this.prefix}list${n}`, []]));
+  }
+
+  /** @returns undefined if the outcome is open. */
+  private async send(to: Machine, name: string, ...args: string[]): Promise<Value | undefined> {
+    const { process, node } = to;
+    if (process === null || node === null) return new ReplyError("no connection");
+    const run = async (): Promise<Value> => {
+      if (node.cluster?.leads !== true) return new ReplyError("not the leader");
+      const spec = commandNamed(name) as CommandSpec;
+      return call(node.engine, spec, 0, Args.of(...args), () => new NoAnswer());
+    };
+    try {
+      return await this.group.cluster.world.ask(process, run, patienceMs);
+    } catch (error) {
+      if (error instanceof NoAnswer || error instanceof StrongroomError) return undefined;
+      throw error;
+    }
+  }
+
+  /** @returns true if the operation has succeeded. */
+  async perform(kind: Operation["kind"], to: Machine): Promise<boolean> {
+    const { cluster } = this.group;
+    const { world } = cluster;
+    const { process } = to;
+    const [key, operations] = world.pick([...this.lists]);
+    const token = kind === "push" ? `${secret}${++this.tokens}` : "";
+    const beganMs = world.nowMs;
+    const operation: Operation = { kind, token, beganMs, endedMs: 0, fate: "open", length: 0 };
+    operations.push(operation);
+    const reply = await (kind === "push"
+      ? this.send(to, "rpush", key, token)
+      : this.send(to, "lindex", key, "-1"));
+    operation.endedMs = world.nowMs;
+    if (reply instanceof ReplyError) operation.fate = "refused";
+    else if (reply !== undefined && process !== null) {
+      operation.fate = "done";
+      if (kind === "read") operation.token = reply?.toString() ?? "";
+      else operation.length = Number(reply);
+      this.witnesses.set(operation, { process, index: process.replica?.machine.appliedIndex ?? 0 });
+    }
+    const outcome = reply instanceof ReplyError ? reply.message.slice(0, 80) : operation.fate;
+    world.detail(`${to.name}: ${kind} ${operation.token} ${outcome}`);
+    cluster.count(`${kind} ${operation.fate}`);
+    return operation.fate === "done";
+  }
+
+  /** Writes a large value. @returns true if that has succeeded. */
+  async fill(to: Machine): Promise<boolean> {
+    const { world, plan } = this.group.cluster;
+    const value = secret.padEnd(plan.bulkBytes * world.between(0.5, 1), "x");
+    const reply = await this.send(to, "set", `${this.prefix}${world.pick([0, 1, 2])}`, value);
+    return reply !== undefined && !(reply instanceof ReplyError);
+  }
+
+  /** One client, until the faults end. */
+  async work(): Promise<void> {
+    const { cluster } = this.group;
+    const { world, plan } = cluster;
+    while (cluster.isFaulty) {
+      await world.sleep(world.chance() < 0.5 ? world.between(0, 4) : world.between(0, 700));
+      const to: Machine | undefined = world.pick(this.group.leaders);
+      if (to === undefined) continue;
+      const choice = world.chance();
+      if (choice < (plan.mode === "space" ? 0.45 : 0.15)) await this.fill(to);
+      else if (choice > 0.95) await this.send(to, "append", `${this.prefix}text`, secret);
+      else await this.perform(world.pick(["push", "read"]), to);
+    }
+  }
+
+  /**
+   * Without etcd, the only copy of a write may be in the memory of the nodes. It survives if the
+   * process that has acknowledged it stays alive or has flushed it, and keeps its disk.
+   */
+  private readonly mayBeLost = (push: Operation): boolean => {
+    const { mayFork, cluster } = this.group;
+    const witness = this.witnesses.get(push);
+    if (mayFork) return true;
+    if (cluster.lossMs < push.beganMs - patienceMs) return false;
+    if (witness === undefined) return true;
+    return witness.process.brokenMs < Infinity && witness.process.savedIndex < witness.index;
+  };
+
+  /** @throws Finding. */
+  async check(): Promise<void> {
+    const [leader] = this.group.leaders;
+    if (leader === undefined) throw new Finding("no progress", "the leader has gone");
+    const allowances = { mayBeLost: this.mayBeLost, isOrdered: !this.group.mayFork };
+    for (const [key, operations] of this.lists) {
+      const list = await this.send(leader, "lrange", key, "0", "-1");
+      if (!Array.isArray(list)) throw new Finding("no progress", `the last read gave ${list}`);
+      checkList(operations, list.map(String), allowances);
+    }
+  }
+}

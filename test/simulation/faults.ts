@@ -1,0 +1,139 @@
+/**
+ * The faults of machines, links and etcd. Most end by themselves after a while.
+ * @module
+ */
+import type { Cluster } from "./cluster.ts";
+import { etcdHost } from "./etcd/service.ts";
+import { EtcdStore } from "./etcd/store.ts";
+import type { Machine } from "./machine.ts";
+import type { Link } from "./network.ts";
+import { type Action, closeLogs } from "./operator.ts";
+
+/** The keys of another user of the same etcd. */
+export const foreignPrefix = "/other/";
+
+/** Runs `end` after 0.1 to 12 s, unless all faults have ended by then. */
+function later(cluster: Cluster, end: () => void): void {
+  const ms = 10 ** cluster.world.between(2, 4.1);
+  cluster.world.after(ms, () => cluster.isFaulty && end());
+}
+
+function kill(machine: Machine, cluster: Cluster): void {
+  const seed = cluster.world.events;
+  machine.kill(cluster.world.pick([{ kind: "kept" }, { kind: "dropped" }, { kind: "torn", seed }]));
+  later(cluster, () => machine.start());
+}
+
+/** Changes the links of a machine: to etcd, to its peers or to both, in one or both directions. */
+function disturb(machine: Machine, cluster: Cluster, change: Partial<Link>): void {
+  const { world, network } = cluster;
+  const peers = cluster.machines.filter((other) => other !== machine).map(({ name }) => name);
+  const others = world.pick([[etcdHost], [etcdHost, ...peers], peers, [world.pick(peers)]]);
+  const out = others.map((other) => network.link(machine.name, other));
+  const back = others.map((other) => network.link(other, machine.name));
+  const links = world.pick([out, back, [...out, ...back], [...out, ...back]]);
+  machine.note(`its links with ${others} get ${JSON.stringify(change)}`);
+  for (const link of links) Object.assign(link, change);
+  later(cluster, () => {
+    machine.note(`its links with ${others} heal`);
+    for (const link of links) link.heal();
+  });
+}
+
+export const faults: Readonly<Record<string, Action>> = {
+  kill,
+  "kill all": ({ group }, cluster) => {
+    for (const machine of group.machines) kill(machine, cluster);
+  },
+  "power failure during a write": (machine, cluster) => {
+    machine.disk.stopAfter(Math.ceil(cluster.world.between(0, 20)));
+    cluster.world.after(5000, () => cluster.isFaulty && machine.start());
+  },
+  stop: async (machine, cluster) => {
+    await machine.stop();
+    later(cluster, () => machine.start());
+  },
+  pause: (machine, cluster) => {
+    const { process } = machine;
+    if (process === null) return;
+    process.held ??= [];
+    later(cluster, () => {
+      machine.note("continues");
+      cluster.world.resume(process);
+    });
+  },
+  wipe: (machine, cluster) => {
+    if (!machine.group.hasCopyOf(machine)) return;
+    machine.wipe();
+    later(cluster, () => machine.start());
+  },
+  "clock jump": (machine, { world }) => {
+    machine.skewMs = world.between(-10_000, 10_000);
+  },
+  partition: (machine, cluster) => disturb(machine, cluster, { isCut: true }),
+  "packet loss": (machine, cluster) => disturb(machine, cluster, { loss: 0.2 }),
+  latency: (machine, cluster) =>
+    disturb(machine, cluster, { latencyMs: cluster.world.pick([20, 150, 600]) }),
+  "slow link": (machine, cluster) =>
+    disturb(machine, cluster, { bytesPerMs: cluster.world.pick([10, 50, 200]) }),
+  "late copies": (_, cluster) => {
+    cluster.etcd.lateShare = cluster.world.pick([0.02, 0.2]);
+    later(cluster, () => Object.assign(cluster.etcd, { lateShare: 0 }));
+  },
+  "etcd member fails": (_, cluster) => {
+    const { etcd, world } = cluster;
+    const member = world.pick([0, 1, 2]);
+    etcd.members[member] = world.pick(["down", "silent"]);
+    if (etcd.members[member] === "down") etcd.disconnect(member);
+    later(cluster, () => {
+      etcd.members[member] = "up";
+      etcd.disconnect(member);
+    });
+  },
+  "etcd without quorum": (_, { etcd, world }) => {
+    etcd.stalledUntilMs = world.nowMs + world.between(300, 6000);
+  },
+  "etcd compacted": (_, { etcd: { store } }) => {
+    if (store.revision > store.compacted) store.compact(store.revision);
+  },
+};
+
+export const spaceFaults: Readonly<Record<string, Action>> = {
+  "etcd filled by another user": (_, cluster) => {
+    const { store, quotaBytes } = cluster.etcd;
+    const key = foreignPrefix + store.revision;
+    store.write(key, Buffer.alloc(Math.max(1, quotaBytes - store.usedBytes)));
+    later(cluster, () => store.write(key, null));
+  },
+  "all but one stop": (machine) =>
+    Promise.all(machine.group.machines.map((other) => other === machine || other.stop())),
+};
+
+/** Gives etcd other data. @param closes - True: `cluster close` runs before any node connects. */
+export async function replaceEtcd(cluster: Cluster, store: EtcdStore, closes: boolean) {
+  const { etcd, world, groups, machines } = cluster;
+  const isEmpty = store.revision === 1;
+  for (const group of groups) {
+    Object.assign(group, { mayNeedRecovery: true, hasForgotten: true });
+    if (!closes && !isEmpty) group.mayFork = true;
+  }
+  cluster.lossMs = world.nowMs;
+  etcd.replace(store);
+  if (!closes) return;
+  for (const { name } of machines) etcd.barred.add(name);
+  while (etcd.store === store && !(await closeLogs(cluster, null))) await world.sleep(100);
+  if (etcd.store === store) etcd.barred.clear();
+}
+
+const restore = (closes: boolean): Action => {
+  return (_, cluster) => replaceEtcd(cluster, cluster.world.pick(cluster.backups).copy(), closes);
+};
+
+export const disasters: Readonly<Record<string, Action>> = {
+  "etcd lost": (_, cluster) => replaceEtcd(cluster, new EtcdStore(), false),
+  "etcd restored and closed": restore(true),
+};
+
+export const riskyDisasters: Readonly<Record<string, Action>> = {
+  "etcd restored": restore(false),
+};

@@ -1,0 +1,139 @@
+/**
+ * Ends all faults, and requires progress in bounded time. An operator helps only as far as the
+ * documentation says that he must: after a closed or lost log, and after a fork.
+ * @module
+ */
+import type { Clients } from "./clients.ts";
+import type { Cluster, Group } from "./cluster.ts";
+import { etcdHost } from "./etcd/service.ts";
+import { EtcdStore } from "./etcd/store.ts";
+import { foreignPrefix, replaceEtcd } from "./faults.ts";
+import type { Machine } from "./machine.ts";
+import { command, recover } from "./operator.ts";
+import { Finding } from "./world.ts";
+
+/** Virtual time in which a group must reach each goal. */
+const healMsMax = 90_000;
+const pollMs = 250;
+/** Bandwidth of a link that stays slow. A large value needs longer than the first time-out. */
+const slowBytesPerMs = 20;
+
+function describe({ name, process, node, applied }: Machine): string {
+  if (node === null) return `${name} ${process === null ? "is down" : "starts"}`;
+  const { state, writesRefused = "", cluster } = node.status();
+  const refusal = writesRefused.slice(0, 120);
+  return `${name} is ${state} at ${applied.index} as ${cluster?.role} ${refusal}`;
+}
+
+/** Repeats `attempt` until it succeeds. @throws Finding. */
+async function need(group: Group, goal: string, attempt: () => Promise<boolean> | boolean) {
+  const { world } = group.cluster;
+  const endMs = world.nowMs + healMsMax;
+  world.note(`group ${group.number} needs ${goal}`);
+  while (!(await attempt())) {
+    if (world.nowMs > endMs)
+      throw new Finding("no progress", `no ${goal}: ${group.machines.map(describe).join("; ")}`);
+    await world.sleep(pollMs);
+  }
+}
+
+export async function endFaults(cluster: Cluster): Promise<void> {
+  const { world, network, etcd } = cluster;
+  world.note("the faults end");
+  network.heal();
+  etcd.heal();
+  for (const { key } of etcd.store.below(foreignPrefix)) etcd.store.write(key, null);
+  for (const { process, disk } of cluster.machines) {
+    disk.stopAfter(Number.POSITIVE_INFINITY);
+    if (process !== null) world.resume(process);
+  }
+  // The operator gives up an etcd that an attacker has had.
+  if (cluster.plan.mode === "hostile") await replaceEtcd(cluster, new EtcdStore(), false);
+}
+
+/** With one node that has current data, reads work. So do writes, unless etcd is short of space. */
+export async function needLoneSurvivor(group: Group, clients: Clients): Promise<void> {
+  const [newest, ...others] = group.machines.toSorted((a, b) => b.stored.index - a.stored.index);
+  for (const other of others) other.kill({ kind: "kept" });
+  const kind = group.cluster.plan.mode === "space" ? "read" : "push";
+  await need(group, `${kind} at ${newest.name} alone`, () => {
+    newest.start();
+    return clients.perform(kind, newest);
+  });
+}
+
+/** A follower on a slow link catches up, and a leader on a slow link does not block the group. */
+export async function needSlowProgress(group: Group, clients: Clients): Promise<void> {
+  const { network, world } = group.cluster;
+  const slow = world.pick(group.machines);
+  const fill = () => group.leaders.length > 0 && clients.fill(group.leaders[0]);
+  const slowDown = (from: string, to: string): void => {
+    network.link(from, to).bytesPerMs = slowBytesPerMs;
+  };
+  if (slow === group.leaders[0]) slowDown(slow.name, etcdHost);
+  else await slow.stop();
+  slow.note("its link to etcd stays slow");
+  for (let n = 0; n < 8; n++) await need(group, "a large write", fill);
+  const index = Math.max(...group.machines.map(({ applied }) => applied.index));
+  slowDown(etcdHost, slow.name);
+  slow.start();
+  await need(group, `entry ${index} at ${slow.name}`, () => slow.applied.index >= index);
+  network.heal();
+}
+
+const waitsFor = ({ node }: Machine, code: string): boolean =>
+  node?.status().state === "waiting" && node.status().writesRefused?.includes(code) === true;
+
+async function recoverGroup(group: Group, at: Machine): Promise<void> {
+  const { world } = group.cluster;
+  const withData: Machine[] = [];
+  for (const machine of group.machines) {
+    const report = await command(machine, "doctor", ({ cluster }) =>
+      cluster?.positionOf(cluster.self, []),
+    );
+    if (report?.hasData === true) withData.push(machine);
+    // A node that is still starting may have the newest data.
+    else if (report === undefined && machine.stored.index > 0 && !group.mayFork) return;
+  }
+  if (withData.length === 0) return;
+  const within = (endMs: number) => () => world.nowMs < endMs;
+  const all = { nodes: withData.length, from: "" };
+  const phase = await recover(at, all, within(world.nowMs + 15_000));
+  if (phase === "done" || phase === "intact") return;
+  if (group.mayFork) {
+    const [{ name }] = withData.toSorted((a, b) => b.applied.index - a.applied.index);
+    await recover(at, { nodes: 1, from: name }, within(world.nowMs + 15_000));
+  } else if (phase === "fork") throw new Finding("fork", "the recovery has found one");
+  else if (phase === "later-entries") throw new Finding("entries without a store", at.name);
+}
+
+/** Takes the steps that the alarms of the nodes ask for. */
+async function operate(group: Group): Promise<void> {
+  const { machines, mayFork, mayNeedRecovery, failures, leaders, cluster } = group;
+  for (const machine of machines) machine.start();
+  const waiting = machines.filter((machine) => waitsFor(machine, "LOG_LOST"));
+  if (waiting.length > 0 && mayNeedRecovery) await recoverGroup(group, cluster.world.pick(waiting));
+  if (!mayFork || leaders.length === 0 || waiting.length > 0) return;
+  for (const machine of machines) {
+    const isApart = !group.lineage.contains(leaders[0].applied, machine.stored);
+    if (machine.serves || !(isApart || failures.has(machine))) continue;
+    machine.wipe();
+  }
+}
+
+/** All nodes serve, a write succeeds, and all nodes apply it. */
+export async function needHealth(group: Group, clients: Clients): Promise<void> {
+  const { machines, cluster } = group;
+  const areInStep = (): boolean =>
+    group.leaders.length === 1 &&
+    machines.every(
+      ({ serves, applied }) => serves && applied.digest === machines[0].applied.digest,
+    );
+  group.failures.clear();
+  await need(group, "write that all nodes apply", async () => {
+    await operate(group);
+    if (group.leaders.length !== 1 || !machines.every(({ serves }) => serves)) return false;
+    if (!(await clients.perform("push", group.leaders[0]))) return false;
+    return cluster.world.until(areInStep, 1000);
+  });
+}

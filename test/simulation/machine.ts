@@ -1,0 +1,273 @@
+/**
+ * A simulated machine: a disk, a clock, and the process of a node, put together as
+ * `src/bin/cluster.ts` does. After each event of the process, the machine checks its store.
+ * @module
+ */
+import { StrongroomError } from "../../src/base/errors.ts";
+import type { PeerService } from "../../src/cluster/peer-service.ts";
+import { LocalKek } from "../../src/crypto/kek/local.ts";
+import { openNode, type StrongroomNode } from "../../src/node/open.ts";
+import { smallOptions } from "../../src/node/testing/harness.ts";
+import { loadPrimitives } from "../../src/platform/crypto/primitives.ts";
+import { type CrashVariant, MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
+import type { ClusterParts } from "../../src/replica/api/peer-api.ts";
+import type { Replica } from "../../src/replica/replica.ts";
+import { PeerConnections } from "../../src/servers/peers/network.ts";
+import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
+import { openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
+import { type EtcdRoot, openEtcdRoot } from "../../src/storage/log/etcd/open.ts";
+import { etcdRoot, type Group } from "./cluster.ts";
+import { noPoint, type Point, pointOf } from "./lineage.ts";
+import { Actor, Finding } from "./world.ts";
+
+const primitives = loadPrimitives();
+const kek = Buffer.alloc(32, 7);
+/** The newer build has a second feature level, to which APPEND belongs. */
+const commandLevels = new Map([["append", 2]]);
+/** A supervisor waits this long for a stop, and before it repeats a refused start. */
+const stopMsMax = 20_000;
+const restartMs = 1000;
+/** The promise allows five minutes. The rest is for the errors of the machines' clocks. */
+const clockAheadMsMax = 330_000;
+
+export class NodeProcess extends Actor {
+  /** Null during the start. */
+  node: StrongroomNode | null = null;
+  service: PeerService | null = null;
+  isStopping = false;
+  /** The last entry that is safe from the end of this process. */
+  savedIndex = 0;
+  /** When the process was killed, or its disk emptied. */
+  brokenMs = Number.POSITIVE_INFINITY;
+  beganMs = 0;
+
+  get replica(): Replica | null {
+    return this.service?.replica ?? null;
+  }
+}
+
+export class Machine {
+  readonly name: string;
+  readonly group: Group;
+  disk = new MemoryDisk();
+  process: NodeProcess | null = null;
+  levelMax = 1;
+  skewMs = 0;
+  /** The newest state that the store has had since the disk was emptied. */
+  stored: Point = noPoint;
+  /** The processes that have used this disk. */
+  private users: NodeProcess[] = [];
+  private checked: unknown = null;
+
+  constructor(name: string, group: Group) {
+    this.name = name;
+    this.group = group;
+  }
+
+  get node(): StrongroomNode | null {
+    return this.process?.node ?? null;
+  }
+
+  /** True if the node follows the log or leads. */
+  get serves(): boolean {
+    return this.node?.cluster?.mayReadLocally === true && this.process?.isStopping === false;
+  }
+
+  get applied(): Point {
+    const replica = this.process?.replica ?? null;
+    if (replica === null) return this.stored;
+    return pointOf(replica.machine.appliedIndex, replica.control.logDigest);
+  }
+
+  note(text: string): void {
+    this.group.cluster.world.note(`${this.name}: ${text}`);
+  }
+
+  /** Does nothing if a process runs. */
+  start(): void {
+    if (this.process !== null) return;
+    const { world } = this.group.cluster;
+    const process = new NodeProcess(this.name);
+    const { disk } = this;
+    this.note(`starts, with levels up to ${this.levelMax}`);
+    this.process = process;
+    this.users.push(process);
+    process.beganMs = world.nowMs;
+    process.mayThrow = () => disk.crashed;
+    process.afterEvent = () => this.check(process);
+    const refused = (error: unknown) => world.after(0, () => this.refused(process, error));
+    world.after(0, () => void this.open(process).catch(refused), process);
+  }
+
+  private async open(process: NodeProcess): Promise<void> {
+    const { cluster, machines } = this.group;
+    const { world, plan } = cluster;
+    const ports = world.portsOf(process, () => this.skewMs);
+    const options = { ...smallOptions, ...plan.node, nodeId: this.name, founders: machines.length };
+    process.node = await openNode(options, {
+      ...ports,
+      disk: this.disk,
+      build: { levelMin: 1, levelMax: this.levelMax, commandLevels },
+      cluster: await this.connect(process),
+      openKek: async () => new LocalKek(kek, primitives, world.random),
+      alarm: (event, detail) => this.alarm(process, event, detail),
+      stopping: () => process.isStopping,
+      shutdown: async () => void world.after(0, () => void this.stop()),
+    });
+    await process.node.joined;
+  }
+
+  private async connect(process: NodeProcess): Promise<ClusterParts> {
+    const { cluster, number: group } = this.group;
+    const { world, etcd, plan } = cluster;
+    const ports = {
+      ...world.portsOf(process, () => this.skewMs),
+      servers: etcd.serversOf(process),
+    };
+    const peers = new PeerConnections({ host: this.name, port: 1 });
+    const listen = peers.open.bind(peers);
+    peers.open = (local) => {
+      process.service = local.calls as PeerService;
+      return listen(local);
+    };
+    const count = cluster.groups.length;
+    const groups = await openEtcdGroups({ ...ports, root: etcdRoot, group, count });
+    const root = openEtcdRoot({
+      ...ports,
+      root: `${etcdRoot}/${group}`,
+      limits: plan.log,
+      durable: (member) => peers.to(member).durable(),
+    });
+    this.observeEntries(root);
+    return { root, groups, peers, peerAddress: `${this.name}:1`, clientAddress: `${this.name}:2` };
+  }
+
+  private observeEntries(root: EtcdRoot): void {
+    const { lineage } = this.group;
+    const { recovery } = root;
+    const [found, adopt] = [recovery.found.bind(recovery), recovery.adopt.bind(recovery)];
+    const openLog = root.openLog.bind(root);
+    recovery.found = (document, entry) => {
+      lineage.add(entry);
+      return found(document, entry);
+    };
+    recovery.adopt = (adoption) => {
+      lineage.add(adoption.entry);
+      return adopt(adoption);
+    };
+    root.openLog = async (...all) => {
+      const log = await openLog(...all);
+      const append = log.append.bind(log);
+      log.append = (entry, done) => {
+        lineage.add(entry);
+        append(entry, done);
+      };
+      return log;
+    };
+  }
+
+  private alarm(process: NodeProcess, event: string, detail: string): void {
+    if (process.mayThrow()) return;
+    const { cluster } = this.group;
+    this.note(`alarm ${event}: ${detail.slice(0, 240)}`);
+    cluster.count(`alarm ${event}`);
+    if (event === "halted") cluster.world.after(0, () => this.failed(process, "halt", detail));
+    if (event === "history-forked" && !this.group.mayFork)
+      cluster.world.fail(new Finding("fork", `${this.name}: ${detail}`));
+  }
+
+  private refused(process: NodeProcess, error: unknown): void {
+    if (!process.alive || process.mayThrow()) return;
+    if (!(error instanceof StrongroomError))
+      throw new Finding("crash", `${this.name}: ${(error as Error).stack}`);
+    if (process.isStopping) return;
+    this.note(`start refused: ${error.message}`);
+    this.failed(process, "start refused", error.message);
+  }
+
+  /** Starts a halted or refused node again. @throws Finding if nothing explains the failure. */
+  private failed(process: NodeProcess, kind: string, detail: string): void {
+    const { cluster, mayFork, mayMissUpgrade } = this.group;
+    if (!process.alive) return;
+    const isOutdated = this.levelMax === 1 && /FEATURE_/.test(detail);
+    const isExplained = isOutdated ? mayMissUpgrade(process) : /LOG_UNREACHABLE/.test(detail);
+    if (!isExplained && !mayFork) throw new Finding(kind, `${this.name}: ${detail}`);
+    if (isOutdated) this.levelMax = 2;
+    this.group.failures.set(this, detail);
+    this.kill({ kind: "kept" });
+    cluster.world.after(restartMs, () => this.start());
+  }
+
+  /** @param variant - The fate of the writes that are not durable. `kept`: as after SIGKILL. */
+  kill(variant: CrashVariant): void {
+    const { process } = this;
+    if (process === null) return;
+    process.brokenMs = Math.min(process.brokenMs, this.group.cluster.world.nowMs);
+    this.end(process, variant);
+  }
+
+  private end(process: NodeProcess, variant: CrashVariant): void {
+    process.kill();
+    this.process = null;
+    this.disk = this.disk.fork(variant);
+  }
+
+  /** As SIGTERM does. */
+  async stop(): Promise<void> {
+    const { process, node } = this;
+    if (process === null || process.isStopping) return;
+    const { world } = this.group.cluster;
+    process.isStopping = true;
+    const closing = node === null ? null : world.ask(process, () => node.close(), stopMsMax);
+    const isClosed = await closing?.then(() => true).catch(() => false);
+    if (!process.alive) return;
+    this.note(isClosed ? "has stopped" : "is killed, because it does not stop");
+    if (isClosed) this.end(process, { kind: "kept" });
+    else this.kill({ kind: "kept" });
+  }
+
+  wipe(): void {
+    this.note("gets an empty disk");
+    this.kill({ kind: "kept" });
+    const brokenMs = this.group.cluster.world.nowMs;
+    for (const process of this.users.splice(0)) Object.assign(process, { savedIndex: 0, brokenMs });
+    this.disk = new MemoryDisk();
+    this.stored = noPoint;
+    this.group.failures.delete(this);
+  }
+
+  private check(process: NodeProcess): void {
+    const { lineage, cluster } = this.group;
+    if (this.disk.crashed) {
+      this.note("loses power in the middle of a write");
+      this.kill({ kind: "torn", seed: cluster.world.events });
+      return;
+    }
+    const { replica } = process;
+    if (replica === null) return;
+    if (replica.machine.timeMs > cluster.world.wallMs + clockAheadMsMax)
+      throw new Finding("clock ahead", `${this.name} is at ${replica.machine.timeMs}`);
+    const { durable } = replica.store;
+    if (durable === this.checked || durable.appliedIndex === 0) return;
+    this.checked = durable;
+    const point = pointOf(durable.appliedIndex, durable.logDigest);
+    if (!lineage.knows(point)) throw new Finding("forged entry", `${this.name}: ${point.index}`);
+    if (!lineage.contains(point, this.stored)) {
+      const detail = `${this.name} has entry ${point.index}, and has lost ${this.stored.index}`;
+      throw new Finding("store overwritten", detail);
+    }
+    this.stored = point;
+    process.savedIndex = point.index;
+  }
+
+  /** Compares the data with that of all nodes that have applied the same entries. */
+  compareState(): void {
+    const replica = this.process?.replica ?? null;
+    if (replica === null || !this.serves || replica.machine.midEntry || this.disk.crashed) return;
+    if (replica.phase !== "serving") return;
+    const hash = stateHash(replica.databases, (data) => primitives.sha256(data)).toString("hex");
+    this.group.lineage.compare(this.applied, hash, this.name);
+    for (const { clientAddress, nodeId } of this.node?.cluster?.members ?? [])
+      if (clientAddress !== `${nodeId}:2`) throw new Finding("forged address", clientAddress);
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * `npm run simulate`: runs seeds of the simulation (docs/simulation.md). Exit status 1: a finding.
+ * @module
+ */
+import { randomInt } from "node:crypto";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { type Mode, modeOf, modes } from "./plan.ts";
+import { removeSafeguard, safeguards } from "./safeguards.ts";
+
+interface Options {
+  readonly seed?: number;
+  readonly count?: number;
+  readonly mode?: Mode;
+  readonly trace?: true | "all";
+  readonly keepGoing?: true;
+  readonly without?: string;
+  readonly counts?: true;
+}
+
+function whole(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError("It must be a whole number.");
+  return Number(text);
+}
+
+const options = new Command("npm run simulate --")
+  .description("Runs whole clusters with faults in virtual time, and checks them.")
+  .option("--seed <n>", "the first seed; each run takes the next one (default: random)", whole)
+  .option("--count <n>", "number of runs (default: 100, or 1 with --seed)", whole)
+  .addOption(new Option("--mode <name>", "run only the seeds of this mode").choices(modes))
+  .addOption(
+    new Option("--trace [all]", "print faults and alarms; all: also clients and etcd").choices([
+      "all",
+    ]),
+  )
+  .option("--keep-going", "continue after a finding")
+  .option("--counts", "print how often each fault, command and alarm has occurred")
+  .addOption(
+    new Option("--without <safeguard>", "take a safeguard out of the product").choices(
+      Object.keys(safeguards),
+    ),
+  )
+  .parse()
+  .opts<Options>();
+
+if (options.without !== undefined) removeSafeguard(options.without);
+const { simulate } = await import("./run.ts");
+
+const count = options.count ?? (options.seed === undefined ? 100 : 1);
+const trace = options.trace ? { print: console.log, isDetailed: options.trace === "all" } : null;
+const without = options.without === undefined ? "" : ` --without ${options.without}`;
+const counts = new Map<string, number>();
+const total = { runs: 0, findings: 0, virtualMs: 0, fingerprint: 0 };
+let shownMs = performance.now();
+
+function summary(): string {
+  const { user, system } = process.cpuUsage();
+  const virtual = `${Math.round(total.virtualMs / 1000)} s of virtual time`;
+  const cpu = `${((user + system) / 1e6).toFixed(1)} s of CPU`;
+  return `${total.runs} runs, ${total.findings} findings, ${virtual}, ${cpu}`;
+}
+
+let seed = options.seed ?? randomInt(10 ** 8);
+console.log(`first seed ${seed}`);
+for (; total.runs < count && (total.findings === 0 || options.keepGoing); seed++) {
+  if (modeOf(seed) !== (options.mode ?? modeOf(seed))) continue;
+  const outcome = await simulate(seed, trace);
+  total.runs++;
+  total.virtualMs += outcome.virtualMs;
+  total.fingerprint = outcome.fingerprint;
+  for (const [name, times] of outcome.counts) counts.set(name, (counts.get(name) ?? 0) + times);
+  if (outcome.finding !== null) {
+    total.findings++;
+    console.log(`FINDING in seed ${seed} (${outcome.mode}): ${outcome.finding.message}`);
+    console.log(`  To see it again: npm run simulate -- --seed ${seed} --trace${without}`);
+  }
+  if (performance.now() < shownMs + 30_000) continue;
+  shownMs = performance.now();
+  console.log(summary());
+}
+for (const name of options.counts ? [...counts.keys()].sort() : [])
+  console.log(`${String(counts.get(name)).padStart(8)}  ${name}`);
+console.log(`fingerprint of the last run: ${total.fingerprint.toString(16).padStart(8, "0")}`);
+console.log(summary());
+process.exitCode = total.findings === 0 ? 0 : 1;

@@ -1,0 +1,135 @@
+/**
+ * The commands of an operator. He gives them at any moment and at any node, also while others run.
+ * A command may fail with a coded error, but must not harm the data.
+ * @module
+ */
+import { StrongroomError } from "../../src/base/errors.ts";
+import type { StrongroomNode } from "../../src/node/open.ts";
+import type { RecoveryProgress } from "../../src/replica/api/recovery-api.ts";
+import { closeEtcdLogs } from "../../src/storage/log/etcd/close.ts";
+import { type Cluster, etcdRoot, type Group } from "./cluster.ts";
+import type { Machine } from "./machine.ts";
+import { Actor, NoAnswer } from "./world.ts";
+
+/** Does something to a machine, its group or the cluster. */
+export type Action = (machine: Machine, cluster: Cluster) => unknown;
+
+const patienceMs = 20_000;
+const pollMs = 400;
+
+/** @returns undefined if the command has failed. */
+export async function command<T>(
+  machine: Machine,
+  name: string,
+  run: (node: StrongroomNode) => Promise<T> | undefined,
+): Promise<T | undefined> {
+  const { process, node, group } = machine;
+  if (process === null || node === null) return undefined;
+  try {
+    const result = await group.cluster.world.ask(process, async () => run(node), patienceMs);
+    group.cluster.count(`${name} done`);
+    return result;
+  } catch (error) {
+    if (!(error instanceof StrongroomError || error instanceof NoAnswer)) throw error;
+    machine.note(`${name} failed: ${error.message.slice(0, 160)}`);
+    return undefined;
+  }
+}
+
+/** `cluster close`. @returns false if etcd did not answer. */
+export async function closeLogs(cluster: Cluster, only: Group | null): Promise<boolean> {
+  const { world, etcd, groups } = cluster;
+  const actor = new Actor("operator");
+  const place = { servers: etcd.serversOf(actor), root: etcdRoot, count: groups.length };
+  for (const group of only === null ? groups : [only]) group.mayNeedRecovery = true;
+  const close = () => closeEtcdLogs({ ...world.portsOf(actor), ...place }, only?.number ?? null);
+  const isClosed = await world.ask(actor, close, patienceMs).then(Boolean, () => false);
+  actor.kill();
+  return isClosed;
+}
+
+/** `cluster recover`, for as long as `goesOn` holds. @returns its last phase. */
+export async function recover(
+  machine: Machine,
+  choice: { readonly nodes: number; readonly from: string },
+  goesOn: () => boolean,
+): Promise<RecoveryProgress["phase"] | undefined> {
+  const { cluster } = machine.group;
+  const request = { id: cluster.requestId(), ...choice };
+  for (;;) {
+    const progress = await command(machine, "recover", (node) => node.cluster?.recover(request));
+    if (progress === undefined) return undefined;
+    const { phase, isNew, nodes, chosen } = progress;
+    const positions = nodes.map(({ nodeId, state, index }) => `${nodeId} ${state} at ${index}`);
+    if (isNew) machine.note(`recover: ${phase} ${chosen} (${positions.join(", ")})`);
+    if (!["closed", "positions", "starting"].includes(phase) || !goesOn()) return phase;
+    await cluster.world.sleep(pollMs);
+  }
+}
+
+const rotate =
+  (purpose: "storage" | "log" | "peer"): Action =>
+  (machine, cluster) =>
+    command(machine, "rotate", ({ keys }) => keys.rotate(cluster.requestId(), purpose, 0));
+
+async function restart(machine: Machine, levelMax: number): Promise<void> {
+  await machine.stop();
+  if (machine.process !== null) return;
+  machine.levelMax = levelMax;
+  machine.start();
+}
+
+function raiseLevel(machine: Machine, cluster: Cluster): Promise<unknown> {
+  machine.group.raisedMs = Math.min(machine.group.raisedMs, cluster.world.nowMs);
+  return command(machine, "upgrade", ({ keys }) => keys.raiseLevel(cluster.requestId(), 2));
+}
+
+export const commands: Readonly<Record<string, Action>> = {
+  failover: ({ group }, { world }) => {
+    const successor = world.pick(group.machines).node?.cluster?.self.incarnation;
+    const [leader] = group.leaders;
+    return leader && command(leader, "failover", (node) => node.cluster?.resign(successor));
+  },
+  "rotate storage key": rotate("storage"),
+  "rotate log key": rotate("log"),
+  "rotate peer key": rotate("peer"),
+  "retire a key": async (machine, cluster) => {
+    const old = machine.node?.status().keys.filter(({ state }) => state === "decrypt-only") ?? [];
+    if (old.length === 0) return;
+    const { id, purpose } = cluster.world.pick(old);
+    for (const one of purpose === "storage" ? machine.group.machines : [])
+      await command(one, "rewrite", ({ keys }) => keys.startRewrite(cluster.requestId(), id, 0));
+    await command(machine, "retire", ({ keys }) => keys.retire(cluster.requestId(), id));
+  },
+  checkpoint: (machine) => command(machine, "checkpoint", (node) => node.checkpoint()),
+  restart: (machine) => restart(machine, machine.levelMax),
+  "change the build": (machine) => restart(machine, 3 - machine.levelMax),
+  upgrade: raiseLevel,
+  "rolling upgrade": async (machine, cluster) => {
+    for (const one of machine.group.machines) {
+      if (one.levelMax === 1 && cluster.isFaulty) await restart(one, 2);
+      await cluster.world.until(() => one.serves, 3000);
+    }
+    if (cluster.isFaulty) await raiseLevel(machine, cluster);
+  },
+  remove: (machine, { world }) => {
+    const { name } = world.pick(machine.group.machines);
+    machine.group.hasForgotten = true;
+    return command(machine, "remove", (node) => node.cluster?.remove(name));
+  },
+  close: ({ group }, cluster) => closeLogs(cluster, group),
+  recover: (machine, cluster) => {
+    const nodes = machine.group.machines.length;
+    return recover(machine, { nodes, from: "" }, () => cluster.isFaulty);
+  },
+};
+
+/** Commands that may give up acknowledged writes. */
+export const riskyCommands: Readonly<Record<string, Action>> = {
+  "recover from any node": (machine, cluster) => {
+    const { group } = machine;
+    Object.assign(group, { mayFork: true, mayNeedRecovery: true });
+    const from = cluster.world.pick(group.machines).name;
+    return recover(machine, { nodes: 1, from }, () => cluster.isFaulty);
+  },
+};

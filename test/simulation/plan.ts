@@ -1,0 +1,55 @@
+/**
+ * The settings of a run, drawn from its seed. Each run has only some kinds of faults, because one
+ * kind often hides the effects of another ("swarm testing", Groce et al., ISSTA 2012).
+ * @module
+ */
+import type { NodeOptions } from "../../src/replica/api/api.ts";
+import type { EtcdLogLimits } from "../../src/storage/log/etcd/format/limits.ts";
+import type { World } from "./world.ts";
+
+/**
+ * `faults`: machines and links fail. `space`: etcd is small, too. `slow`: a link stays slow.
+ * `disaster`: etcd is lost or restored. `hostile`: an attacker controls etcd.
+ */
+export const modes = ["faults", "space", "slow", "disaster", "hostile"] as const;
+export type Mode = (typeof modes)[number];
+
+export interface Plan {
+  readonly mode: Mode;
+  /** Number of nodes of each group. */
+  readonly sizes: readonly number[];
+  readonly faultsMs: number;
+  readonly quotaBytes: number;
+  /** Size of the largest value. */
+  readonly bulkBytes: number;
+  readonly node: Partial<NodeOptions>;
+  readonly log: Partial<EtcdLogLimits> & { readonly validMs: number };
+}
+
+/** The seed selects the mode, so that consecutive seeds have all of them. */
+export const modeOf = (seed: number): Mode => modes[seed % modes.length];
+
+export function drawPlan(world: World, mode: Mode): Plan {
+  const validMs = world.pick([1000, 2000, 2000, 2000, 4000]);
+  const isLarge = mode === "space" || mode === "slow";
+  return {
+    mode,
+    sizes: world.pick([[3], [3], [3], [3], [3], [2], [4], [2, 2]]),
+    faultsMs: Math.round(world.between(8000, 25_000)),
+    quotaBytes: mode === "space" ? 2 << 20 : 2 ** 31,
+    bulkBytes: isLarge ? 30_000 : world.pick([100, 6000]),
+    node: {
+      flushIntervalMs: world.pick([300, 2000, 2000, isLarge ? 1000 : 60_000]),
+      flushBytes: 1 << 20,
+      segmentBytes: world.pick([64 << 10, 1 << 20]),
+      // The default of 33 s allows for the longest failure timeout.
+      recoveryWaitMs: 1.1 * validMs,
+    },
+    log: {
+      validMs,
+      confirmReads: world.chance() < 0.15,
+      keptMs: world.pick([0, 0, 3000, 300_000]),
+      partBytesMax: world.pick([4096, 1 << 20, 1 << 20]),
+    },
+  };
+}

@@ -1,0 +1,128 @@
+/**
+ * One run of the simulation: founds a cluster, injects faults and commands while clients work,
+ * heals the cluster, and checks it. docs/simulation.md.
+ * @module
+ */
+import { attacks } from "./attacks.ts";
+import { Clients, secret } from "./clients.ts";
+import { Cluster } from "./cluster.ts";
+import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
+import { endFaults, needHealth, needLoneSurvivor, needSlowProgress } from "./heal.ts";
+import { type Action, commands, riskyCommands } from "./operator.ts";
+import { drawPlan, type Mode, modeOf } from "./plan.ts";
+import { replaceSockets } from "./sockets.ts";
+import { Finding, type Trace, World } from "./world.ts";
+
+export interface Outcome {
+  readonly seed: number;
+  readonly mode: Mode;
+  readonly finding: Finding | null;
+  /** Equal in two runs only if they have sent the same bytes at the same times. */
+  readonly fingerprint: number;
+  readonly events: number;
+  readonly virtualMs: number;
+  readonly counts: ReadonlyMap<string, number>;
+}
+
+const clientsPerGroup = 3;
+/** Late copies of transactions, and commands that wait, end within this time. */
+const lingerMsMax = 25_000;
+
+type Named = [name: string, action: Action];
+
+/** Some of the general actions, and some of those that belong to the mode. */
+function drawActions({ world, plan }: Cluster): { general: Named[]; special: Named[] } {
+  const some = (all: Record<string, Action>, share: number): Named[] => {
+    const named = Object.entries(all);
+    return [world.pick(named), ...named.filter(() => world.chance() < share)];
+  };
+  const risky = { ...riskyDisasters, ...riskyCommands };
+  const special: Record<Mode, Record<string, Action>> = {
+    faults,
+    space: spaceFaults,
+    slow: { "slow link": faults["slow link"] },
+    disaster: { ...disasters, recover: commands.recover, ...(world.chance() < 0.4 ? risky : {}) },
+    hostile: { ...attacks, ...riskyDisasters },
+  };
+  const general = [...some(faults, 0.3), ...some(commands, 0.3)];
+  return { general, special: some(special[plan.mode], 0.6) };
+}
+
+async function inject(cluster: Cluster): Promise<Promise<unknown>[]> {
+  const { world, plan, etcd } = cluster;
+  const { general, special } = drawActions(cluster);
+  const endMs = world.nowMs + plan.faultsMs;
+  const pauseMsMax = world.pick([1000, 2500, 5000]);
+  const running: Promise<unknown>[] = [];
+  for (const group of cluster.groups) group.mayFork = plan.mode === "hostile";
+  cluster.backups.push(etcd.store.copy());
+  while (world.nowMs < endMs) {
+    await world.sleep(world.between(0, world.chance() < 0.25 ? 20 : pauseMsMax));
+    if (world.chance() < 0.3 && etcd.barred.size === 0) cluster.backups.push(etcd.store.copy());
+    const group = world.pick(cluster.groups);
+    const machine = world.pick([...group.machines, ...group.leaders]);
+    machine.compareState();
+    const [name, action] = world.pick(world.chance() < 0.25 ? special : general);
+    machine.note(name.toUpperCase());
+    cluster.count(name);
+    running.push(Promise.resolve(action(machine, cluster)).catch((error) => world.fail(error)));
+  }
+  return running;
+}
+
+function needSecrecy(place: string, bytes: Buffer): void {
+  if (bytes.includes(secret)) throw new Finding("plaintext", place);
+}
+
+async function script(cluster: Cluster): Promise<void> {
+  const { world, plan, groups, etcd } = cluster;
+  const clients = groups.map((group) => new Clients(group));
+  const inAll = <T>(work: (...of: Parameters<typeof needHealth>) => Promise<T>): Promise<T[]> =>
+    Promise.all(groups.map((group, n) => work(group, clients[n])));
+  world.note(JSON.stringify(plan));
+  etcd.onRequest = (request) => {
+    if (request.includes(secret)) world.fail(new Finding("plaintext", "a request to etcd"));
+  };
+  for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
+  await inAll(needHealth);
+  // Without any store, the loss of etcd is the loss of the database.
+  for (const { process, node } of cluster.machines)
+    if (process !== null && node !== null) await world.ask(process, () => node.checkpoint(), 5000);
+  const working = clients.flatMap((one) =>
+    Array.from({ length: clientsPerGroup }, () => one.work()),
+  );
+  const running = await inject(cluster);
+  cluster.isFaulty = false;
+  await endFaults(cluster);
+  await Promise.race([Promise.all([...running, ...working]), world.sleep(lingerMsMax)]);
+  if (groups.every((group) => !group.mayNeedRecovery) && world.chance() < 0.4)
+    await inAll(needLoneSurvivor);
+  if (plan.mode === "slow") {
+    await inAll(needHealth);
+    await needSlowProgress(groups[0], clients[0]);
+  }
+  await inAll(async (group, own) => {
+    await needHealth(group, own);
+    for (const machine of group.machines) machine.compareState();
+    await own.check();
+  });
+  for (const { name, disk } of cluster.machines)
+    for (const [path, bytes] of disk.contents()) needSecrecy(`${name}:${path}`, bytes);
+}
+
+/** Only one simulation at a time may run in a process, because it replaces the global timers. */
+export async function simulate(seed: number, trace: Trace | null = null): Promise<Outcome> {
+  const world = new World(seed, trace);
+  const mode = modeOf(seed);
+  const cluster = new Cluster(world, drawPlan(world, mode));
+  const restoreSockets = replaceSockets(world, cluster.network);
+  const finding = await world
+    .run(() => script(cluster))
+    .then(() => null)
+    .catch((error: Error) =>
+      error instanceof Finding ? error : new Finding("crash", `${error.stack}`),
+    );
+  restoreSockets();
+  const { fingerprint, events, nowMs: virtualMs } = world;
+  return { seed, mode, finding, fingerprint, events, virtualMs, counts: cluster.counts };
+}

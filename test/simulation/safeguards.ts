@@ -1,0 +1,62 @@
+/**
+ * Tests the simulation itself: `--without NAME` takes one safeguard out of the product while its
+ * module is loaded. The simulation must then find the fault that the safeguard prevents.
+ * @module
+ */
+import { registerHooks } from "node:module";
+
+/** A file below `src`, a text in it, and the replacement. */
+type Edit = readonly [path: string, text: string, replacement: string];
+
+const recovery = "cluster/recovery/";
+const etcd = "storage/log/etcd/";
+
+export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
+  /** A leader serves reads only while its renewal is valid. */
+  "read-window": [[`${etcd}log.ts`, " && this.heartbeat.isValid", ""]],
+  /** A leader does not take a planted entry for its own. */
+  "own-entry": [[`${etcd}leader/append.ts`, "written?.equals(entry.value) === true", "true"]],
+  /** No life raises a clock by more than five minutes. */
+  "clock-limit": [[`${etcd}group/view.ts`, "clockAheadMsMax = 300_000", "clockAheadMsMax = 1e15"]],
+  /** A node takes a snapshot only from a node that contains its position. */
+  "snapshot-position": [
+    [`${recovery}waiting.ts`, "contains: report.contains[0]", "contains: true"],
+    ["cluster/peer-service.ts", " || !replica.contains(position)", ""],
+    ["cluster/snapshot/receive.ts", "header.index < receiver.position.index", "false"],
+  ],
+  /** A node flushes before it waits for a recovery. */
+  "flush-before-waiting": [[`${recovery}leave-log.ts`, "await flush(replica);", ""]],
+  /** An empty node founds a database only together with all others. */
+  founders: [[`${recovery}founding.ts`, "count < founders", "count < 1"]],
+  /** `cluster close` keeps an outdated node from leading a restored etcd. */
+  close: [[`${etcd}close.ts`, "await recovery.close();", ""]],
+  /** A recovery waits for the positions of all nodes. */
+  "all-positions": [[`${recovery}recovery.ts`, "areEnough ? newest : undefined", "newest"]],
+  /** A recovery chooses the node that contains all others. */
+  "newest-position": [
+    [`${recovery}recovery.ts`, "areEnough ? newest", "areEnough ? answers[0]"],
+    [`${recovery}recovery.ts`, "objection !== null", "false"],
+  ],
+  /** A recovery removes the keys of lost entries from the keyring file. */
+  "keyring-rewind": [
+    [`${recovery}generation.ts`, "keeper.document.appliedIndex <= control.keyringIndex", "true"],
+  ],
+};
+
+/** Call it before the product is loaded. Loading fails if the source has changed. */
+export function removeSafeguard(name: string): void {
+  registerHooks({
+    load(url, context, next) {
+      const loaded = next(url, context);
+      const edits = safeguards[name].filter(([path]) => url.endsWith(`/src/${path}`));
+      if (edits.length === 0) return loaded;
+      let source = Buffer.from(loaded.source as string).toString();
+      for (const [path, text, replacement] of edits) {
+        if (!source.includes(text))
+          throw new Error(`src/${path} lacks "${text}": correct test/simulation/safeguards.ts`);
+        source = source.replace(text, replacement);
+      }
+      return { ...loaded, source };
+    },
+  });
+}

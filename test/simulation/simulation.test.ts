@@ -1,0 +1,24 @@
+// Goal: a cluster keeps its promises under faults, commands and attacks, and heals afterwards.
+// Method: runs of the simulation with fixed seeds (docs/simulation.md), in processes of their own.
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
+
+/** @returns the output. */
+function simulate(...flags: (string | number)[]): Promise<string> {
+  const all = [join(import.meta.dirname, "main.ts"), ...flags.map(String)];
+  return new Promise((resolve) =>
+    execFile(process.execPath, all, (_, output, errors) => resolve(output + errors)),
+  );
+}
+
+const fingerprintIn = (output: string) => /^fingerprint.*: (\w{8})$/m.exec(output)?.[1];
+
+test("simulation: fixed seeds find nothing, and a seed alone repeats its run exactly", async () => {
+  const [first, count] = [3, sized(3, 3)];
+  const all = await simulate("--seed", first, "--count", count);
+  expect(all).toContain(`${count} runs, 0 findings`);
+  const last = await simulate("--seed", first + count - 1, "--trace");
+  expect(fingerprintIn(last)).toBe(fingerprintIn(all) ?? "a fingerprint");
+});
