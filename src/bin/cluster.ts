@@ -70,7 +70,11 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
     ...ports,
     root: `${prefix}/${group}`,
     random: systemRandom,
-    limits: { confirmReads: settings["confirm-reads"] },
+    limits: {
+      confirmReads: settings["confirm-reads"],
+      validMs: settings["failure-timeout"],
+      storesMin: settings.copies,
+    },
     durable: (member) => peers.to(member).durable(),
   });
   return { root, groups, peers, peerAddress, clientAddress, tlsPort };

@@ -12,6 +12,8 @@ function argumentOf(row: Setting): string {
       return " <bytes>";
     case "count":
       return " <n>";
+    case "duration":
+      return " <seconds>";
     case "switch":
       return " [on|off]";
     case "choice":
@@ -24,6 +26,7 @@ function argumentOf(row: Setting): string {
 
 function defaultOf(row: Setting): string {
   if (row.kind === "list") return row.default.length === 0 ? "" : row.default.join(",");
+  if (row.kind === "duration") return `${row.default / 1000}s`;
   if (row.kind === "switch") return row.default ? "on" : "off";
   return row.default === undefined ? "" : String(row.default);
 }

@@ -18,6 +18,8 @@ import { refuseOldCopy } from "./storage-registration.ts";
 
 /** Longest time that a client waits to learn the outcome of a write. */
 const outcomeMsMax = 5000;
+/** It waits this many failure timeouts, if they are longer. */
+const outcomeTimeouts = 2.5;
 /** Pause after a failed registration, so that another node can lead. */
 const failedPauseMs = 1000;
 const pollMs = 1;
@@ -142,7 +144,8 @@ export class Leadership {
   /** True if the clients of a write have waited too long for its outcome. */
   get isLate(): boolean {
     const { proposer, node } = this.replica;
-    return node.clock.monotonicMs() - proposer.oldestMs > outcomeMsMax;
+    const msMax = Math.max(outcomeMsMax, outcomeTimeouts * this.log.failureTimeoutMs);
+    return node.clock.monotonicMs() - proposer.oldestMs > msMax;
   }
 
   /** Answers the writes that did not get into the log, once that is certain. */

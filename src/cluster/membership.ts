@@ -6,6 +6,7 @@
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Encryption } from "../control/guards.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
+import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
 import {
   type ClusterLog,
@@ -28,8 +29,8 @@ import type { ClusterTrust } from "./trust.ts";
 const pollMs = 10;
 /** A leader that cannot apply or write for this long lets another node lead. */
 const stuckMsMax = 5000;
-/** While the leadership cannot be renewed, clients wait no longer than this for a write. */
-const answerMsMax = 3000;
+/** While the leadership cannot be renewed, clients wait this many failure timeouts for a write. */
+const answerTimeouts = 1.5;
 /** Pause between two attempts to register. */
 const retryMs = 200;
 /** A node that is farther behind would need too long to take over. */
@@ -191,7 +192,8 @@ export class Membership {
   private checkLeader(): void {
     const { applier, executor, node } = this.replica;
     const now = node.clock.monotonicMs();
-    const refuses = this.leadership.serves && this.replica.writeRefusal !== null;
+    const { writeRefusal } = this.replica;
+    const refuses = this.leadership.serves && writeRefusal !== null && !isShortage(writeRefusal);
     if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
     else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
     const stuck = this.stuckSinceMs !== 0 && now - this.stuckSinceMs > stuckMsMax;
@@ -240,12 +242,15 @@ export class Membership {
    */
   private checkLog(): void {
     const { replica, log, leadership } = this;
+    const answerMsMax = answerTimeouts * log.failureTimeoutMs;
     const waits = replica.node.clock.monotonicMs() - replica.proposer.oldestMs > answerMsMax;
     // `mayRead` alone proves nothing: a log may want to confirm every read.
     const silent = leadership.isLate || (waits && !log.mayRead && leadership.serves);
     if (silent) replica.proposer.abandon();
-    if (silent === this.cutOff) return;
-    this.cutOff = silent;
+    // A full log still confirms reads, and new writes wait before they enter a batch.
+    const cutOff = silent && !log.space.isFull;
+    if (cutOff === this.cutOff) return;
+    this.cutOff = cutOff;
     this.changed();
   }
 

@@ -26,8 +26,8 @@ import { type Close, closeAll } from "./checks.ts";
 import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
 
-/** Longest time until the other nodes notice that an earlier process of this node has ended. */
-const formerLifeMsMax = 6000;
+/** After this many failure timeouts, an earlier process of this node that has ended is silent. */
+const formerLifeTimeouts = 3;
 const pollMs = 50;
 
 /**
@@ -198,7 +198,7 @@ async function needOwnId({ scheduler, clock }: NodeContext, log: ClusterLog): Pr
       (one) => one.alive && one.nodeId === nodeId && one.incarnation !== incarnation,
     );
   while (taken()) {
-    if (clock.monotonicMs() - began > formerLifeMsMax)
+    if (clock.monotonicMs() - began > formerLifeTimeouts * log.failureTimeoutMs)
       throw new StrongroomError("NODE_ID_TAKEN", nodeId);
     await scheduler.delay(pollMs);
   }

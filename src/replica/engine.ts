@@ -380,8 +380,8 @@ export class GroupEngine implements Engine {
   }
 
   private overloaded(): boolean {
-    const { proposer, flusher, space } = this.deps;
-    if (proposer.bytes > proposedBytesMax) return true;
+    const { proposer, flusher, space, sharedSpace } = this.deps;
+    if (sharedSpace.holds() || proposer.bytes > proposedBytesMax) return true;
     if (proposer.refusing !== null || space.isShort) return false;
     return flusher.full || space.backpressure;
   }

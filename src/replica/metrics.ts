@@ -53,13 +53,13 @@ export interface ClusterMetrics {
 
 function clusterMetrics({ cluster, machine }: Replica): ClusterMetrics | null {
   if (cluster === null) return null;
-  const { leads, leader, members, last, usedShare } = cluster;
+  const { leads, leader, members, last, space } = cluster;
   return {
     leads,
     hasLeader: leader?.alive === true,
     nodes: members.filter(({ alive }) => alive).length,
     behind: Math.max(last - machine.appliedIndex, 0),
-    usedShare,
+    usedShare: space.usedShare,
   };
 }
 

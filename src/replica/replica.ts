@@ -39,6 +39,7 @@ import { RequestLog } from "./keystate/request-log.ts";
 import { RewriteJobs } from "./keystate/rewrites.ts";
 import type { StorageKeyProvider } from "./keystate/storage-keys.ts";
 import type { NodeContext } from "./node-context.ts";
+import { SharedSpace } from "./prepare/shared-space.ts";
 import { ClockGuard } from "./propose/clock-guard.ts";
 import type { LogSession } from "./propose/log-session.ts";
 import { Proposer } from "./propose/proposer.ts";
@@ -86,6 +87,7 @@ export class Replica implements ApplyObserver {
   readonly machine: StateMachine;
   readonly flusher: Flusher;
   readonly space: DiskSpace;
+  readonly sharedSpace: SharedSpace;
   readonly applier: ApplyLoop;
   readonly proposer: Proposer;
   readonly engine: GroupEngine;
@@ -171,6 +173,7 @@ export class Replica implements ApplyObserver {
     const bytesMax = (): number => this.flusher.residentMax;
     this.memoryLoader = new MemoryLoader({ databases, store, source, bytesMax });
     this.space = this.makeSpace();
+    this.sharedSpace = new SharedSpace(deps.cluster, this.proposer, node.observers);
     this.expiry = new ExpiryCycle(databases, store, source, this.proposer);
     this.engine = this.makeEngine(source);
     const timer = new CommandTimer({ probe, clock });
@@ -230,6 +233,7 @@ export class Replica implements ApplyObserver {
       applier: this.applier,
       flusher: this.flusher,
       space: this.space,
+      sharedSpace: this.sharedSpace,
       role: this.role,
       hasCommand: this.hasCommand,
       log: this.log,
@@ -378,7 +382,8 @@ export class Replica implements ApplyObserver {
   get writeRefusal(): Error | null {
     const { refusing } = this.proposer;
     const other = refusing === this.following ? null : refusing;
-    return this.waits ?? other ?? this.space.refusal ?? this.guard.refusal;
+    const own = this.waits ?? other ?? this.space.refusal ?? this.guard.refusal;
+    return own ?? this.sharedSpace.refusal;
   }
 
   halted(error: StrongroomError): void {
@@ -405,6 +410,7 @@ export class Replica implements ApplyObserver {
       this.saveSpace();
       this.keepTime();
     }
+    this.sharedSpace.tick(this.node.clock.monotonicMs());
     // Clients that wait for room continue now, or get an error after a halt.
     this.engine.progressed();
   }
@@ -425,6 +431,7 @@ export class Replica implements ApplyObserver {
     const { machine, proposer, expiry, guard } = this;
     // Expired keys that are already proposed would be found again at each tick.
     if (proposer.refusing !== null || proposer.expiring > 0 || !guard.sound) return;
+    if (this.sharedSpace.isShort) return;
     const now = Math.max(machine.timeMs, guard.nowMs());
     if (!expiry.busy) this.expire(now);
     const due = now - machine.timeMs >= idleMsMax;
@@ -443,7 +450,7 @@ export class Replica implements ApplyObserver {
     if (!expiry.busy) return;
     void node.scheduler.delay(Math.max(pauseMsMin, ms * pauseFactor)).then(() => {
       const stopped = this.phase !== "serving" || proposer.refusing !== null || !guard.sound;
-      if (stopped) expiry.busy = false;
+      if (stopped || this.sharedSpace.isShort) expiry.busy = false;
       else this.expire(Math.max(this.machine.timeMs, guard.nowMs()));
     });
   }
@@ -477,6 +484,7 @@ export class Replica implements ApplyObserver {
     const wasServing = this.phase === "serving";
     this.phase = "stopping";
     this.proposer.refuse(new StrongroomError("NODE_STOPPING"));
+    this.sharedSpace.release();
     this.executor.stop();
     await this.space.close();
     await this.proposer.drained();

@@ -1,70 +1,104 @@
-// Goal: nodes keep a small etcd usable, and free its space themselves if it is full after all.
-// Method: write more than the quota of a real server, or raise its alarm.
+// Goal: a shortage of space in etcd never needs more than the removal of its cause.
+// Method: whole nodes on a real etcd with a small quota, which they or other keys fill.
 // @module-tag etcd
 
-import { expect, test } from "vitest";
-import type { LogIndex } from "../../src/base/brand.ts";
-import { pause, until } from "../../src/platform/testing/wait.ts";
-import { ListNode } from "../../src/storage/log/cluster-suite.ts";
-import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
-import { method } from "../../src/storage/log/etcd/client/requests.ts";
-import { numbered } from "../../src/storage/log/suite.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { closeAll, leaderOf } from "../../src/cluster/testing/nodes.ts";
+import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
+import { until } from "../../src/platform/testing/wait.ts";
+import { isFull } from "../../src/storage/log/etcd/client/channel.ts";
+import {
+  encodeTransaction,
+  method,
+  type Operation,
+} from "../../src/storage/log/etcd/client/requests.ts";
 import { EtcdCluster } from "../support/etcd.ts";
-import { newRoot, openTestLog } from "../support/etcd-log.ts";
+import { EtcdNodes } from "../support/etcd-nodes.ts";
 
-const quotaBytes = 48 << 20;
-const entryBytes = 100_000;
+const quotaBytes = 16 << 20;
+const value = Buffer.alloc(100_000, "v");
+const options = { flushIntervalMs: 100, segmentBytes: 4 << 20 };
 
-async function openNodes(): Promise<{ etcd: EtcdCluster; a: ListNode; b: ListNode }> {
-  const etcd = await EtcdCluster.start({ flags: [`--quota-backend-bytes=${quotaBytes}`] });
-  const root = newRoot();
-  const nodes = new Map<string, ListNode>();
-  const durable = async ({ nodeId }: { nodeId: string }) =>
-    nodes.get(nodeId)?.entries.length as LogIndex;
-  const options = { root, limits: { quotaBytes }, durable };
-  for (const nodeId of ["A", "B"])
-    nodes.set(nodeId, new ListNode((await openTestLog(etcd, nodeId, options)).log));
-  const [a, b] = [...nodes.values()] as [ListNode, ListNode];
-  await a.follow();
-  return { etcd, a, b: b.followAlways() };
+async function smallEtcd(): Promise<EtcdCluster> {
+  const quick = ["--heartbeat-interval=20", "--election-timeout=100"];
+  const etcd = await EtcdCluster.start({
+    flags: [...quick, `--quota-backend-bytes=${quotaBytes}`, "--backend-batch-interval=5ms"],
+  });
+  onTestFinished(() => etcd.stop());
+  return etcd;
 }
 
-async function close(etcd: EtcdCluster, nodes: readonly ListNode[]): Promise<void> {
-  await Promise.all(nodes.map(({ log }) => log.close()));
-  await etcd.stop();
+function groupIn(etcd: EtcdCluster, storesMin = 2): EtcdNodes {
+  return Object.assign(new EtcdNodes(etcd), { limits: { quotaBytes, storesMin } });
 }
 
-test("space: writers slow down, and stop before etcd is full", async () => {
-  const { etcd, a, b } = await openNodes();
-  const total = Math.floor((1.5 * quotaBytes) / entryBytes);
-  const writing = (async () => {
-    for (let n = 1; n <= total; n++) await a.append(numbered(n, entryBytes));
-  })();
-  // No store holds anything, so nothing can be deleted.
-  let before = -1;
-  while (before < a.entries.length) {
-    before = a.entries.length;
-    await pause(2500);
-  }
-  expect(a.entries.length * entryBytes).toBeGreaterThan(quotaBytes / 4);
-  expect(a.entries.length).toBeLessThan(total);
-  expect(a.log.mayRead).toBe(true);
-  const flushes = setInterval(() => {
-    for (const { log, entries } of [a, b]) void log.truncate((entries.length + 1) as LogIndex);
-  }, 50);
-  await writing;
-  clearInterval(flushes);
-  await close(etcd, [a, b]);
+/** Writes as a front end does: it waits while the engine is busy. */
+async function write({ node, run }: TestNode): Promise<string> {
+  await until(() => !node.engine.busy);
+  return run("set", "k", value);
+}
+
+const isWritten = async (node: TestNode): Promise<boolean> => (await write(node)) === "+OK\r\n";
+
+test("half full: a lone node refuses writes, until a second one joins", async () => {
+  const etcd = await smallEtcd();
+  const [lone, other] = [groupIn(etcd), groupIn(etcd, 1)];
+  const a = await leaderOf([await lone.open("a", options)]);
+  const x = await leaderOf([await other.open("x", options)]);
+  await until(() => a.node.metrics().cluster?.usedShare !== 0);
+  await until(async () => (await write(a)).includes("[LOG_NOT_TRUNCATED]"));
+  expect(a.node.status().writesRefused).toMatch(/only 1 of the 2 nodes/);
+  expect(await a.run("strlen", "k")).toBe(`:${value.length}\r\n`);
+  expect(await x.run("set", "other", "group")).toBe("+OK\r\n");
+  const b = await lone.open("b", options);
+  await until(() => isWritten(a));
+  await closeAll([a, b, x]);
 });
 
-test("space: the nodes free a full etcd, and writing goes on", async () => {
-  const { etcd, a, b } = await openNodes();
-  await a.appendMany(1, 100);
-  await until(() => b.entries.length >= 100);
-  const [activate, noSpace] = [1, 1];
-  await etcd.call(method.alarm, new MessageWriter().integer(1, activate).integer(3, noSpace));
-  await a.appendMany(101, 120);
-  await until(() => b.entries.length >= 120);
-  expect(b.entries).toEqual(a.entries);
-  await close(etcd, [a, b]);
+test("one copy: a lone node writes more than the quota, but not in one request", async () => {
+  const a = await leaderOf([await groupIn(await smallEtcd(), 1).open("a", options)]);
+  await until(() => a.node.metrics().cluster?.usedShare !== 0);
+  for (let bytes = 0; bytes < 1.2 * quotaBytes; bytes += value.length)
+    await until(() => isWritten(a));
+  expect(await a.run("set", "k", Buffer.alloc(quotaBytes))).toContain("[LOG_ETCD_SPACE]");
+  await a.node.close();
+});
+
+test("full: a lone node ends the alarm once other keys are gone, also at its start", async () => {
+  const etcd = await smallEtcd();
+  const run = (operation: Operation) =>
+    etcd.call(method.transaction, encodeTransaction({ success: [operation] }));
+  const group = groupIn(etcd);
+  const first = await leaderOf([await group.open("a", options)]);
+  await first.run("set", "kept", "1");
+  let count = 0;
+  await until(() =>
+    run({ kind: "put", key: Buffer.from(`junk/${count++}`), value: Buffer.alloc(500_000) }).then(
+      () => false,
+      isFull,
+    ),
+  );
+  await group.kill(first);
+  const starting = group.open("a", options);
+  await run({ kind: "delete", key: Buffer.from("junk/"), end: Buffer.from("junk0") });
+  const a = await leaderOf([await starting]);
+  await until(() => isWritten(a));
+  expect(await a.run("get", "kept")).toBe("$1\r\n1\r\n");
+  await a.node.close();
+});
+
+test("one member: its log key and its storage key can be retired", async () => {
+  const a = await leaderOf([await groupIn(await smallEtcd()).open("a")]);
+  await a.run("set", "k", "v");
+  const { keys } = a.node;
+  const old = a.node.status().active;
+  for (const purpose of ["log", "storage"] as const) await a.node.rotate(purpose);
+  await a.run("del", "k");
+  await keys.retire(fresh(), old.log);
+  await keys.startRewrite(fresh(), old.storage, 0);
+  const stateOf = (id: number) => a.node.status().keys.find((key) => key.id === id);
+  await until(() => stateOf(old.storage)?.bytes === 0);
+  await keys.retire(fresh(), old.storage);
+  expect([old.log, old.storage].map((id) => stateOf(id)?.state)).toEqual(["retired", "retired"]);
+  await a.node.close();
 });

@@ -15,6 +15,8 @@ import { pause } from "../../src/platform/testing/wait.ts";
 
 export class Network {
   cut = false;
+  /** Speed of each call, in both directions. */
+  bytesPerMs = Number.POSITIVE_INFINITY;
   /** Requests wait for this, as if etcd were paused. */
   paused: Promise<unknown> | null = null;
   /** All requests since the last reset, copied. */
@@ -36,8 +38,15 @@ class CuttableConnection extends GrpcConnection {
     network.requests.push({ path: call.path, message: Buffer.concat(call.message) });
     if (network.paused !== null) await network.paused;
     const beginMs = performance.now();
-    const answer = network.cut ? null : await super.unary(call, timeoutMs);
-    if (answer !== null && !network.cut) return answer;
+    const passes = async (bytes: number): Promise<boolean> => {
+      const ms = bytes / network.bytesPerMs;
+      if (ms > 0 && performance.now() + ms > beginMs + timeoutMs) return false;
+      if (ms > 0) await pause(ms);
+      return !network.cut;
+    };
+    const isSent = await passes(Buffer.concat(call.message).length);
+    const answer = isSent ? await super.unary(call, timeoutMs) : null;
+    if (answer !== null && (await passes(answer.length))) return answer;
     await pause(beginMs + timeoutMs - performance.now());
     throw new GrpcError(grpcStatus.deadlineExceeded, "the network is cut");
   }

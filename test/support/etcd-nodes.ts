@@ -5,13 +5,19 @@
 import { TestCluster } from "../../src/cluster/testing/nodes.ts";
 import type { ClusterRoot } from "../../src/storage/log/cluster-log.ts";
 import type { LogRecovery } from "../../src/storage/log/cluster-recovery.ts";
+import type { EtcdLogLimits } from "../../src/storage/log/etcd/format/limits.ts";
 import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
+import type { Network } from "./cuttable.ts";
 import type { EtcdCluster } from "./etcd.ts";
 import { newRoot, openTestRoot } from "./etcd-log.ts";
 
 export class EtcdNodes extends TestCluster {
   /** Prefix of the group's keys for the next nodes. */
   root = `${newRoot()}/0`;
+  /** Limits of the next nodes. */
+  limits: Partial<EtcdLogLimits> = { keptMs: 300_000 };
+  /** The connections of each node to etcd. */
+  readonly networks = new Map<string, Network>();
   private readonly etcd: EtcdCluster;
   private readonly logs: EtcdLog[] = [];
 
@@ -20,8 +26,9 @@ export class EtcdNodes extends TestCluster {
     this.etcd = etcd;
   }
 
-  protected override connect(): ClusterRoot {
-    const { root } = openTestRoot(this.etcd, { root: this.root, limits: { keptMs: 300_000 } });
+  protected override connect(nodeId = ""): ClusterRoot {
+    const { root, network } = openTestRoot(this.etcd, { root: this.root, limits: this.limits });
+    this.networks.set(nodeId, network);
     const openLog = root.openLog.bind(root);
     root.openLog = async (...all) => {
       const log = await openLog(...all);

@@ -145,6 +145,24 @@ export const fileErrors = {
     kept: "all acknowledged writes are durable, and this read was not executed",
     todo: "check the etcd members and the network between them and the node, then try again",
   },
+  LOG_NOT_TRUNCATED: {
+    retryable: true,
+    what: "etcd is half full, and the group cannot delete its log entries there",
+    kept: "this write was not executed, all acknowledged writes are durable, and reads work",
+    todo: "start or repair another node of the group; give a group of one node `--copies 1`",
+  },
+  LOG_ETCD_SPACE: {
+    retryable: true,
+    what: "etcd is short of space",
+    kept: "this write was not executed, all acknowledged writes are durable, and reads work",
+    todo: "start the stopped nodes of all groups, delete other keys in etcd, or raise its quota",
+  },
+  LOG_ETCD_FULL: {
+    retryable: true,
+    what: "etcd is full, and refuses all writes",
+    kept: "all acknowledged writes are durable, and the nodes end etcd's alarm once there is space",
+    todo: "if this lasts, delete other keys in etcd, or raise its `--quota-backend-bytes`",
+  },
   LOG_ACCESS_DENIED: {
     retryable: false,
     what: "etcd does not accept the node's user, or does not let it use the cluster's keys",

@@ -64,6 +64,20 @@ export const clusterSettings = {
     default: false,
     help: "do not hand over to spread the leaders of the groups over the machines",
   },
+  "failure-timeout": {
+    kind: "duration",
+    min: 1000,
+    max: 30_000,
+    default: 2000,
+    help: "silence after which another node replaces the leader, from 1s to 30s",
+  },
+  copies: {
+    kind: "count",
+    min: 1,
+    max: 9,
+    default: 2,
+    help: "stores that must hold a log entry before etcd drops it; 1 for a group of one node",
+  },
   "confirm-reads": {
     kind: "switch",
     default: false,

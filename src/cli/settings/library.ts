@@ -53,6 +53,7 @@ const known = new Map<string, Setting>([
 function expectedOf(setting: Setting, value: unknown): string | null {
   switch (setting.kind) {
     case "size":
+    case "duration":
     case "count": {
       const { min, max } = setting;
       const fits = typeof value === "number" && Number.isInteger(value);

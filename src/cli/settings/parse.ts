@@ -3,7 +3,14 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import type { CountSetting, ListSetting, Setting, SettingValue, SizeSetting } from "./spec.ts";
+import type {
+  CountSetting,
+  DurationSetting,
+  ListSetting,
+  Setting,
+  SettingValue,
+  SizeSetting,
+} from "./spec.ts";
 
 /** Units of redis.conf: without `b`, powers of 1000; with `b`, powers of 1024. */
 const units: Readonly<Record<string, number>> = {
@@ -39,6 +46,16 @@ function parseSize(origin: Origin, text: string, row: SizeSetting): number {
   return bounded(origin, Number(match[1]) * unit, row);
 }
 
+function parseDuration(origin: Origin, text: string, { min, max }: DurationSetting): number {
+  const match = /^(\d{1,9}(?:\.\d{1,3})?)\s*(s|ms)?$/.exec(text.trim());
+  const ms = Math.round(Number(match?.[1]) * (match?.[2] === "ms" ? 1 : 1000));
+  if (ms >= min && ms <= max) return ms;
+  throw invalid(
+    origin,
+    `must be from ${min / 1000} to ${max / 1000} seconds, such as 5s or 1500ms`,
+  );
+}
+
 function parseSwitch(origin: Origin, text: string): boolean {
   const word = text.trim().toLowerCase();
   if (["on", "yes", "true", "1"].includes(word)) return true;
@@ -54,6 +71,8 @@ export function parseSetting(row: Setting, text: string, origin: Origin): Settin
     case "count":
       if (!/^\d{1,15}$/.test(text.trim())) throw invalid(origin, "must be a whole number");
       return bounded(origin, Number(text), row);
+    case "duration":
+      return parseDuration(origin, text, row);
     case "switch":
       return parseSwitch(origin, text);
     case "choice":

@@ -31,6 +31,14 @@ export interface CountSetting extends Common {
   readonly default: number | undefined;
 }
 
+/** Milliseconds. The text is a number of seconds, or has the unit `s` or `ms`. */
+export interface DurationSetting extends Common {
+  readonly kind: "duration";
+  readonly min: number;
+  readonly max: number;
+  readonly default: number;
+}
+
 export interface SwitchSetting extends Common {
   readonly kind: "switch";
   readonly default: boolean;
@@ -63,6 +71,7 @@ export interface ListSetting extends Common {
 export type Setting =
   | SizeSetting
   | CountSetting
+  | DurationSetting
   | SwitchSetting
   | TextSetting
   | ChoiceSetting

@@ -130,6 +130,7 @@ test("snapshot: the log keeps the next entries while the node opens its new stor
     enroll: (...of: Parameters<typeof root.enroll>) => root.enroll(...of),
     forget: (nodeId: string) => root.forget(nodeId),
     close: () => root.close(),
+    examine: () => root.examine(),
     openLog: async (self: LocalMember) => {
       if (received > 0 && received < 5) for (let n = 0; n < 3; n++) await others();
       return root.openLog(self);

@@ -231,8 +231,11 @@ export interface ScriptMessage {
 export interface EngineObserver {
   /** `busy` has become false. */
   ready?(): void;
-  /** Slots are moving. The commands of all clients wait until the returned function is called. */
-  hold?(): () => void;
+  /**
+   * These commands of all clients wait until the returned function is called: all while slots move,
+   * and writes while the log of a cluster is short of space.
+   */
+  hold?(commands: "writes" | "all"): () => void;
   /** The node has taken the data of another node. Later commands go to this engine. */
   replaced?(engine: Engine): void;
   /** A row of `users` has changed: mostly the rules of a user, who may be deleted. */

@@ -69,8 +69,8 @@ export class Observers {
   }
 
   /** Lets the clients of all front ends wait. @returns the function that ends the wait. */
-  hold(): () => void {
-    const releases = this.all.map((observer) => observer.hold?.());
+  hold(commands: "writes" | "all" = "all"): () => void {
+    const releases = this.all.map((observer) => observer.hold?.(commands));
     return () => {
       for (const release of releases) release?.();
     };

@@ -1,6 +1,6 @@
 /**
- * Refuses writes for which the disk has no space, before they enter the log. Also makes the errors
- * of other refused commands.
+ * Refuses writes for which the disk or etcd has no space, before they enter the log. Also makes the
+ * errors of other refused commands.
  * @module
  */
 
@@ -11,20 +11,26 @@ import { OverBudget } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { QueuedCommand } from "../api/engine-api.ts";
 import type { DiskSpace } from "../flush/disk-space.ts";
+import type { SharedSpace } from "./shared-space.ts";
 
 const noSpace = new StrongroomError("NODE_DISK_FULL");
 
 /** The reasons to refuse a write before it is proposed. */
 export interface AdmissionDeps {
   readonly space: DiskSpace;
+  readonly sharedSpace: SharedSpace;
   /** False for a command of a later feature level. */
   readonly hasCommand: (spec: CommandSpec) => boolean;
   /** `refusal`: the error reply for writes while another node leads; null on the leader. */
   readonly role: { readonly refusal: CommandError | null };
 }
 
-/** @throws CommandError if the write must be refused. */
-export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args): void {
+/**
+ * @param before - Size of the earlier writes of the same transaction.
+ * @returns the size of the write in bytes.
+ * @throws CommandError if the write must be refused.
+ */
+export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args, before = 0): number {
   const { space, role } = deps;
   if (role.refusal !== null) throw role.refusal;
   if (!deps.hasCommand(spec))
@@ -33,12 +39,16 @@ export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args): 
   const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];
   if (!space.admits(bytes, spec.frees === true))
     throw new CommandError(`ERR ${(space.refusal ?? noSpace).explain()}`);
+  const shortage = deps.sharedSpace.refusalOf(before + bytes);
+  if (shortage !== null) throw commandErrorOf(shortage, "ERR ");
+  return bytes;
 }
 
 /** @throws CommandError if one of the writes must be refused. */
 export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCommand[]): void {
+  let bytes = 0;
   for (const { spec, args } of commands)
-    if (spec !== null && isWrite(spec)) admitWrite(to, spec, args);
+    if (spec !== null && isWrite(spec)) bytes += admitWrite(to, spec, args, bytes);
 }
 
 /** The error reply for the reader of a damaged record. */

@@ -27,6 +27,39 @@ export interface Member {
   readonly waits?: boolean;
 }
 
+/** The space in the shared storage. All groups use the same. */
+export interface LogSpace {
+  /** Used part of the quota, from 0 to 1. */
+  readonly usedShare: number;
+  /** True while the storage refuses all writes, also renewals. */
+  readonly isFull: boolean;
+  /** Bytes that the leader may still append for clients. At 0 or below, their writes must wait. */
+  readonly roomBytes: number;
+  /** A larger request could fill the storage. */
+  readonly requestBytesMax: number;
+  /** The reason why there is no room. */
+  shortage(): StrongroomError;
+}
+
+/** A configured endpoint of the shared storage. Its sizes are 0 if it does not tell them. */
+export interface StorageMember {
+  readonly endpoint: string;
+  /** Name of the member there; empty if it does not tell it. */
+  readonly name: string;
+  /** The error of a read that needs a majority of the members; empty if it has succeeded. */
+  readonly failure: string;
+  readonly usedBytes: number;
+  readonly fileBytes: number;
+  readonly quotaBytes: number;
+}
+
+export interface StorageReport {
+  readonly endpoints: readonly StorageMember[];
+  /** Names of all members; empty if none tells them. */
+  readonly members: readonly string[];
+  readonly alarms: readonly { readonly member: string; readonly kind: "NOSPACE" | "CORRUPT" }[];
+}
+
 export interface ClusterLog extends ReplicatedLog {
   readonly self: Member;
   /** All members of the group, including this one. */
@@ -58,8 +91,11 @@ export interface ClusterLog extends ReplicatedLog {
    * @param successor - Incarnation of the node that should lead. The others wait a moment for it.
    */
   resign(successor?: string): Promise<void>;
-  /** Used part of the shared storage's space, from 0 to 1. Only the leader keeps it up to date. */
-  readonly usedShare: number;
+  readonly space: LogSpace;
+  /** The longest time for which a renewal of any member is valid, in milliseconds. */
+  readonly failureTimeoutMs: number;
+  /** True while this node's last renewal is valid. No other node can replace it meanwhile. */
+  readonly isRenewed: boolean;
   /** Calls `run` after each change of the leader or the members. */
   onChange(run: () => void): void;
   /**
@@ -162,6 +198,8 @@ export interface ClusterRoot {
    *   takes everybody for one, so it must give no address to a client.
    */
   openLog(self: LocalMember, keys: LifeKeys | null): Promise<ClusterLog>;
+  /** Asks the servers of the storage about their health. Takes a few seconds at most. */
+  examine(): Promise<StorageReport>;
   /** Close the logs first. */
   close(): Promise<void>;
 }

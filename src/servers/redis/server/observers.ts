@@ -30,7 +30,7 @@ export function serverObserver(server: ObservingServer): EngineObserver {
   };
   return {
     ready: () => server.engineReady(),
-    hold: () => holdClients(server),
+    hold: (commands) => (commands === "all" ? holdClients(server) : server.pause.hold(commands)),
     replaced(engine) {
       server.engine = engine;
       slotsChanged();

@@ -6,16 +6,17 @@
  */
 import type { LogIndex } from "../../../base/brand.ts";
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../../../base/errors.ts";
-import type { Scheduler } from "../../../base/ports.ts";
+import type { Clock, Scheduler } from "../../../base/ports.ts";
 import type { Signal } from "../../../base/signal.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import type { LogEntry } from "../log.ts";
 import type { EtcdChannel } from "./client/channel.ts";
 import type { KeyValue } from "./client/responses.ts";
+import { GrowingTimeout } from "./client/timeouts.ts";
 import { decodeValue } from "./format/entry-value.ts";
 import { type GroupKeys, indexIn } from "./format/keys.ts";
 import type { EtcdLogLimits } from "./format/limits.ts";
-import { readParts } from "./format/parts.ts";
+import { readParts, type Transact } from "./format/parts.ts";
 import { type Continuity, compareWithLog, type Held } from "./group/position.ts";
 import { readGroup } from "./group/read.ts";
 import type { LogTail } from "./group/tail.ts";
@@ -24,6 +25,9 @@ import type { EtcdLeader } from "./leader/lead.ts";
 
 export interface FollowerDeps {
   readonly channel: EtcdChannel;
+  /** For pages and parts. On the other connection they would delay the renewals. */
+  readonly pages: EtcdChannel;
+  readonly clock: Clock;
   readonly keys: GroupKeys;
   readonly tail: LogTail;
   readonly view: GroupView;
@@ -35,9 +39,12 @@ export interface FollowerDeps {
   readonly limits: Pick<EtcdLogLimits, "entryBytesMax">;
 }
 
-const timeoutMs = 3000;
+const firstTimeoutMs = 3000;
 const retryMs = 50;
-/** A page has about this many bytes. The first one of an iteration has few entries. */
+/**
+ * A page has about this many bytes, and half as many after each time-out. The first page of an
+ * iteration has few entries, and so has the one after a time-out.
+ */
 const pageBytes = 4 << 20;
 const firstPageKeys = 16;
 const pageKeysMax = 2000;
@@ -50,6 +57,7 @@ export class Follower {
   private readonly deps: FollowerDeps;
   /** For each iteration, the index of its next entry. */
   private readonly readers = new Set<{ next: number }>();
+  private readonly timeout = new GrowingTimeout(firstTimeoutMs);
 
   constructor(deps: FollowerDeps) {
     this.deps = deps;
@@ -154,16 +162,21 @@ export class Follower {
         yield await this.deliver(next, modRevision, value);
         next++;
       }
-      const fitting = Math.floor((pageBytes * page.length) / Math.max(1, bytes));
-      limit = Math.min(pageKeysMax, Math.max(1, fitting));
+      const wanted = pageBytes >> this.timeout.doublings;
+      const fitting = Math.floor((wanted * page.length) / Math.max(1, bytes));
+      // The next entries may be much larger than these.
+      limit = Math.min(pageKeysMax, 4 * page.length, Math.max(1, fitting));
     }
   }
 
   private async page(from: number, to: number, limit: number): Promise<readonly KeyValue[]> {
-    const { channel, keys, tail } = this.deps;
+    const { pages, keys, tail } = this.deps;
     this.needOpen();
-    const get = { kind: "get", ...keys.entriesFrom(from, to + 1), limit } as const;
-    const { ranges } = await this.retry(() => readGroup(channel, keys, [get], timeoutMs));
+    const get = { kind: "get" as const, ...keys.entriesFrom(from, to + 1), limit };
+    const halve = (): void => {
+      get.limit = Math.min(firstPageKeys, Math.ceil(Math.min(get.limit, to + 1 - from) / 2));
+    };
+    const { ranges } = await this.transfer((ms) => readGroup(pages, keys, [get], ms), halve);
     const found = ranges[0]?.found ?? [];
     if (from < tail.first || found.length === 0)
       throw new StrongroomError("LOG_TRUNCATED", `entry ${from}`);
@@ -185,14 +198,32 @@ export class Follower {
   }
 
   private async entryIn(index: number, value: Buffer): Promise<Buffer> {
-    const { channel, keys, limits } = this.deps;
+    const { pages, keys, limits } = this.deps;
     const content = decodeValue(value);
     if (Buffer.isBuffer(content)) return content;
     if (content.bytes > limits.entryBytesMax)
       throw new StrongroomError("FORMAT_RANGE", `an entry of ${content.bytes} bytes`);
-    const entry = await this.retry(() => readParts(channel, keys, index, content));
+    const transact: Transact = (read) => this.transfer((ms) => pages.transact(read, ms));
+    const entry = await readParts(transact, keys, index, content);
     if (entry === null) throw new StrongroomError("LOG_TRUNCATED", `entry ${index}`);
     return entry;
+  }
+
+  /** Repeats a large read until etcd answers, with a longer time-out after each `timedOut`. */
+  private transfer<T>(read: (timeoutMs: number) => Promise<T>, timedOut = () => {}): Promise<T> {
+    const { timeout } = this;
+    const { clock } = this.deps;
+    return this.retry(async () => {
+      const beganMs = clock.monotonicMs();
+      try {
+        const result = await read(timeout.msFor(pageBytes));
+        timeout.answered(pageBytes, clock.monotonicMs() - beganMs);
+        return result;
+      } catch (error) {
+        if (timeout.failed(error)) timedOut();
+        throw error;
+      }
+    });
   }
 
   /** Repeats a read until etcd answers. */

@@ -56,11 +56,14 @@ async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Pro
   const key = new ClusterKeys(options.root).count;
   const value = Buffer.from(String(options.count));
   const get: Operation = { kind: "get", key };
-  const { ranges } = await transactPatiently(channel, options, {
-    compare: [{ key, revision: "created", is: "equal", to: 0 }],
-    success: [{ kind: "put", key, value }, get],
-    failure: [get],
-  });
+  // A full etcd refuses every transaction with a put, even if its comparison fails.
+  let { ranges } = await transactPatiently(channel, options, { success: [get] });
+  if (ranges[0].found.length === 0)
+    ({ ranges } = await transactPatiently(channel, options, {
+      compare: [{ key, revision: "created", is: "equal", to: 0 }],
+      success: [{ kind: "put", key, value }, get],
+      failure: [get],
+    }));
   const found = ranges.at(-1)?.found[0]?.value.toString() ?? "";
   return /^\d{1,5}$/.test(found) ? Number(found) : 0;
 }

@@ -8,7 +8,13 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
 import { Signal } from "../../../base/signal.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
-import type { ClusterLog, LifeKeys, LocalMember, Member } from "../cluster-log.ts";
+import {
+  type ClusterLog,
+  type LifeKeys,
+  type LocalMember,
+  liveOthers,
+  type Member,
+} from "../cluster-log.ts";
 import type { AppendDone, LogEntry } from "../log.ts";
 import { EtcdChannel, type EtcdServers, isFull } from "./client/channel.ts";
 import { Follower } from "./follow.ts";
@@ -23,6 +29,7 @@ import { Barrier } from "./leader/barrier.ts";
 import { discardFrom } from "./leader/discard.ts";
 import { EtcdLeader } from "./leader/lead.ts";
 import { Space } from "./leader/space.ts";
+import { StallWatch } from "./leader/stall.ts";
 import { Truncator } from "./leader/truncate.ts";
 
 export interface EtcdLogOptions {
@@ -40,18 +47,31 @@ export interface EtcdLogOptions {
 /** A node that stops waits this long for its appends and for etcd. */
 const closeTimeoutMs = 3000;
 const retryMs = 20;
+/** A node that frees a full etcd waits this long for the answers of the others. */
+const askMsMax = 3000;
 /** The life is renewed this often while one renewal is valid. */
 const renewalsPerPeriod = 4;
 /** Pause between two cleanups of the leader. */
 const cleanupMs = 1000;
 /** It compacts in one of this many cleanups; more often under load or if space is short. */
 const cleanupsPerCompaction = 30;
+/** A follower reads how full etcd is in one of this many. */
+const cleanupsPerCheck = 5;
+
+/** Each kind of request has its own connection, so that none delays the renewals on `control`. */
+function openChannels({ servers, random, limits }: EtcdLogOptions) {
+  const first = random.bytes(1).readUInt8();
+  const open = (timeoutMsMin = 0): EtcdChannel => new EtcdChannel(servers, first, timeoutMsMin);
+  const patient = (): EtcdChannel => open(limits.validMs / 2);
+  return { append: open(), pages: open(), watch: open(), control: patient(), space: patient() };
+}
 
 export class EtcdLog implements ClusterLog {
+  readonly space: Space;
   private readonly options: EtcdLogOptions;
   private readonly keys: GroupKeys;
   private readonly local: LocalMember;
-  private readonly channels: Record<"append" | "control" | "watch", EtcdChannel>;
+  private readonly channels: ReturnType<typeof openChannels>;
   private readonly changed: Signal;
   private readonly tail = new LogTail();
   private readonly view: GroupView;
@@ -62,7 +82,7 @@ export class EtcdLog implements ClusterLog {
   private readonly follower: Follower;
   private readonly barriers: Barrier;
   private readonly truncator: Truncator;
-  private readonly space: Space;
+  private readonly stall: StallWatch;
   private readonly listeners: (() => void)[] = [];
   /** The leader and the members at the last call of the listeners. */
   private reported = "";
@@ -73,21 +93,16 @@ export class EtcdLog implements ClusterLog {
   private closing: Promise<void> | null = null;
 
   constructor(options: EtcdLogOptions, keys: GroupKeys, local: LocalMember) {
-    const { servers, clock, random, scheduler, limits, lifeKeys } = options;
+    const { clock, random, scheduler, limits, lifeKeys } = options;
     const { validMs, storesMin, quotaBytes } = limits;
-    const first = random.bytes(1).readUInt8();
-    const [append, control, watch] = [0, 1, 2].map(() => new EtcdChannel(servers, first)) as [
-      EtcdChannel,
-      EtcdChannel,
-      EtcdChannel,
-    ];
+    const channels = openChannels(options);
+    const { append, control, pages } = channels;
     const changed = new Signal(scheduler);
     const { tail } = this;
     const closed = (): boolean => this.stopped;
     const ports = { clock, random, scheduler, keys, tail, changed, validMs, closed, limits };
     const heartbeat = new Heartbeat({ ...ports, channel: control, self: local, lifeKeys });
     const view = new GroupView(clock, heartbeat, lifeKeys);
-    const channels = { append, control, watch };
     const leaderChanged = (): void => {
       this.leadership.check();
       this.reportChanges();
@@ -96,7 +111,12 @@ export class EtcdLog implements ClusterLog {
     const group = { ...ports, channel: control, view, heartbeat, observer, self: local };
     const leadership = new EtcdLeader(group);
     const leading = { ...group, leadership, storesMin, quotaBytes };
-    const space = new Space({ ...leading, servers, durable: options.durable });
+    const appendedBytes = (): number => this.appender.appendedBytes;
+    const space = new Space({
+      ...{ ...leading, channel: channels.space, appendedBytes },
+      durable: (member) => this.askStore(member),
+      obstacle: () => this.truncator.obstacle(),
+    });
     const inFlightMax = (): number => space.inFlightMax;
     this.options = options;
     this.keys = keys;
@@ -109,10 +129,10 @@ export class EtcdLog implements ClusterLog {
     this.leadership = leadership;
     this.space = space;
     this.appender = new Appender({ ...leading, channel: append, inFlightMax });
-    this.follower = new Follower(leading);
+    this.follower = new Follower({ ...leading, pages });
+    this.stall = new StallWatch(validMs);
     this.barriers = new Barrier(leading);
-    const appendedBytes = (): number => this.appender.appendedBytes;
-    this.truncator = new Truncator({ ...leading, appendedBytes });
+    this.truncator = new Truncator({ ...leading, channel: channels.space, appendedBytes });
     leadership.onDeposed = () => {
       this.appender.abandon();
       for (const resolve of this.onDeposed.splice(0)) resolve();
@@ -134,50 +154,54 @@ export class EtcdLog implements ClusterLog {
       let pauseMs = limits.validMs / renewalsPerPeriod;
       this.publishSynced();
       try {
-        if (!(await this.heartbeat.renew())) {
+        if (await this.heartbeat.renew()) this.space.accepted();
+        else {
           this.leadership.depose();
           pauseMs = 0;
         }
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
-        pauseMs = isFull(error) && !(await this.freeSpace()) ? pauseMs : 0;
+        this.space.isFull = isFull(error);
+        if (!this.space.isFull) pauseMs = 0;
       }
       this.observer.check();
+      this.checkStall();
       this.reportChanges();
       const leftMs = pauseMs - (clock.monotonicMs() - beginMs);
       await scheduler.delay(Math.max(retryMs, leftMs));
     }
   }
 
-  private async freeSpace(): Promise<boolean> {
-    try {
-      return await this.space.rescue();
-    } catch (error) {
-      if (!(error instanceof GrpcError)) throw error;
-      return false;
-    }
+  /** Hands over if an append takes too long, and another node could lead. */
+  private checkStall(): void {
+    const { oldest } = this.appender;
+    const index = oldest !== 0 && liveOthers(this).length > 0 ? oldest : 0;
+    if (this.stall.isDue(index, this.options.clock.monotonicMs()))
+      void this.leadership.resign(Promise.resolve());
   }
 
-  /** While this node leads: deletes what nobody needs, and watches the space in etcd. */
+  private askStore(member: Member): Promise<LogIndex> {
+    const { durable, scheduler } = this.options;
+    const late = scheduler.delay(askMsMax).then(() => {
+      throw new StrongroomError("PEER_UNREACHABLE");
+    });
+    return Promise.race([durable(member), late]);
+  }
+
+  /** Watches the space in etcd. The leader also deletes what nobody needs. */
   private async cleanUp(): Promise<void> {
-    for (let round = 1; !this.stopped; round++) {
+    const { space, truncator } = this;
+    for (let round = 0; !this.stopped; round++) {
+      const { leads } = this;
+      if (space.isFull) await unlessRefused(space.rescue());
+      if (leads) await unlessRefused(truncator.removeSilent());
+      if (leads) await truncator.run(space.pressed);
+      if (leads || round % cleanupsPerCheck === 0) await unlessRefused(space.check());
+      this.appender.pump();
+      const isDue = round % cleanupsPerCompaction === 0;
+      if (leads && (isDue || space.pressed || truncator.hasMuchGarbage))
+        await unlessRefused(truncator.compact());
       await this.options.scheduler.delay(cleanupMs);
-      if (!this.leadership.leads) continue;
-      try {
-        await this.truncator.removeSilent();
-        await this.truncator.run(this.space.pressed);
-        await this.space.check();
-        this.appender.pump();
-        if (
-          this.space.pressed ||
-          this.truncator.hasMuchGarbage ||
-          round % cleanupsPerCompaction === 0
-        )
-          await this.truncator.compact();
-      } catch (error) {
-        // A user without these rights cannot do it. Operators then care for etcd themselves.
-        if (!(error instanceof GrpcError)) throw error;
-      }
     }
   }
 
@@ -202,8 +226,15 @@ export class EtcdLog implements ClusterLog {
     return this.tail.last as LogIndex;
   }
 
-  get usedShare(): number {
-    return this.space.share;
+  get failureTimeoutMs(): number {
+    let longestMs = this.options.limits.validMs;
+    for (const { isMember, validMs } of this.view.lives.values())
+      if (isMember) longestMs = Math.max(longestMs, validMs);
+    return longestMs;
+  }
+
+  get isRenewed(): boolean {
+    return this.heartbeat.isValid;
   }
 
   /** Size of etcd's whole database, which also holds other groups. */
@@ -351,5 +382,17 @@ export class EtcdLog implements ClusterLog {
     this.leadership.stop();
     for (const channel of Object.values(this.channels)) channel.close();
     this.changed.notify();
+  }
+}
+
+/**
+ * The next cleanup repeats a step that has failed. If the user lacks the rights for it, operators
+ * care for etcd themselves.
+ */
+async function unlessRefused(step: Promise<void>): Promise<void> {
+  try {
+    await step;
+  } catch (error) {
+    if (!(error instanceof GrpcError)) throw error;
   }
 }

@@ -12,8 +12,10 @@ import type {
   LifeKeys,
   LocalMember,
   Member,
+  StorageReport,
 } from "../cluster-log.ts";
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
+import { examine } from "./client/maintenance.ts";
 import { transactPatiently } from "./client/patience.ts";
 import type { EtcdTransaction, Operation } from "./client/requests.ts";
 import type { TransactionResult } from "./client/responses.ts";
@@ -44,18 +46,20 @@ export class EtcdRoot implements ClusterRoot {
   readonly place: DocumentPlace;
   readonly recovery: EtcdRecovery;
   private readonly options: EtcdRootOptions;
+  private readonly limits: EtcdLogLimits;
   private readonly keys: GroupKeys;
   private readonly channel: EtcdChannel;
 
   constructor(options: EtcdRootOptions) {
     this.options = options;
+    this.limits = { ...etcdLogDefaults, ...options.limits };
     const slash = options.root.lastIndexOf("/");
     this.place = {
       root: options.root.slice(0, slash),
       group: Number(options.root.slice(slash + 1)),
     };
     this.keys = new GroupKeys(options.root);
-    this.channel = new EtcdChannel(options.servers);
+    this.channel = new EtcdChannel(options.servers, 0, this.limits.validMs / 2);
     this.recovery = new EtcdRecovery(this.channel, this.keys, options);
   }
 
@@ -100,7 +104,14 @@ export class EtcdRoot implements ClusterRoot {
 
   async enroll({ nodeId, clientAddress }: KnownNode): Promise<void> {
     const value = Buffer.from(clientAddress);
-    await this.transact({ success: [{ kind: "put", key: this.keys.node(nodeId), value }] });
+    const key = this.keys.node(nodeId);
+    // A full etcd refuses every put, and a known node must be able to start there.
+    if (valueIn(await this.transact({ success: [{ kind: "get", key }] }))?.equals(value)) return;
+    await this.transact({ success: [{ kind: "put", key, value }] });
+  }
+
+  examine(): Promise<StorageReport> {
+    return examine(this.options.servers, this.keys.leader, this.limits.quotaBytes);
   }
 
   async forget(nodeId: string): Promise<void> {
@@ -116,8 +127,7 @@ export class EtcdRoot implements ClusterRoot {
   }
 
   async openLog(self: LocalMember, lifeKeys: LifeKeys | null): Promise<EtcdLog> {
-    const { options, keys } = this;
-    const limits = { ...etcdLogDefaults, ...options.limits };
+    const { options, keys, limits } = this;
     const durable =
       options.durable ?? (() => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
     const log = new EtcdLog({ ...options, limits, durable, lifeKeys }, keys, self);

@@ -222,13 +222,25 @@ export class SharedRoot implements ClusterRoot {
     return new SharedLog(this.storage.group, self, this.storage.scheduler, this.nowMs);
   }
 
+  async examine() {
+    return { endpoints: [], members: [], alarms: [] };
+  }
+
   async close(): Promise<void> {}
 }
 
 let incarnations = 0;
 
 export class SharedLog implements ClusterLog {
-  readonly usedShare = 0;
+  readonly space = {
+    usedShare: 0,
+    isFull: false,
+    roomBytes: Number.POSITIVE_INFINITY,
+    requestBytesMax: Number.POSITIVE_INFINITY,
+    shortage: () => new StrongroomError("LOG_ETCD_SPACE"),
+  };
+  readonly failureTimeoutMs = validMs;
+  isRenewed = true;
   clockFloorMs = 0;
   private readonly group: SharedGroup;
   private readonly local: LocalMember;

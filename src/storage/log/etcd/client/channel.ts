@@ -59,15 +59,20 @@ export function decodeAnswer<T>(answer: Buffer, decode: (answer: Buffer) => T): 
 }
 
 export class EtcdChannel {
-  private readonly servers: EtcdServers;
+  readonly servers: EtcdServers;
+  private readonly timeoutMsMin: number;
   /** Position of the member in use. */
   private at: number;
   private connection: GrpcConnection | null = null;
   private token: Promise<string> | null = null;
   private closed = false;
 
-  /** @param first - Number of the member to begin with. */
-  constructor(servers: EtcdServers, first = 0) {
+  /**
+   * @param first - Number of the member to begin with.
+   * @param timeoutMsMin - Replaces all shorter time-outs.
+   */
+  constructor(servers: EtcdServers, first = 0, timeoutMsMin = 0) {
+    this.timeoutMsMin = timeoutMsMin;
     this.servers = servers;
     this.at = first;
   }
@@ -117,7 +122,7 @@ export class EtcdChannel {
       const call = async (): Promise<Buffer> =>
         connection.unary(
           { path, message: message.finish(), headers: await this.headers(connection) },
-          timeoutMs,
+          Math.max(timeoutMs, this.timeoutMsMin),
         );
       return await call().catch((error: GrpcError) => {
         if (!this.forgetToken(error)) throw error;

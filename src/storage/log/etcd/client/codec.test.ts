@@ -18,6 +18,9 @@ const key = (text: string): Buffer => Buffer.from(text);
 const hex = (message: MessageWriter): string => Buffer.concat(message.finish()).toString("hex");
 const bytes = (name: keyof typeof vectors): Buffer => Buffer.from(vectors[name], "hex");
 
+/** Above 2^63, as half of all ids are. */
+const member = 0x8e9e05c52164694dn;
+
 test("requests: the same bytes as those of etcd's own package", () => {
   const range = { key: key("a"), end: key("b") };
   const transaction = encodeTransaction({
@@ -41,7 +44,7 @@ test("requests: the same bytes as those of etcd's own package", () => {
   expect(hex(encodeWatch(watched, 4711))).toBe(vectors.watch);
   expect(hex(encodeCompaction(4711))).toBe(vectors.compact);
   expect(hex(encodeLogin("node", "secret"))).toBe(vectors.login);
-  expect(hex(encodeDisarm())).toBe(vectors.disarm);
+  expect(hex(encodeDisarm(member))).toBe(vectors.disarm);
 });
 
 test("requests: a large value is sent from the caller's memory, in its place", () => {
@@ -75,7 +78,7 @@ test("responses: the vectors of etcd's own package", () => {
     ],
   });
   expect(decodeWatch(bytes("watchCanceled")).canceled).toBe(true);
-  const status = { fileBytes: 20_480, usedBytes: 16_384, quotaBytes: 2 ** 31 };
+  const status = { member, fileBytes: 20_480, usedBytes: 16_384, quotaBytes: 2 ** 31 };
   expect(decodeStatus(bytes("status"))).toEqual(status);
   expect(decodeToken(bytes("token"))).toBe("XgQZqGUhNmUYsuZT.9");
 });

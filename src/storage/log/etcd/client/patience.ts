@@ -5,7 +5,8 @@
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock, Scheduler } from "../../../../base/ports.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
-import { type EtcdChannel, isDenied } from "./channel.ts";
+import { type EtcdChannel, isDenied, isFull } from "./channel.ts";
+import { reclaim } from "./maintenance.ts";
 import type { EtcdTransaction } from "./requests.ts";
 import type { TransactionResult } from "./responses.ts";
 
@@ -13,21 +14,30 @@ const timeoutMs = 2000;
 const retryMs = 100;
 const patienceMs = 15_000;
 
-/** @throws LOG_UNREACHABLE after 15 s without an answer; LOG_ACCESS_DENIED. */
+/**
+ * Tries once to free the space of a full etcd: this may be a start, and no other node may run.
+ * @throws LOG_UNREACHABLE or LOG_ETCD_FULL after 15 s; LOG_ACCESS_DENIED.
+ */
 export async function transactPatiently(
   channel: EtcdChannel,
   { clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler },
   transaction: EtcdTransaction,
 ): Promise<TransactionResult> {
   const endMs = clock.monotonicMs() + patienceMs;
-  for (;;) {
+  for (let hasReclaimed = false; ; ) {
     try {
       return await channel.transact(transaction, timeoutMs);
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       if (isDenied(error)) throw new StrongroomError("LOG_ACCESS_DENIED", error.message);
+      const code = isFull(error) ? "LOG_ETCD_FULL" : "LOG_UNREACHABLE";
       if (clock.monotonicMs() > endMs)
-        throw new StrongroomError("LOG_UNREACHABLE", error.message, { cause: error });
+        throw new StrongroomError(code, error.message, { cause: error });
+      if (isFull(error) && !hasReclaimed) {
+        hasReclaimed = true;
+        // The next attempt shows whether it has worked.
+        await reclaim(channel, transaction.success[0].key).catch(() => {});
+      }
       await scheduler.delay(retryMs);
     }
   }

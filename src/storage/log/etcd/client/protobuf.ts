@@ -42,6 +42,15 @@ export class MessageWriter {
     return this;
   }
 
+  /** An unsigned integer of 64 bits, such as the id of a member. */
+  wide(field: number, value: bigint): this {
+    this.varint((field << 3) | wireType.varint);
+    let rest = value;
+    for (; rest >= 0x80n; rest >>= 7n) this.small.u8(Number(rest & 0x7fn) | 0x80);
+    this.small.u8(Number(rest));
+    return this;
+  }
+
   data(field: number, value: Uint8Array): this {
     if (value.length === 0) return this;
     this.varint((field << 3) | wireType.bytes);
@@ -151,6 +160,14 @@ export class MessageReader {
     if (this.value > Number.MAX_SAFE_INTEGER)
       throw new StrongroomError("FORMAT_RANGE", "integer above 2^53");
     return this.value;
+  }
+
+  /** The current field as an unsigned integer of 64 bits. */
+  get wide(): bigint {
+    let value = 0n;
+    for (let at = this.at - 1; at >= this.to; at--)
+      value = (value << 7n) | BigInt(this.buffer[at] & 0x7f);
+    return BigInt.asUintN(64, value);
   }
 
   /** The current field as bytes: a view, not a copy. */

@@ -12,6 +12,7 @@ export const method = {
   authenticate: "/etcdserverpb.Auth/Authenticate",
   alarm: "/etcdserverpb.Maintenance/Alarm",
   status: "/etcdserverpb.Maintenance/Status",
+  members: "/etcdserverpb.Cluster/MemberList",
   defragment: "/etcdserverpb.Maintenance/Defragment",
 } as const;
 
@@ -121,8 +122,11 @@ export function encodeLogin(user: string, password: string): MessageWriter {
   return new MessageWriter().data(1, Buffer.from(user)).data(2, Buffer.from(password));
 }
 
-/** Ends the alarm that etcd raises when its quota is used up. */
-export function encodeDisarm(): MessageWriter {
-  const [deactivate, noSpace] = [2, 1];
-  return new MessageWriter().integer(1, deactivate).integer(3, noSpace);
+/** The kind of the alarm that a member raises when its quota is used up. */
+export const noSpaceAlarm = 1;
+
+/** Ends that alarm of one member. etcd ignores the request if it names another member. */
+export function encodeDisarm(member: bigint): MessageWriter {
+  const deactivate = 2;
+  return new MessageWriter().integer(1, deactivate).wide(2, member).integer(3, noSpaceAlarm);
 }

@@ -38,7 +38,20 @@ export interface WatchResult {
   readonly events: WatchEvent[];
 }
 
+export interface EtcdAlarm {
+  member: bigint;
+  kind: number;
+}
+
+export interface EtcdMember {
+  id: bigint;
+  /** Empty for a member that was added, and has not started yet. */
+  name: string;
+}
+
 export interface StatusResult {
+  /** Id of the member that answers. */
+  member: bigint;
   /** Size of the database file, and the part of it that is not free. */
   fileBytes: number;
   usedBytes: number;
@@ -118,12 +131,45 @@ export function decodeToken(response: Buffer): string {
 }
 
 export function decodeStatus(response: Buffer): StatusResult {
-  const result: StatusResult = { fileBytes: 0, usedBytes: 0, quotaBytes: 0 };
+  const result: StatusResult = { member: 0n, fileBytes: 0, usedBytes: 0, quotaBytes: 0 };
   const message = new MessageReader(response);
   while (message.next()) {
-    if (message.field === 3) result.fileBytes = message.exact;
+    if (message.field === 1) {
+      const header = message.message;
+      while (header.next()) if (header.field === 2) result.member = header.wide;
+    } else if (message.field === 3) result.fileBytes = message.exact;
     else if (message.field === 9) result.usedBytes = message.exact;
     else if (message.field === 12) result.quotaBytes = message.exact;
   }
   return result;
+}
+
+/** The messages in field 2, which follows the header of a response. */
+function listIn(response: Buffer): MessageReader[] {
+  const found: MessageReader[] = [];
+  const message = new MessageReader(response);
+  while (message.next()) if (message.field === 2) found.push(message.message);
+  return found;
+}
+
+export function decodeAlarms(response: Buffer): EtcdAlarm[] {
+  return listIn(response).map((message) => {
+    const alarm: EtcdAlarm = { member: 0n, kind: 0 };
+    while (message.next()) {
+      if (message.field === 1) alarm.member = message.wide;
+      else if (message.field === 2) alarm.kind = message.value;
+    }
+    return alarm;
+  });
+}
+
+export function decodeMembers(response: Buffer): EtcdMember[] {
+  return listIn(response).map((message) => {
+    const member: EtcdMember = { id: 0n, name: "" };
+    while (message.next()) {
+      if (message.field === 1) member.id = message.wide;
+      else if (message.field === 2) member.name = message.text;
+    }
+    return member;
+  });
 }

@@ -5,40 +5,41 @@
  * @module
  */
 import { crc32 } from "node:zlib";
-import type { EtcdChannel } from "../client/channel.ts";
-import type { Comparison } from "../client/requests.ts";
+import type { Comparison, EtcdTransaction } from "../client/requests.ts";
+import type { TransactionResult } from "../client/responses.ts";
 import { encodePartList, joinParts, type PartList, splitEntry } from "./entry-value.ts";
 import type { GroupKeys } from "./keys.ts";
 
+/** Sends a transaction with a time-out that fits the link. */
+export type Transact = (transaction: EtcdTransaction) => Promise<TransactionResult>;
+
 export interface PartPlace {
-  readonly channel: EtcdChannel;
+  readonly transact: Transact;
   readonly keys: GroupKeys;
   readonly index: number;
   readonly term: number;
   readonly partBytesMax: number;
 }
 
-const timeoutMs = 2000;
-
 /**
  * @param conditions - The comparisons of an append. Without them a late copy could write a part
  *   again after its entry was deleted.
+ * @param progress - Counts the parts that etcd has confirmed.
  * @returns the value for the entry's key; null if a part was refused.
- * @throws GrpcError. A repetition writes the same parts.
+ * @throws GrpcError. A repetition continues with the first part that is not confirmed.
  */
 export async function writeParts(
   entry: Buffer,
   place: PartPlace,
   conditions: () => Comparison[],
+  progress: { parts: number },
 ): Promise<Buffer | null> {
-  const { channel, keys, index, term, partBytesMax } = place;
+  const { transact, keys, index, term, partBytesMax } = place;
   const parts = splitEntry(entry, partBytesMax);
-  for (const [number, value] of parts.entries()) {
-    const put = { kind: "put", key: keys.part(index, term, number), value } as const;
-    const { succeeded } = await channel.transact(
-      { compare: conditions(), success: [put] },
-      timeoutMs,
-    );
+  for (; progress.parts < parts.length; progress.parts++) {
+    const key = keys.part(index, term, progress.parts);
+    const put = { kind: "put", key, value: parts[progress.parts] } as const;
+    const { succeeded } = await transact({ compare: conditions(), success: [put] });
     if (!succeeded) return null;
   }
   const [bytes, checksum] = [entry.length, crc32(entry)];
@@ -47,10 +48,10 @@ export async function writeParts(
 
 /**
  * @returns null if the entry was deleted.
- * @throws GrpcError; FILE_FRAME_DAMAGED.
+ * @throws FILE_FRAME_DAMAGED.
  */
 export async function readParts(
-  channel: EtcdChannel,
+  transact: Transact,
   keys: GroupKeys,
   index: number,
   list: PartList,
@@ -62,7 +63,7 @@ export async function readParts(
       { kind: "get", key },
       { kind: "get", key: keys.entry(index), keysOnly: true },
     ] as const;
-    const { ranges } = await channel.transact({ success }, timeoutMs);
+    const { ranges } = await transact({ success });
     const [part, entry] = ranges.map(({ found }) => found.at(0));
     if (entry === undefined) return null;
     if (part === undefined) break;

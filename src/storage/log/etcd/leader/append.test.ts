@@ -2,6 +2,7 @@
 // Method: a channel that executes transactions on a map, and loses the answer of one.
 import { expect, test } from "vitest";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
+import { systemClock } from "../../../../platform/process/clock.ts";
 import { systemScheduler } from "../../../../platform/process/scheduler.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import type { EtcdTransaction, Operation, RevisionComparison } from "../client/requests.ts";
@@ -69,6 +70,7 @@ test.each([10, 25])(
       keys,
       tail: new LogTail(),
       leadership: leadership as unknown as EtcdLeader,
+      clock: systemClock,
       scheduler: systemScheduler,
       limits: { ...etcdLogDefaults, partBytesMax: 10 },
       inFlightMax: () => 4,

@@ -7,13 +7,14 @@
  */
 import type { LogIndex } from "../../../../base/brand.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
-import type { Scheduler } from "../../../../base/ports.ts";
+import type { Clock, Scheduler } from "../../../../base/ports.ts";
 import { Queue } from "../../../../base/queue.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import type { AppendDone } from "../../log.ts";
-import type { EtcdChannel } from "../client/channel.ts";
-import { type Comparison, writtenAt } from "../client/requests.ts";
+import { type EtcdChannel, isFull } from "../client/channel.ts";
+import { type Comparison, type EtcdTransaction, writtenAt } from "../client/requests.ts";
 import type { TransactionResult } from "../client/responses.ts";
+import { GrowingTimeout } from "../client/timeouts.ts";
 import { EntryBuffers } from "../format/entry-value.ts";
 import type { GroupKeys } from "../format/keys.ts";
 import type { EtcdLogLimits } from "../format/limits.ts";
@@ -26,14 +27,16 @@ export interface AppenderDeps {
   readonly keys: GroupKeys;
   readonly tail: LogTail;
   readonly leadership: EtcdLeader;
+  readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly limits: EtcdLogLimits;
-  /** Number of entries that may be in flight; 0 while etcd is too full. */
+  /** Number of entries that may be in flight, at least 1. */
   readonly inFlightMax: () => number;
 }
 
-const timeoutMs = 1000;
+const firstTimeoutMs = 1000;
 const retryMs = 20;
+const fullRetryMs = 500;
 
 const refused = { index: 0, value: Buffer.alloc(0), inParts: false, sent: true, revision: 0 };
 
@@ -45,6 +48,8 @@ interface PendingEntry {
   readonly inParts: boolean;
   /** The value that an attempt may have put under the key; null before the first one. */
   written: Buffer | null;
+  /** Number of its parts that etcd has confirmed. */
+  parts: number;
   readonly done: AppendDone;
   readonly error: StrongroomError | null;
   sent: boolean;
@@ -63,6 +68,7 @@ export class Appender {
   private pendingBytes = 0;
   private lastIndex = 0;
   private closed = false;
+  private readonly timeout = new GrowingTimeout(firstTimeoutMs);
   private readonly waiting: (() => void)[] = [];
 
   constructor(deps: AppenderDeps) {
@@ -73,7 +79,7 @@ export class Appender {
     const { leadership, tail, limits } = this.deps;
     const error = this.refusal(entry.length);
     if (error !== null) {
-      this.queue.push({ ...refused, written: null, done, error });
+      this.queue.push({ ...refused, parts: 0, written: null, done, error });
       void this.deps.scheduler.yieldNow().then(() => this.acknowledge());
       return;
     }
@@ -83,7 +89,8 @@ export class Appender {
     const inParts = entry.length > limits.partBytesMax;
     const value = inParts ? Buffer.from(entry) : this.buffers.valueOf(entry);
     const written = inParts ? null : value;
-    const pending = { index, value, inParts, written, done, error, sent: false, revision: 0 };
+    const unsent = { parts: 0, sent: false, revision: 0 };
+    const pending = { index, value, inParts, written, done, error, ...unsent };
     this.queue.push(pending);
     this.pending.set(index, pending);
     this.pendingBytes += value.length;
@@ -103,11 +110,17 @@ export class Appender {
     return null;
   }
 
+  /** Index of the oldest entry whose outcome is open; 0 if there is none. */
+  get oldest(): number {
+    return this.queue.first?.index ?? 0;
+  }
+
   /** Sends as many entries as allowed. Call it also when `inFlightMax` has grown. */
   pump(): void {
     const { tail, inFlightMax } = this.deps;
     // No other entry may be in flight before the log has one, because there is nothing to name.
-    const upTo = tail.last + (tail.last === 0 ? Math.min(1, inFlightMax()) : inFlightMax());
+    // On a slow link, entries would delay each other.
+    const upTo = tail.last + (tail.last === 0 || this.timeout.doublings > 1 ? 1 : inFlightMax());
     for (let index = tail.last + 1; index <= upTo; index++) {
       const entry = this.pending.get(index);
       if (entry === undefined || entry.sent) continue;
@@ -133,13 +146,29 @@ export class Appender {
         if (tail.last === last) await this.standDown(result, term);
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
-        await scheduler.delay(retryMs);
+        await scheduler.delay(isFull(error) ? fullRetryMs : retryMs);
       }
     }
   }
 
+  /** All entries in flight share the link, so all count for the time-out. */
+  private readonly transact = async (transaction: EtcdTransaction): Promise<TransactionResult> => {
+    const { channel, clock } = this.deps;
+    const { timeout, pendingBytes } = this;
+    const beganMs = clock.monotonicMs();
+    try {
+      const result = await channel.transact(transaction, timeout.msFor(pendingBytes));
+      timeout.answered(pendingBytes, clock.monotonicMs() - beganMs);
+      return result;
+    } catch (error) {
+      timeout.failed(error);
+      throw error;
+    }
+  };
+
   private async write(entry: PendingEntry, term: number): Promise<TransactionResult> {
-    const { channel, keys, limits } = this.deps;
+    const { keys, limits } = this.deps;
+    const { transact } = this;
     const { index } = entry;
     let { value } = entry;
     const key = keys.entry(index);
@@ -148,18 +177,18 @@ export class Appender {
       { kind: "get", key },
     ] as const;
     if (entry.inParts) {
-      const place = { channel, keys, index, term, partBytesMax: limits.partBytesMax };
-      const list = await writeParts(value, place, () => this.conditions(index));
+      const place = { transact, keys, index, term, partBytesMax: limits.partBytesMax };
+      const list = await writeParts(value, place, () => this.conditions(index), entry);
       if (list === null) {
         // An earlier attempt without an answer may have completed the entry.
-        const read = await channel.transact({ success: failure }, timeoutMs);
+        const read = await transact({ success: failure });
         return { ...read, succeeded: false };
       }
       entry.written = list;
       value = list;
     }
     const success = [{ kind: "put", key, value }] as const;
-    return channel.transact({ compare: this.conditions(index), success, failure }, timeoutMs);
+    return transact({ compare: this.conditions(index), success, failure });
   }
 
   private conditions(index: number): Comparison[] {
@@ -215,6 +244,8 @@ export class Appender {
 
   /** Forgets all entries. Their outcome is open. */
   abandon(): void {
+    // Their requests would still take the link.
+    if (this.pending.size > 0) this.deps.channel.moveOn();
     this.queue = new Queue();
     this.pending.clear();
     this.pendingBytes = 0;

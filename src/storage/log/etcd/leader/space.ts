@@ -1,16 +1,17 @@
 /**
  * Keeps etcd below its quota. A full etcd refuses every write, also renewals and takeovers, so the
- * leader slows down long before. Deleted entries only free space inside the file; defragmentation
- * makes the file smaller, and it alone counts for the quota.
+ * writes of clients stop long before. Appends never stop: a node that returns needs an entry to
+ * register, and only then can the leader delete entries. docs/operations/etcd.md.
  * @module
  */
 import type { LogIndex } from "../../../../base/brand.ts";
+import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock } from "../../../../base/ports.ts";
-import type { Member } from "../../cluster-log.ts";
-import { decodeAnswer, EtcdChannel, type EtcdServers } from "../client/channel.ts";
-import { MessageWriter } from "../client/protobuf.ts";
-import { encodeDisarm, method, writtenAt } from "../client/requests.ts";
-import { decodeStatus, type StatusResult } from "../client/responses.ts";
+import type { LogSpace, Member } from "../../cluster-log.ts";
+import type { EtcdChannel } from "../client/channel.ts";
+import { defragment, reclaim, statusOf } from "../client/maintenance.ts";
+import { writtenAt } from "../client/requests.ts";
+import type { StatusResult } from "../client/responses.ts";
 import type { GroupKeys } from "../format/keys.ts";
 import type { Heartbeat } from "../group/heartbeat.ts";
 import type { LogTail } from "../group/tail.ts";
@@ -18,7 +19,6 @@ import type { GroupView } from "../group/view.ts";
 import type { EtcdLeader } from "./lead.ts";
 
 export interface SpaceDeps {
-  readonly servers: EtcdServers;
   readonly channel: EtcdChannel;
   readonly keys: GroupKeys;
   readonly view: GroupView;
@@ -27,119 +27,159 @@ export interface SpaceDeps {
   readonly leadership: EtcdLeader;
   readonly clock: Clock;
   readonly self: { readonly nodeId: string };
-  /** Asks another node for the index up to which its store is durable. */
+  /** Asks another node for the index up to which its store is durable. Rejects after a while. */
   readonly durable: (member: Member) => Promise<LogIndex>;
+  /** Size of all entries that this node has appended. */
+  readonly appendedBytes: () => number;
+  /** The reason why this group cannot delete its entries; null if it can. */
+  readonly obstacle: () => string | null;
   readonly storesMin: number;
   readonly quotaBytes: number;
 }
 
 const timeoutMs = 2000;
-/** Defragmentation copies the whole file, and the member does not answer meanwhile. */
-const defragmentTimeoutMs = 120_000;
 const defragmentEveryMs = 60_000;
+/** Limits of the pause between two attempts to free a full etcd. It doubles each time. */
+const rescuePauseMs = { first: 1000, max: 8000 } as const;
+/** etcd answers nothing during a defragmentation, so the pause is also this many times as long. */
+const rescuePauseFactor = 3;
 
 /** Shares of the quota. */
 const pressedShare = 0.25;
-const stoppedShare = 0.5;
+/** A group that cannot delete its entries stops first, so that the other groups go on. */
+const stoppedShare = { stuck: 0.5, others: 0.6 } as const;
+/** No single request may fill etcd beyond this. */
+const filledShareMax = 0.85;
 const fileShareMax = 0.6;
 
-const inFlight = { normal: 4, pressed: 1, stopped: 0 } as const;
+const inFlight = { normal: 4, pressed: 1 } as const;
 
-export class Space {
-  /** Used part of the quota, from 0 to 1. */
-  share = 0;
+export class Space implements LogSpace {
   usedBytes = 0;
+  /** True from a renewal that etcd refused for lack of space until one succeeds. */
+  isFull = false;
   private readonly deps: SpaceDeps;
+  /** Infinite until etcd has told its status. */
+  private quotaBytes = Number.POSITIVE_INFINITY;
+  /** `appendedBytes` when etcd was asked for `usedBytes`. */
+  private checkedBytes = 0;
+  private obstacle: string | null = null;
   private defragmentedMs = Number.NEGATIVE_INFINITY;
+  private rescues = { count: 0, nextMs: 0 };
 
   constructor(deps: SpaceDeps) {
     this.deps = deps;
   }
 
+  get usedShare(): number {
+    return this.usedBytes / this.quotaBytes;
+  }
+
+  /** Counts the entries since the last check, because a second of writes can fill a small etcd. */
+  private bytesBelow(share: number): number {
+    const appended = this.deps.appendedBytes() - this.checkedBytes;
+    return share * this.quotaBytes - this.usedBytes - appended;
+  }
+
+  get roomBytes(): number {
+    if (this.isFull) return 0;
+    return this.bytesBelow(this.obstacle === null ? stoppedShare.others : stoppedShare.stuck);
+  }
+
+  get requestBytesMax(): number {
+    return this.bytesBelow(filledShareMax);
+  }
+
+  shortage(): StrongroomError {
+    const used = `${Math.round(this.usedShare * 100)} % of its quota are used`;
+    if (this.isFull) return new StrongroomError("LOG_ETCD_FULL");
+    if (this.obstacle !== null)
+      return new StrongroomError("LOG_NOT_TRUNCATED", `${used}, and ${this.obstacle}`);
+    return new StrongroomError("LOG_ETCD_SPACE", used);
+  }
+
   /** True if nodes that lag are left behind, because etcd needs the space. */
   get pressed(): boolean {
-    return this.share >= pressedShare;
+    return this.usedShare >= pressedShare;
   }
 
   /** Number of appends that may be in flight. */
   get inFlightMax(): number {
-    if (this.share >= stoppedShare) return inFlight.stopped;
     return this.pressed ? inFlight.pressed : inFlight.normal;
   }
 
-  /** Reads how full etcd is, and defragments it if that helps. */
+  /** Reads how full etcd is. The leader also defragments it if that helps. @throws GrpcError. */
   async check(): Promise<void> {
-    const { channel, clock, quotaBytes } = this.deps;
+    const { channel, clock, leadership, appendedBytes, obstacle } = this.deps;
+    const checkedBytes = appendedBytes();
     const status = await statusOf(channel);
-    const quota = status.quotaBytes || quotaBytes;
+    const quota = status.quotaBytes || this.deps.quotaBytes;
+    this.quotaBytes = quota;
     this.usedBytes = status.usedBytes;
-    this.share = status.usedBytes / quota;
+    this.checkedBytes = checkedBytes;
+    this.obstacle = obstacle();
     const nowMs = clock.monotonicMs();
-    if (!hasSlack(status, quota) || nowMs < this.defragmentedMs + defragmentEveryMs) return;
+    if (!leadership.leads || !hasSlack(status, quota)) return;
+    if (nowMs < this.defragmentedMs + defragmentEveryMs) return;
     this.defragmentedMs = nowMs;
-    await this.defragment((member) => hasSlack(member, quota));
+    await defragment(channel.servers, (member) => hasSlack(member, quota));
   }
 
-  /** Defragments the members one after the other. */
-  private async defragment(needed: (status: StatusResult) => boolean): Promise<void> {
-    const { servers } = this.deps;
-    for (const endpoint of servers.endpoints) {
-      const channel = new EtcdChannel({ ...servers, endpoints: [endpoint] });
-      try {
-        const status = await statusOf(channel);
-        if (needed(status))
-          await channel.call(method.defragment, new MessageWriter(), defragmentTimeoutMs);
-      } finally {
-        channel.close();
-      }
-    }
+  /** Call it after each renewal that etcd has accepted. */
+  accepted(): void {
+    this.isFull = false;
+    this.rescues = { count: 0, nextMs: 0 };
   }
 
   /**
-   * Frees space in a full etcd. Renewals fail there, so the nodes ask each other what their stores
-   * hold. One of those that answer deletes entries, whoever led last.
-   * @returns true if etcd accepts writes again.
+   * Frees space in a full etcd, whoever led last. Call it regularly while `isFull`. The node with
+   * the lowest id tries first. The others follow, because that node may fail.
+   * @throws GrpcError.
    */
-  async rescue(): Promise<boolean> {
-    const { channel, keys, view, tail, leadership, heartbeat, self, storesMin } = this.deps;
+  async rescue(): Promise<void> {
+    const { channel, keys, clock, self } = this.deps;
+    const { rescues } = this;
+    if (clock.monotonicMs() < rescues.nextMs) return;
+    const stores = await this.askStores();
+    const beganMs = clock.monotonicMs();
+    try {
+      if (rescues.count < 2 && stores.some(({ nodeId }) => nodeId < self.nodeId)) return;
+      await this.truncate(stores.map(({ index }) => index));
+      await reclaim(channel, keys.leader);
+    } finally {
+      const nowMs = clock.monotonicMs();
+      const pauseMs = Math.min(rescuePauseMs.max, rescuePauseMs.first * 2 ** rescues.count++);
+      rescues.nextMs = nowMs + Math.max(pauseMs, rescuePauseFactor * (nowMs - beganMs));
+    }
+  }
+
+  /** Renewals fail in a full etcd, so the nodes ask each other what their stores hold. */
+  private async askStores(): Promise<{ nodeId: string; index: number }[]> {
+    const { view, heartbeat, self, durable } = this.deps;
     // The index of a waiting node may stand for other entries.
-    if (heartbeat.waits) return false;
-    const others = new Map<string, Member>();
-    for (const member of view.members)
-      if (member.nodeId !== self.nodeId) others.set(member.nodeId, member);
-    const durable = [{ nodeId: self.nodeId, index: heartbeat.synced as number }];
-    const answers = [...others.values()].map((member) =>
-      this.deps.durable(member).then(
-        (index) => durable.push({ nodeId: member.nodeId, index }),
-        () => 0,
+    if (heartbeat.waits) return [];
+    const others = new Map(view.members.map((member) => [member.nodeId, member]));
+    others.delete(self.nodeId);
+    const answers = [...others].map(([nodeId, member]) =>
+      durable(member).then(
+        (index) => [{ nodeId, index }],
+        () => [],
       ),
     );
-    await Promise.all(answers);
-    if (durable.length < storesMin || durable.some(({ nodeId }) => nodeId < self.nodeId))
-      return false;
-    const indexes = durable.map(({ index }) => index).sort((one, other) => other - one);
-    const held = indexes[storesMin - 1];
-    // Followers can be ahead of the entries that were acknowledged to the leader.
-    const before = leadership.leads ? Math.min(held, tail.last) : held;
-    const { revision } = view.leader;
-    const { succeeded, revision: now } = await channel.transact(
-      {
-        compare: [writtenAt(keys.leader, revision)],
-        success: keys.entryDeletion(before),
-      },
-      timeoutMs,
-    );
-    if (!succeeded) return false;
-    await channel.compact(now, defragmentTimeoutMs);
-    await this.defragment(() => true);
-    await channel.call(method.alarm, encodeDisarm(), timeoutMs);
-    return true;
+    const stores = (await Promise.all(answers)).flat();
+    return [{ nodeId: self.nodeId, index: heartbeat.synced }, ...stores];
   }
-}
 
-async function statusOf(channel: EtcdChannel): Promise<StatusResult> {
-  const answer = await channel.call(method.status, new MessageWriter(), timeoutMs);
-  return decodeAnswer(answer, decodeStatus);
+  /** Deletes the entries that enough of these stores hold. */
+  private async truncate(indexes: readonly number[]): Promise<void> {
+    const { channel, keys, view, tail, storesMin } = this.deps;
+    const held = indexes.toSorted((one, other) => other - one).at(storesMin - 1);
+    if (held === undefined) return;
+    // Followers can be ahead of the entries that were acknowledged to the leader.
+    const success = keys.entryDeletion(Math.min(held, tail.last));
+    const compare = [writtenAt(keys.leader, view.leader.revision), writtenAt(keys.lost, 0)];
+    await channel.transact({ compare, success }, timeoutMs);
+  }
 }
 
 /** True if defragmentation makes a file much smaller that is close to the quota. */

@@ -37,6 +37,8 @@ const compactionTimeoutMs = 10_000;
  * large entries. So the leader compacts whenever it has appended this much.
  */
 const compactionBytes = 16 << 20;
+/** Stores that lack entries and take none for this long do not count as working. */
+const progressMsMax = 5000;
 
 export class Truncator {
   private readonly deps: TruncatorDeps;
@@ -47,6 +49,8 @@ export class Truncator {
   private readonly recent: RecentEntries;
   /** The term to which `recent` belongs. */
   private term = 0;
+  /** The entry that enough stores hold, and since when they lack later ones. */
+  private progress = { held: 0, sinceMs: 0 };
 
   constructor(deps: TruncatorDeps) {
     this.deps = deps;
@@ -81,14 +85,38 @@ export class Truncator {
     return held.sort((one, other) => other - one);
   }
 
+  /** The reason why no entries can be deleted; null if there is none. Call it once a second. */
+  obstacle(): string | null {
+    const { tail, clock, limits } = this.deps;
+    const { storesMin } = limits;
+    const durable = this.durable();
+    if (durable.length < storesMin)
+      return `only ${durable.length} of the ${storesMin} nodes that must hold an entry run`;
+    const held = durable[storesMin - 1];
+    const nowMs = clock.monotonicMs();
+    if (held !== this.progress.held || held >= tail.last) this.progress = { held, sinceMs: nowMs };
+    if (nowMs - this.progress.sinceMs < progressMsMax) return null;
+    return `fewer than ${storesMin} nodes have the entries after ${held} in their stores`;
+  }
+
+  /** Number of the group's nodes, also those that do not run. @throws GrpcError. */
+  private async countNodes(): Promise<number> {
+    const { channel, keys } = this.deps;
+    const get = { kind: "get", ...keys.nodes, limit: 1, keysOnly: true } as const;
+    return (await channel.transact({ success: [get] }, timeoutMs)).ranges[0].count;
+  }
+
   /**
    * Deletes what no live node needs.
    * @param pressed - etcd runs out of space: nodes that lag are left behind.
-   * @param keepsRecent - False: nodes that are away for a short time are left behind, too.
+   * @param keepsRecent - False: nodes that are away for a short time are left behind, too. A
+   *   group with fewer nodes than `storesMin` then needs only the stores of all its nodes.
    */
   async run(pressed: boolean, keepsRecent = true): Promise<void> {
     const { channel, keys, tail, leadership, limits } = this.deps;
-    const { storesMin } = limits;
+    let { storesMin } = limits;
+    if (!keepsRecent && this.durable().length < storesMin)
+      storesMin = Math.min(storesMin, (await this.countNodes().catch(() => 0)) || storesMin);
     if (!leadership.leads) return;
     const durable = this.durable();
     const notRecent = this.notRecent();

@@ -1,0 +1,73 @@
+/**
+ * Holds the writes of clients back while the shared storage of a cluster is short of space. They
+ * wait before they enter a batch, so reads and the node's own entries go on. If the shortage lasts,
+ * they get an error that names its cause.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { ClusterLog } from "../../storage/log/cluster-log.ts";
+import type { Observers } from "../api/observers.ts";
+
+const waitMsMax = 5000;
+
+/** The errors of a shortage. Reads still work, and another leader would not help. */
+export const shortageCodes = ["LOG_NOT_TRUNCATED", "LOG_ETCD_SPACE", "LOG_ETCD_FULL"] as const;
+
+export const isShortage = (error: unknown): boolean => isStrongroomError(error, ...shortageCodes);
+
+export class SharedSpace {
+  /** The error for writes, once they have waited long enough; else null. */
+  refusal: StrongroomError | null = null;
+  private readonly log: ClusterLog | null;
+  private readonly proposer: { readonly bytes: number };
+  private readonly observers: Observers;
+  private shortSinceMs: number | null = null;
+  /** Lets the writes of the front ends go on; null while they need not wait. */
+  private endHold: (() => void) | null = null;
+
+  /** @param log - Null for an embedded log, which is never short of this space. */
+  constructor(log: ClusterLog | null, proposer: { readonly bytes: number }, observers: Observers) {
+    this.observers = observers;
+    this.log = log;
+    this.proposer = proposer;
+  }
+
+  /** True while the storage has no room for more writes. */
+  get isShort(): boolean {
+    const { log } = this;
+    return log?.leads === true && this.proposer.bytes >= log.space.roomBytes;
+  }
+
+  /** True if writes must wait. Also stops those of the other clients, until a `tick` ends it. */
+  holds(): boolean {
+    if (this.refusal !== null || !this.isShort) return false;
+    this.endHold ??= this.observers.hold("writes");
+    return true;
+  }
+
+  /** Lets the waiting writes go on. */
+  release(): void {
+    const { endHold } = this;
+    this.endHold = null;
+    endHold?.();
+  }
+
+  /** The error for a request of this size; null if it may enter a batch. */
+  refusalOf(bytes: number): StrongroomError | null {
+    const { log, refusal } = this;
+    if (log === null || refusal !== null) return refusal;
+    if (this.proposer.bytes + bytes <= log.space.requestBytesMax) return null;
+    return new StrongroomError("LOG_ETCD_SPACE", `a request of ${bytes} bytes does not fit`);
+  }
+
+  /** Call it a few times per second. */
+  tick(nowMs: number): void {
+    const { log } = this;
+    if (log?.leads !== true || log.space.roomBytes > 0) this.shortSinceMs = this.refusal = null;
+    else {
+      this.shortSinceMs ??= nowMs;
+      if (nowMs - this.shortSinceMs >= waitMsMax) this.refusal = log.space.shortage();
+    }
+    if (!this.holds()) this.release();
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Examines the members of etcd, and frees their space. Deleted keys free space only after a
+ * compaction, and only inside a member's file. Defragmentation makes the file smaller, and the file
+ * alone counts for the quota. Hazard: etcd is not trusted, so a node connects only to configured
+ * endpoints, never to an address from the list of members.
+ * @module
+ */
+import { GrpcError } from "../../../../platform/net/grpc.ts";
+import type { StorageMember, StorageReport } from "../../cluster-log.ts";
+import { decodeAnswer, EtcdChannel, type EtcdServers } from "./channel.ts";
+import { MessageWriter } from "./protobuf.ts";
+import { encodeDisarm, method, noSpaceAlarm } from "./requests.ts";
+import {
+  decodeAlarms,
+  decodeMembers,
+  decodeStatus,
+  type EtcdAlarm,
+  type StatusResult,
+} from "./responses.ts";
+
+const timeoutMs = 2000;
+/** Defragmentation copies the whole file, and the member does not answer meanwhile. */
+const defragmentTimeoutMs = 120_000;
+
+async function ask<T>(channel: EtcdChannel, path: string, decode: (answer: Buffer) => T) {
+  return decodeAnswer(await channel.call(path, new MessageWriter(), timeoutMs), decode);
+}
+
+/** The status of the member in use. @throws GrpcError. */
+export function statusOf(channel: EtcdChannel): Promise<StatusResult> {
+  return ask(channel, method.status, decodeStatus);
+}
+
+/** Runs `work` with one member. @returns its result, or the error of a call. */
+async function atMember<T>(
+  servers: EtcdServers,
+  endpoint: string,
+  work: (channel: EtcdChannel) => Promise<T>,
+): Promise<T | GrpcError> {
+  const channel = new EtcdChannel({ ...servers, endpoints: [endpoint] });
+  try {
+    return await work(channel);
+  } catch (error) {
+    if (!(error instanceof GrpcError)) throw error;
+    return error;
+  } finally {
+    channel.close();
+  }
+}
+
+/** Defragments the members one after the other. Leaves out those that do not answer. */
+export async function defragment(
+  servers: EtcdServers,
+  needed: (status: StatusResult) => boolean,
+): Promise<void> {
+  for (const endpoint of servers.endpoints)
+    await atMember(servers, endpoint, async (channel) => {
+      if (needed(await statusOf(channel)))
+        await channel.call(method.defragment, new MessageWriter(), defragmentTimeoutMs);
+    });
+}
+
+/**
+ * Lets a full etcd accept writes again, if enough of its keys were deleted. Otherwise etcd raises
+ * its alarm again at the next write.
+ * @param key - Any key that the user may read.
+ * @throws GrpcError.
+ */
+export async function reclaim(channel: EtcdChannel, key: Buffer): Promise<void> {
+  const get = { kind: "get", key, keysOnly: true } as const;
+  const { revision } = await channel.transact({ success: [get] }, timeoutMs);
+  const alarms = async (): Promise<EtcdAlarm[]> =>
+    (await ask(channel, method.alarm, decodeAlarms)).filter(({ kind }) => kind === noSpaceAlarm);
+  // Another node has done the work.
+  if ((await alarms()).length === 0) return;
+  await channel.compact(revision, defragmentTimeoutMs);
+  await defragment(channel.servers, () => true);
+  for (const { member } of await alarms())
+    await channel.call(method.alarm, encodeDisarm(member), timeoutMs);
+}
+
+/** Anybody may have written these texts, and they reach the terminal of an operator. */
+const printable = (text: string): string => text.slice(0, 200).replace(/[^\x20-\x7e]/g, "?");
+
+async function examineMember(servers: EtcdServers, endpoint: string, key: Buffer) {
+  const at = <T>(work: (channel: EtcdChannel) => Promise<T>) => atMember(servers, endpoint, work);
+  const get = { kind: "get", key, keysOnly: true } as const;
+  const [read, status, members, alarms] = await Promise.all([
+    at((channel) => channel.transact({ success: [get] }, timeoutMs)),
+    at(statusOf),
+    at((channel) => ask(channel, method.members, decodeMembers)),
+    at((channel) => ask(channel, method.alarm, decodeAlarms)),
+  ]);
+  const known = <T>(result: T | GrpcError) => (result instanceof GrpcError ? null : result);
+  const failure = read instanceof GrpcError ? printable(read.message) : "";
+  return {
+    endpoint,
+    failure,
+    status: known(status),
+    members: known(members),
+    alarms: known(alarms),
+  };
+}
+
+/**
+ * Asks every configured member. Takes about two seconds if one does not answer.
+ * @param key - Any key that the user may read.
+ * @param quotaBytes - For members that do not report theirs.
+ */
+export async function examine(
+  servers: EtcdServers,
+  key: Buffer,
+  quotaBytes: number,
+): Promise<StorageReport> {
+  const found = await Promise.all(servers.endpoints.map((one) => examineMember(servers, one, key)));
+  const listed = found.find(({ members }) => members !== null)?.members ?? [];
+  const nameOf = (id: bigint | undefined): string =>
+    printable(listed.find((one) => one.id === id)?.name || (id?.toString(16) ?? ""));
+  const alarms = found.find((one) => one.alarms !== null)?.alarms ?? [];
+  return {
+    endpoints: found.map(
+      ({ endpoint, failure, status }): StorageMember => ({
+        ...{ endpoint, failure, name: nameOf(status?.member) },
+        usedBytes: status?.usedBytes ?? 0,
+        fileBytes: status?.fileBytes ?? 0,
+        quotaBytes: status === null ? 0 : status.quotaBytes || quotaBytes,
+      }),
+    ),
+    members: listed.map(({ id }) => nameOf(id)),
+    alarms: alarms.map(({ member, kind }) => ({
+      member: nameOf(member),
+      kind: kind === noSpaceAlarm ? "NOSPACE" : "CORRUPT",
+    })),
+  };
+}

@@ -1,0 +1,12 @@
+// Goal: a stalled leader hands over, and waits longer each time, so that some leader finishes.
+import { expect, test } from "vitest";
+import { StallWatch } from "./stall.ts";
+
+test("stall: the patience is five periods, then ten, and progress begins it anew", () => {
+  const watch = new StallWatch(1000);
+  const due = (index: number, ...times: number[]) => times.map((ms) => watch.isDue(index, ms));
+  expect(due(0, 0, 60_000)).toEqual([false, false]);
+  expect(due(7, 60_000, 64_999)).toEqual([false, false]);
+  expect(due(8, 65_000, 69_999, 70_000)).toEqual([false, false, true]);
+  expect(due(8, 80_000, 89_999, 90_000)).toEqual([false, false, true]);
+});
