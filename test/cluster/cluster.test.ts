@@ -76,7 +76,7 @@ test("cluster: ACL users are the same on every node, and every node enforces the
   admin.disconnect();
 });
 
-test("cluster: a password and other protective settings hold at every node at once", async () => {
+test("cluster: a password and other protective settings hold at every node", async () => {
   const leader = await cluster.leader();
   const follower = cluster.nodes.find(({ name }) => name !== leader.name) ?? leader;
   const admin = await Client.open({ port: follower.port });
@@ -85,8 +85,8 @@ test("cluster: a password and other protective settings hold at every node at on
   await admin.call("CONFIG", "SET", "requirepass", "new", "min-slaves-to-write", "3");
   for (const { port } of cluster.nodes) {
     const client = await Client.open({ port });
-    await expect.poll(async () => String(await client.send("AUTH", "old"))).toMatch(/WRONGPASS/);
-    await client.call("AUTH", "new");
+    await expect.poll(() => client.send("AUTH", "new")).toBe("OK");
+    expect(String(await client.send("AUTH", "old"))).toMatch(/WRONGPASS/);
     expect(String(await client.send("SET", "k", "v"))).toMatch(/NOREPLICAS/);
     const script = (command: string) => client.send("EVAL", `return redis.call(${command})`, "0");
     expect(String(await script("'set', 'k', 'v'"))).toMatch(/NOREPLICAS/);
@@ -94,6 +94,11 @@ test("cluster: a password and other protective settings hold at every node at on
     client.close();
   }
   await admin.call("CONFIG", "SET", "requirepass", "", "min-replicas-to-write", "0");
+  for (const { port } of cluster.nodes) {
+    const client = await Client.open({ port });
+    await expect.poll(() => client.send("PING")).toBe("PONG");
+    client.close();
+  }
   admin.close();
 });
 
