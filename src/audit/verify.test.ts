@@ -93,3 +93,14 @@ test("audit chain: a kept hash reveals a whole new chain", async () => {
   expect(world.problems(world.lines, false, [hash])).toEqual([]);
   expect(forged.problems(forged.lines, false, [hash])).toHaveLength(1);
 });
+
+test("audit chain: the report names an end that it cannot check", async () => {
+  const { disk, lines } = await filled();
+  const unchecked = (from: number, head = readHead(disk, path)): readonly string[] => {
+    const files = [{ name: "log", text: lines.slice(from).join("\n") }];
+    return verifyAudit(files, { head, hashes: [], hasOlder: true }).unchecked;
+  };
+  expect(unchecked(0)).toEqual([]);
+  expect(unchecked(2)).toEqual([expect.stringContaining("the lines before")]);
+  expect(unchecked(0, null)).toEqual([expect.stringContaining("head file")]);
+});

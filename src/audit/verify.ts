@@ -26,6 +26,8 @@ export interface AuditReport {
   readonly last: Link | null;
   /** One sentence for each finding. Empty: the chain is intact. */
   readonly problems: readonly string[];
+  /** One sentence for each end of the log at which the removal of lines would not show. */
+  readonly unchecked: readonly string[];
 }
 
 const linkOf = (line: Link | null): Link | null => line && { hash: line.hash, time: line.time };
@@ -61,5 +63,11 @@ export function verifyAudit(files: Iterable<AuditText>, expected: AuditExpectati
     problems.push(`the last lines are missing: the node wrote one at ${expected.head.time}`);
   for (const hash of expected.hashes)
     if (!seen.has(hash)) problems.push(`no line has the expected hash ${hash}`);
-  return { lines: seen.size, first: linkOf(first), last: linkOf(last), problems };
+  const unchecked = [
+    ...(expected.hasOlder && first !== null && first.prev !== ""
+      ? [`the lines before ${first.time} were rotated away or removed`]
+      : []),
+    ...(expected.head === null ? ["the head file is missing, so the last lines may be, too"] : []),
+  ];
+  return { lines: seen.size, first: linkOf(first), last: linkOf(last), problems, unchecked };
 }

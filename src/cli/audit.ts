@@ -44,11 +44,12 @@ function* read(disk: Disk, names: readonly string[]): Generator<AuditText> {
   }
 }
 
-function render({ lines, first, last, problems }: AuditReport): string[] {
+function render({ lines, first, last, problems, unchecked }: AuditReport): string[] {
   const period = first === null ? "" : ` from ${first.time} to ${last?.time}`;
   if (problems.length === 0)
     return [
       `INTACT: ${lines} lines${period}`,
+      ...unchecked.map((text) => `not checked: ${text}`),
       ...(last === null ? [] : [`last hash: ${last.hash}`]),
       "Keep this hash on another machine, and give it to the next check with --expect.",
     ];

@@ -87,6 +87,9 @@ export class Rotation {
     if (ifActive !== 0 && active.id !== ifActive)
       return { keyId: active.id, appliedIndex: active.activated, changed: false };
     const kekIds = successorKeks(active, without);
+    // An expired key would be copied to the new storage key, and its name logged under the new log
+    // key.
+    if (purpose !== "peer") await this.requests.replica.deleteExpired();
     const keyId =
       pendingRotation(control, purpose, kekIds) ?? (await this.add(request, purpose, kekIds));
     await needHeld(this.requests.replica, keyId);

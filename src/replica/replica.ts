@@ -438,6 +438,22 @@ export class Replica implements ApplyObserver {
     if (machine.timeMs > 0 && due && proposer.bytes === 0) proposer.expire(0, []);
   }
 
+  /** Deletes all keys that have expired until now, unless this node cannot write. */
+  async deleteExpired(): Promise<void> {
+    const { machine, proposer, guard, node } = this;
+    const writes = (): boolean =>
+      this.phase === "serving" &&
+      this.following === null &&
+      proposer.refusing === null &&
+      guard.sound;
+    if (!writes()) return;
+    for (const _ of this.expiry.pass(Math.max(machine.timeMs, guard.nowMs()))) {
+      await node.scheduler.yieldNow();
+      while (proposer.expiring > 0 && writes()) await node.scheduler.delay(1);
+      if (!writes()) return;
+    }
+  }
+
   /** Runs steps of active expiry until few keys are found. */
   private expire(nowMs: number): void {
     const { expiry, guard, node, proposer } = this;

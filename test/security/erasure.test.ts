@@ -6,6 +6,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { until } from "../../src/platform/testing/wait.ts";
 import { python } from "../support/python.ts";
 import type { Client } from "../support/resp.ts";
 import { root, runProgram, Server } from "../support/server.ts";
@@ -55,7 +56,22 @@ async function fill(client: Client): Promise<{ deletions: string[][]; kept: Set<
   deletions.push(["DEL", "dropped-1"], ["SET", "replaced-1", "v"], ["LPOP", "popped-1", "8999"]);
   kept.add(marker("popped-1", 8999).slice(0, -1));
   await Promise.all(writes.map((command) => client.call(...command)));
+  await client.call("DEBUG", "SET-ACTIVE-EXPIRE", "0");
+  for (const n of [1, 2]) {
+    await client.call(
+      "SADD",
+      marker("expired-1", n),
+      ...range(900).map((m) => marker("gone-1", m)),
+    );
+    await client.call("SET", marker("expired-2", n), marker("gone-2", n));
+  }
+  // The first two keys expire in the store, the others in memory.
+  for (const key of ["expired-1", "expired-2"]) {
+    await client.call("PEXPIRE", marker(key, 1), "100");
+    deletions.push(["PEXPIRE", marker(key, 2), "1"]);
+  }
   await client.call("SAVE");
+  await until(async () => (await client.call("EXISTS", marker("expired-2", 1))) === 0);
   return { deletions, kept };
 }
 

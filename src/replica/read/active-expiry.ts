@@ -44,6 +44,8 @@ export class ExpiryCycle {
   private readonly source: RecordLoader;
   private readonly proposer: ExpiryProposer;
   private hand = 0;
+  /** True while `pass` runs. */
+  private isPassing = false;
 
   constructor(databases: Databases, store: Store, source: RecordLoader, proposer: ExpiryProposer) {
     this.databases = databases;
@@ -58,17 +60,68 @@ export class ExpiryCycle {
    */
   step(nowMs: number): number {
     this.busy = false;
+    if (this.isPassing) return 0;
     const found = new Map<number, Buffer[]>();
     let count = this.sweepResident(nowMs, found);
     // The store would mostly find the same keys, and has to read each record to get its name.
     if (count < manyKeys) count += this.sweepStore(nowMs, found);
+    this.propose(found);
+    this.busy = count >= manyKeys;
+    this.measure(count);
+    return count;
+  }
+
+  /**
+   * Proposes to delete all keys that have expired at `nowMs`, a part in each step. A key that
+   * leaves the resident set meanwhile is in the store, so the store comes last.
+   */
+  *pass(nowMs: number): Generator<void> {
+    const { entries } = this.databases.resident;
+    this.isPassing = true;
+    try {
+      this.hand = 0;
+      for (let isLast = false; !isLast; yield) {
+        const found = new Map<number, Buffer[]>();
+        const slots = Math.min(residentKeysMax, entries.top - this.hand);
+        this.sweepResident(nowMs, found, slots);
+        this.propose(found);
+        isLast = this.hand >= entries.top;
+      }
+      // The first round of the store begins anywhere.
+      for (let ends = 0; ends < 2; yield) {
+        const found = new Map<number, Buffer[]>();
+        let read = 0;
+        const visit = (physical: Buffer): void => {
+          read++;
+          const root = this.expiredRoot(physical, nowMs);
+          if (root !== null) add(found, root.keyspace, root.buffer, root.keyStart, root.valueStart);
+        };
+        // The store rounds expiries up to seconds.
+        for (let n = 0; n < storeStepsMax && read < storeKeysMax && ends < 2; n++)
+          if (this.store.expired(nowMs + 1000, storeStep, visit, () => {})) ends++;
+        this.propose(found);
+      }
+    } finally {
+      this.isPassing = false;
+    }
+  }
+
+  private propose(found: ReadonlyMap<number, Buffer[]>): void {
     for (const [keyspace, keys] of found) {
       const db = this.databases.ids.indexOf(keyspace);
       if (db >= 0) this.proposer.expire(db, keys);
     }
-    this.busy = count >= manyKeys;
-    this.measure(count);
-    return count;
+  }
+
+  /** Null if the key has not expired. A damaged record is skipped: its readers get the error. */
+  private expiredRoot(physical: Buffer, nowMs: number): ReturnType<RecordLoader["loadPhysical"]> {
+    try {
+      const root = this.source.loadPhysical(physical, 0);
+      return root === null || root.expireAt === 0 || root.expireAt > nowMs ? null : root;
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+      return null;
+    }
   }
 
   private measure(expired: number): void {
@@ -79,10 +132,10 @@ export class ExpiryCycle {
     this.alive = 0;
   }
 
-  private sweepResident(nowMs: number, found: Map<number, Buffer[]>): number {
+  private sweepResident(nowMs: number, found: Map<number, Buffer[]>, slots = residentStep): number {
     const { entries } = this.databases.resident;
     let count = 0;
-    const steps = Math.min(residentStep, entries.top);
+    const steps = Math.min(slots, entries.top);
     for (let n = 0; n < steps && count < residentKeysMax; n++) {
       this.hand = this.hand >= entries.top ? 1 : this.hand + 1;
       const id = this.hand;
@@ -104,19 +157,14 @@ export class ExpiryCycle {
     let read = 0;
     const visit = (physical: Buffer): void => {
       read++;
-      try {
-        const root = this.source.loadPhysical(physical, 0);
-        if (root === null || root.expireAt === 0 || root.expireAt > nowMs) return;
-        const { buffer, keyStart, valueStart, keyspace } = root;
-        const hash = entries.hashOf(keyspace, buffer, keyStart, valueStart);
-        // The resident set was checked above.
-        if (entries.find(hash, keyspace, buffer, keyStart, valueStart) !== 0) return;
-        add(found, keyspace, buffer, keyStart, valueStart);
-        count++;
-      } catch (error) {
-        // Skip a damaged record. Its readers get the error.
-        if (!isStrongroomError(error)) throw error;
-      }
+      const root = this.expiredRoot(physical, nowMs);
+      if (root === null) return;
+      const { buffer, keyStart, valueStart, keyspace } = root;
+      const hash = entries.hashOf(keyspace, buffer, keyStart, valueStart);
+      // The resident set was checked above.
+      if (entries.find(hash, keyspace, buffer, keyStart, valueStart) !== 0) return;
+      add(found, keyspace, buffer, keyStart, valueStart);
+      count++;
     };
     const alive = (keyspace: number, leftMs: number): void => {
       this.alive++;

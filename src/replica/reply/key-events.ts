@@ -4,6 +4,7 @@
  * gets each one before the replies of later commands.
  * @module
  */
+import { shortNameBytesMax } from "../../base/long-names.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { EventClass } from "../../state/keyspace/collections.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
@@ -65,9 +66,14 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     if (this.wantsMessages) this.waiting.push(message);
   }
 
-  /** Pages and the internal database have greater keyspace ids than databases. */
+  /**
+   * Pages and the internal database have greater keyspace ids than databases. A key with a long
+   * name counts as a change of all keys, so that no observer has to keep such names.
+   */
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
-    if (keyspace < internalKeyspace) this.changedKeys.add(buffer.toString("latin1", start, end));
+    if (keyspace >= internalKeyspace) return;
+    if (end - start > shortNameBytesMax) this.isAllChanged = true;
+    else this.changedKeys.add(buffer.toString("latin1", start, end));
   }
 
   allChanged(): void {

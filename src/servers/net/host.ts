@@ -24,7 +24,7 @@ function processStats(): ProcessStats {
     cpuSystem: cpu.system / 1e6,
     cpuUserMain: main.user / 1e6,
     cpuSystemMain: main.system / 1e6,
-    totalMemoryBytes: totalmem(),
+    totalMemoryBytes: Math.min(totalmem(), process.constrainedMemory() || totalmem()),
     system: `${type()} ${release()} ${arch() === "x64" ? "x86_64" : arch()}`,
     executable: process.execPath,
   };

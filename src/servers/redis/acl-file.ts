@@ -45,7 +45,7 @@ export function parseFile(
   const errors: string[] = [];
   for (const [n, raw] of text.split("\n").entries()) {
     const line = raw.replace(/^[ \t\r]+|[ \t\r]+$/g, "");
-    if (line === "") continue;
+    if (line === "" || line.startsWith("#")) continue;
     const [word, name = "", ...rules] = line.split(" ");
     const place = `${path}:${n + 1}`;
     if (word !== "user" || name === "")

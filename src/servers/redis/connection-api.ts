@@ -14,6 +14,7 @@ import type {
   TableEntry,
   Transaction,
 } from "./context.ts";
+import type { TotalOutput } from "./output-limits.ts";
 import type { PipelinePrefetch } from "./pipeline-prefetch.ts";
 
 /** The socket of a connection. */
@@ -76,6 +77,7 @@ export interface ConnectionServer extends ServerContext {
   /** Other groups of the cluster own some of the hash slots. */
   readonly isDivided: boolean;
   readonly prefetch: PipelinePrefetch;
+  readonly totalOutput: TotalOutput;
   readonly audit: ClientAudit;
   /** Updates `nowMs`, at most once per tick. */
   refreshClock(): void;

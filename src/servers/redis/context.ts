@@ -35,6 +35,8 @@ export interface Transaction {
   replicates: boolean;
   /** A queued command changes the session at EXEC. */
   local: boolean;
+  /** Time that the server commands have taken since EXEC. */
+  localMs?: number;
 }
 
 /** State that the client has set. RESET restores the initial state. */
@@ -263,6 +265,8 @@ export interface PubSub {
   /** Delivers the message. @returns the number of subscribers. */
   publish(channel: string, message: Buffer): number;
   publishShard(channel: string, message: Buffer): number;
+  /** False if too many of the names are long. */
+  hasRoomFor(kind: SubscriptionKind, names: readonly string[]): boolean;
   subscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;
   unsubscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;
   dropAll(client: ClientConnection): void;

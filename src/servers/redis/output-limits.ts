@@ -87,6 +87,65 @@ export class OutputLimits {
   }
 }
 
+/** A connection, as far as `TotalOutput` needs it. */
+export interface OutputHolder {
+  /** Bytes that the client has not read; 0 after `dropOutput`. */
+  readonly unreadBytes: number;
+  /** Discards the output, and closes the connection at the end of the tick. */
+  dropOutput(): void;
+}
+
+/** The output of all clients may take this part of the memory, but at least `totalBytesMin`. */
+const totalShare = 1 / 16;
+const totalBytesMin = 2 ** 30;
+/** The output is summed again when it may have grown by this part of its limit. */
+const growthShare = 1 / 32;
+/** A new chunk of a reply counts as at least so many bytes. */
+const chunkBytesMin = 16 << 10;
+
+/**
+ * Limits the unread output of all clients together. Hazard: a short command can ask for the same
+ * value a million times, and one write can answer thousands of clients.
+ */
+export class TotalOutput {
+  /** Tests may change it. */
+  bytesMax: number;
+  private readonly clients: ReadonlyMap<number, OutputHolder>;
+  private readonly limits: OutputLimits;
+  private grown = 0;
+
+  constructor(
+    clients: ReadonlyMap<number, OutputHolder>,
+    limits: OutputLimits,
+    memoryBytes: number,
+  ) {
+    this.clients = clients;
+    this.limits = limits;
+    this.bytesMax = Math.max(totalBytesMin, memoryBytes * totalShare);
+  }
+
+  /**
+   * Called before `bytes` are added to a reply. Drops the output of the clients with the most of
+   * it, until the rest fits.
+   */
+  grows(growing: OutputHolder, bytes: number): void {
+    this.grown += Math.max(bytes, chunkBytesMin);
+    if (this.grown < this.bytesMax * growthShare) return;
+    this.grown = 0;
+    const all = [...this.clients.values()].map((client) => {
+      return { client, bytes: client.unreadBytes + (client === growing ? bytes : 0) };
+    });
+    const bytesMax = Math.max(this.bytesMax, this.limits.of(false).hardBytes);
+    let excess = all.reduce((sum, one) => sum + one.bytes, 0) - bytesMax;
+    if (excess <= 0) return;
+    for (const one of all.sort((a, b) => b.bytes - a.bytes)) {
+      if (excess <= 0) return;
+      one.client.dropOutput();
+      excess -= one.bytes;
+    }
+  }
+}
+
 /** Compares the unread output of one connection with its limit. */
 export class UnreadOutput {
   /** Unread output in bytes after the previous reply. */

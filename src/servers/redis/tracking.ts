@@ -6,6 +6,7 @@
  * @module
  */
 
+import { shortNameBytesMax } from "../../base/long-names.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { CommandAccess } from "../../state/acl/access.ts";
 import type { Args } from "../../state/commands/args.ts";
@@ -19,6 +20,7 @@ import type {
   TrackingTable,
 } from "./context.ts";
 import type { Client } from "./engine-api.ts";
+import { PrefixIndex } from "./prefix-index.ts";
 
 /** Changed keys with a prefix that have not been announced yet. */
 interface Prefix {
@@ -62,6 +64,8 @@ export class ClientTracking implements TrackingTable {
   /** Sum of the numbers of readers. */
   private items = 0;
   private readonly prefixes = new Map<string, Prefix>();
+  /** Null after a change of `prefixes`. */
+  private index: PrefixIndex | null = null;
   /** Submitted commands that read keys, such as PFCOUNT. A client has at most one. */
   private readonly submitted = new Map<ClientConnection, [CommandAccess, Args]>();
   private isScheduled = false;
@@ -85,6 +89,7 @@ export class ClientTracking implements TrackingTable {
       const known = this.prefixes.get(prefix) ?? { clients: new Set(), changed: new Map() };
       known.clients.add(client);
       this.prefixes.set(prefix, known);
+      this.index = null;
     }
     client.refresh();
   }
@@ -105,6 +110,7 @@ export class ClientTracking implements TrackingTable {
       const known = this.prefixes.get(prefix);
       known?.clients.delete(client);
       if (known?.clients.size === 0) this.prefixes.delete(prefix);
+      this.index = null;
     }
     client.session.tracking = null;
     this.clients.delete(client);
@@ -117,7 +123,9 @@ export class ClientTracking implements TrackingTable {
 
   /** Notes the keys of a command that runs now. */
   note(client: ClientConnection, access: CommandAccess, args: Args): void {
-    for (const { at } of access.findKeys(args)) this.addReader(args.text(at), client.id);
+    // The change of a key with a longer name is announced to all clients.
+    for (const { at } of access.findKeys(args))
+      if (args.length(at) <= shortNameBytesMax) this.addReader(args.text(at), client.id);
     if (this.keysMax > 0) this.forgetOldest();
   }
 
@@ -162,8 +170,9 @@ export class ClientTracking implements TrackingTable {
     }
     for (const key of keys) {
       if (this.readers.size > 0) this.invalidateReaders(key, by);
-      for (const [prefix, { changed }] of this.prefixes)
-        if (key.startsWith(prefix)) changed.set(key, by);
+      if (this.prefixes.size === 0) continue;
+      this.index ??= new PrefixIndex(this.prefixes.keys());
+      for (const prefix of this.index.of(key)) this.prefixes.get(prefix)?.changed.set(key, by);
     }
     if (this.prefixes.size === 0 || this.isScheduled) return;
     this.isScheduled = true;

@@ -4,8 +4,7 @@
  * is also limited.
  * @module
  */
-
-const partBytesMax = 16_000;
+import { shortNameBytesMax as partBytesMax } from "../../base/long-names.ts";
 
 export class ByteNames {
   /** Numbers of the beginnings of long byte strings, by the previous number and the next part. */

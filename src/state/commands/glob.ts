@@ -14,6 +14,7 @@ const matchUnits = 10;
 /** Steps of a match outside of any budget: for a start, and for each byte of the text. */
 const freeSteps = 1 << 16;
 const freeStepsPerByte = 32;
+const freeStepsMax = 1 << 28;
 
 class Matcher {
   private readonly pattern: Uint8Array;
@@ -114,9 +115,17 @@ function inRange(byte: number, one: number, other: number): boolean {
  * True if the pattern matches the whole `text`. For channels, permissions and names of settings: a
  * match whose steps are not linear in the length of the text ends as a mismatch.
  */
-export function globMatches(pattern: Uint8Array, text: Uint8Array): boolean {
-  const stepsMax = freeSteps + freeStepsPerByte * text.length;
-  return new Matcher(pattern, text, stepsMax).match(0, 0, 0);
+export function globMatches(pattern: Uint8Array, text: Uint8Array, meter?: StepMeter): boolean {
+  const stepsMax = Math.min(freeSteps + freeStepsPerByte * text.length, freeStepsMax);
+  const matcher = new Matcher(pattern, text, stepsMax);
+  const matches = matcher.match(0, 0, 0);
+  if (meter !== undefined) meter.steps += matchUnits + stepsMax - matcher.stepsLeft;
+  return matches;
+}
+
+/** Sums the work of matches. A step takes about 5 ns. */
+export interface StepMeter {
+  steps: number;
 }
 
 /** The same for a data command, which pays for each step. @throws OverBudget */

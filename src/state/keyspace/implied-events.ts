@@ -4,7 +4,9 @@
  * somebody listens, and never changes the replicated state.
  * @module
  */
+
 import { isStrongroomError } from "../../base/errors.ts";
+import { shortNameBytesMax } from "../../base/long-names.ts";
 import type { EventClass } from "./collections.ts";
 import { existsByIndex, unreadable } from "./removal.ts";
 import type { ResidentSet } from "./resident/resident.ts";
@@ -136,6 +138,10 @@ export class ImpliedEvents {
   }
 }
 
+/** Long keys that differ only in their middle count as one. */
 function nameOf(keyspace: number, key: Buffer): string {
-  return `${keyspace} ${key.toString("latin1")}`;
+  if (key.length <= shortNameBytesMax) return `${keyspace} ${key.toString("latin1")}`;
+  const half = shortNameBytesMax / 2;
+  const ends = key.toString("latin1", 0, half) + key.toString("latin1", key.length - half);
+  return `${keyspace}:${key.length} ${ends}`;
 }

@@ -10,7 +10,8 @@ import type { LuaInstance } from "./instance.ts";
 export const flagNames: readonly string[] = [
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
 ];
-const namePattern = /^\w+$/;
+/** Also of libraries. See base/long-names.ts for the length. */
+export const namePattern = /^\w{1,16000}$/;
 export const wrongName =
   "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least " +
   "one character long";

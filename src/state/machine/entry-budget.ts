@@ -20,6 +20,8 @@ const lastChanges = 3;
 const spareShare = 1 / 8;
 /** After so many budgets, no request starts. Only clients that are served can get that far. */
 const budgetsMax = 3;
+/** The least budget of a client that is served. 10,000 clients then use half a default budget. */
+const waiterUnitsMin = 100_000;
 
 /** The part of `scriptUnits` that remains after a shorter script. */
 const scriptMemory = 0.9;
@@ -42,6 +44,8 @@ export class EntryBudget {
   private spareUnits = 0;
   private bytes = 0;
   private usedBefore = 0;
+  /** Units for the clients that this entry has served. */
+  private waiterUnits = 0;
 
   constructor(resident: ResidentSet) {
     this.resident = resident;
@@ -58,6 +62,7 @@ export class EntryBudget {
     this.units = units;
     this.spareUnits = (units * spareShare) / requests;
     this.bytes = bytes;
+    this.waiterUnits = 0;
     this.idle.reset();
     this.budget.reset();
     this.budget.allowChanges(bytes + lastChanges * this.changeMax);
@@ -84,10 +89,20 @@ export class EntryBudget {
     return this.changeRefusal;
   }
 
-  /** Begins to serve a client that waits. It has the whole budget, whatever the entry has used. */
+  /**
+   * Begins to serve a client that waits. These clients share a budget of their own, whatever the
+   * entry has used. After that, each still gets enough for a few elements.
+   */
   beginWaiter(): void {
     this.usedBefore = this.budget.used;
-    this.budget.allow(this.units);
+    const left = this.units - this.waiterUnits;
+    if (this.waiterUnits === 0) this.budget.allow(left);
+    else this.budget.allow(Math.max(left, waiterUnitsMin), "ENTRY_TOO_LONG");
+  }
+
+  endWaiter(): void {
+    this.waiterUnits += this.budget.used - this.usedBefore;
+    this.end();
   }
 
   end(ranScript = false): void {

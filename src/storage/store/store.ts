@@ -170,8 +170,9 @@ export interface Store {
   /**
    * Visits expired roots among the next `slotsMax` slots. Expiries are rounded up to seconds.
    * @param alive - Receives the time that is left for the other roots with an expiry.
+   * @returns true after the last slot. The next call begins with the first one.
    */
-  expired(nowMs: number, slotsMax: number, visit: VisitRoot, alive: VisitLifetime): void;
+  expired(nowMs: number, slotsMax: number, visit: VisitRoot, alive: VisitLifetime): boolean;
   /**
    * Drops a keyspace id. Its roots disappear at once, its records are deleted in the background.
    */

@@ -353,26 +353,30 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.server.flushAtTickEnd(this);
   }
 
-  /**
-   * Checks whether a reply exceeds the hard limit while it is written, as a single MGET or EXEC
-   * can. The connection is closed later, because its command is still running.
-   */
+  /** Checks the limits while a reply is written. The connection is closed after its command. */
   overflows(bytes: number): boolean {
     const { hardBytes } = this.server.outputLimits.of(this.listens);
-    if (hardBytes === 0 || bytes + this.transport.unsentBytes < hardBytes) return false;
-    if (!this.unread.isOver && !this.closed) {
-      this.unread.isOver = true;
-      this.pausedBy = ended;
-      this.waiting = null;
-      this.server.flushAtTickEnd(this);
-    }
-    return true;
+    if (hardBytes > 0 && bytes + this.transport.unsentBytes >= hardBytes) this.dropOutput();
+    else this.server.totalOutput.grows(this, bytes - this.writer.pending);
+    return this.unread.isOver;
+  }
+
+  get unreadBytes(): number {
+    return this.unread.isOver ? 0 : this.writer.pending + this.transport.unsentBytes;
+  }
+
+  dropOutput(): void {
+    if (this.unread.isOver || this.closed) return;
+    this.writer.close();
+    this.unread.isOver = true;
+    if (this.pausedBy !== blocked) this.pausedBy = ended;
+    this.waiting = null;
+    this.server.flushAtTickEnd(this);
   }
 
   /** Closes the connection if it has too much unread output. @returns whether it is closed. */
   enforceOutputLimit(): boolean {
-    const unread = this.writer.pending + this.transport.unsentBytes;
-    if (!this.closed && this.unread.exceeds(unread, this))
+    if (!this.closed && this.unread.exceeds(this.unreadBytes, this))
       this.disconnect("its unread output exceeds client-output-buffer-limit");
     return this.closed;
   }

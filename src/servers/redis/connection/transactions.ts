@@ -4,6 +4,7 @@
  * @module
  */
 import type { Args } from "../../../state/commands/args.ts";
+import { OverBudget } from "../../../state/keyspace/budget.ts";
 import type { ClientConnection, ServerContext, TableEntry, Transaction } from "../context.ts";
 import { mayReplicate } from "./command-checks.ts";
 import { permissionError } from "./permissions.ts";
@@ -12,6 +13,8 @@ import { permissionError } from "./permissions.ts";
 const transactionBytesMax = 512 * 1024 * 1024;
 /** Memory of a queued command beside its arguments. */
 const overheadBytes = 200;
+/** After this time, the further server commands of a transaction are refused. */
+const localMsMax = 5000;
 
 type Runner = ServerContext & {
   countError(entry: TableEntry, text: string): void;
@@ -50,17 +53,25 @@ export function queueCommand(
       if (!server.clients.has(client.id)) return;
       entry.stats.calls++;
       const denied = permissionError(server, client, entry, args, "exec");
-      const refused = denied ?? entry.server?.refusedInExec;
+      const { localMs = 0 } = transaction;
+      const late = localMs > localMsMax ? new OverBudget("REQUEST_TOO_LONG").message : undefined;
+      const refused = denied ?? entry.server?.refusedInExec ?? (isCheap(entry) ? undefined : late);
       if (refused !== undefined) {
         server.countError(entry, refused);
         reply.error(refused);
         return;
       }
+      const { clock } = server.host;
+      const begin = clock.monotonicMs();
       server.run(client, entry, args, reply as never);
+      transaction.localMs = localMs + clock.monotonicMs() - begin;
     },
   });
   return null;
 }
+
+/** True for commands such as SELECT and PUBLISH, which belong to the writes around them. */
+const isCheap = ({ flags }: TableEntry): boolean => flags.has("fast");
 
 /** Commands queued after a SELECT belong to the selected database. */
 function noteSelect(server: ServerContext, transaction: Transaction, args: Args): void {

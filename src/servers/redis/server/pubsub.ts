@@ -1,16 +1,29 @@
 /**
  * Publish and subscribe within one process (redis.io, Pub/Sub). Messages are not stored.
+ * Hazard: a script can publish a million messages, and each is compared with every pattern. The
+ * subscribers whose patterns take too long are disconnected, so that none misses a message
+ * silently.
  * @module
  */
 
+import { longNameBytesMax, longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
 import type { Reply } from "../../../resp/reply.ts";
-import { globMatches } from "../../../state/commands/glob.ts";
+import { globMatches, type StepMeter } from "../../../state/commands/glob.ts";
 import type { ClientConnection, PubSub, SubscriptionKind } from "../context.ts";
+import type { Host } from "../host.ts";
 
 type Listeners = Map<string, Set<ClientConnection>>;
 
-/** One message is compared with patterns until they and its channel have added up to this size. */
-const matchedBytesMax = 64 << 20;
+/** `steps`: its matches in this tick. */
+interface Pattern extends StepMeter {
+  readonly bytes: Buffer;
+}
+
+/** Steps of all patterns in one tick after which subscribers are disconnected: a few seconds. */
+const stepsMax = 400_000_000;
+/** The part of the count that remains after that. */
+const remainingShare = 3 / 4;
+const costlyReason = "its patterns take too long to match the published channels";
 
 function latin1(text: string): Buffer {
   return Buffer.from(text, "latin1");
@@ -32,25 +45,75 @@ export class PubSubChannels implements PubSub {
     patterns: new Map(),
     shardChannels: new Map(),
   };
+  private readonly patterns = new Map<string, Pattern>();
+  /** Number of long names in `listeners`. */
+  private longNames = 0;
+  /** Steps of all patterns in this tick. */
+  private steps = 0;
+  /** Tests may lower it. */
+  stepsMax = stepsMax;
+  private readonly host: Pick<Host, "tick" | "disconnected">;
+
+  constructor(host: Pick<Host, "tick" | "disconnected">) {
+    this.host = host;
+  }
 
   publish(channel: string, message: Buffer): number {
     let count = this.deliver("channels", "message", channel, message);
-    if (this.listeners.patterns.size === 0) return count;
+    if (this.patterns.size === 0) return count;
     const name = latin1(channel);
-    let bytes = 0;
-    for (const [pattern, clients] of this.listeners.patterns) {
-      bytes += pattern.length + name.length;
-      if (bytes > matchedBytesMax) break;
-      if (!globMatches(latin1(pattern), name)) continue;
+    for (const [text, pattern] of this.patterns) {
+      if (!this.matches(pattern, name)) continue;
+      const clients = this.listeners.patterns.get(text);
+      if (clients === undefined) continue;
       count += sendTo(clients, (out) => {
         out.push(4);
         out.bulkText("pmessage");
-        out.bulk(latin1(pattern));
+        out.bulk(pattern.bytes);
         out.bulk(name);
         out.bulk(message);
       });
     }
     return count;
+  }
+
+  private matches(pattern: Pattern, name: Buffer): boolean {
+    if (this.steps === 0) this.host.tick(() => this.forgetSteps());
+    const before = pattern.steps;
+    const matches = globMatches(pattern.bytes, name, pattern);
+    this.steps += pattern.steps - before;
+    if (this.steps > this.stepsMax) this.disconnectCostly();
+    return matches;
+  }
+
+  private forgetSteps(): void {
+    this.steps = 0;
+    for (const pattern of this.patterns.values()) pattern.steps = 0;
+  }
+
+  /** Disconnects the subscribers whose patterns have taken at least the average number of steps. */
+  private disconnectCostly(): void {
+    const costs = new Map<ClientConnection, number>();
+    let sum = 0;
+    for (const [text, { steps }] of this.patterns)
+      for (const client of this.listeners.patterns.get(text) ?? []) {
+        costs.set(client, (costs.get(client) ?? 0) + steps);
+        sum += steps;
+      }
+    for (const [client, steps] of costs) {
+      if (steps < sum / costs.size) continue;
+      this.host.disconnected(client.address, costlyReason);
+      client.kill();
+    }
+    this.steps = this.stepsMax * remainingShare;
+  }
+
+  hasRoomFor(kind: SubscriptionKind, names: readonly string[]): boolean {
+    const long = names.filter(({ length }) => length > shortNameBytesMax);
+    if (long.length > longNamesMax || long.some(({ length }) => length > longNameBytesMax))
+      return false;
+    const added = long.filter((name) => !this.listeners[kind].has(name));
+    return this.longNames + added.length <= longNamesMax;
   }
 
   publishShard(channel: string, message: Buffer): number {
@@ -71,8 +134,11 @@ export class PubSubChannels implements PubSub {
   subscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void {
     client.session[kind].add(name);
     const clients = this.listeners[kind].get(name);
-    if (clients === undefined) this.listeners[kind].set(name, new Set([client]));
-    else clients.add(client);
+    clients?.add(client);
+    if (clients !== undefined) return;
+    this.listeners[kind].set(name, new Set([client]));
+    if (name.length > shortNameBytesMax) this.longNames++;
+    if (kind === "patterns") this.patterns.set(name, { bytes: latin1(name), steps: 0 });
   }
 
   unsubscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void {
@@ -80,7 +146,10 @@ export class PubSubChannels implements PubSub {
     const clients = this.listeners[kind].get(name);
     if (clients === undefined) return;
     clients.delete(client);
-    if (clients.size === 0) this.listeners[kind].delete(name);
+    if (clients.size > 0) return;
+    this.listeners[kind].delete(name);
+    if (name.length > shortNameBytesMax) this.longNames--;
+    if (kind === "patterns") this.patterns.delete(name);
   }
 
   dropAll(client: ClientConnection): void {

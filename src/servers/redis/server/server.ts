@@ -33,7 +33,6 @@ import type {
   ClientConnection,
   CommandTable,
   ConfigParameters,
-  PubSub,
   ServerStats,
   SlowEntry,
   TableEntry,
@@ -44,7 +43,7 @@ import type { Host } from "../host.ts";
 import { Latency } from "../latency.ts";
 import { showToMonitors } from "../monitor/monitor.ts";
 import { noteSlow } from "../monitor/slowlog.ts";
-import { OutputLimits } from "../output-limits.ts";
+import { OutputLimits, TotalOutput } from "../output-limits.ts";
 import { PipelinePrefetch } from "../pipeline-prefetch.ts";
 import { ClientTracking } from "../tracking.ts";
 import { ClientPause } from "./client-pause.ts";
@@ -55,6 +54,8 @@ import { PubSubChannels } from "./pubsub.ts";
 
 /** Interval for the rates of INFO and the checks of all clients. */
 const sampleMs = 1000;
+/** Time of a tick after which a pipeline of server commands lets other clients run. */
+const turnMsMax = 100;
 
 /** Text of networking.c in Redis 7.0: without a password only local clients are accepted. */
 const protectedText =
@@ -74,6 +75,7 @@ export class RedisServer implements ConnectionServer {
   readonly clients = new Map<number, Connection>();
   readonly limits = defaultRespLimits();
   readonly outputLimits = new OutputLimits();
+  readonly totalOutput: TotalOutput;
   readonly settings: ConfigParameters;
   readonly stats: ServerStats = {
     connections: 0,
@@ -91,7 +93,7 @@ export class RedisServer implements ConnectionServer {
   readonly latency = new Latency();
   readonly prefetch: PipelinePrefetch;
   readonly audit: ClientAudit;
-  readonly pubsub: PubSub = new PubSubChannels();
+  readonly pubsub: PubSubChannels;
   readonly monitors = new Set<ClientConnection>();
   readonly pause: ClientPause;
   readonly runId: string;
@@ -139,6 +141,9 @@ export class RedisServer implements ConnectionServer {
     this.cluster = options.cluster ?? null;
     this.prefetch = new PipelinePrefetch(this);
     this.host = options.host;
+    this.pubsub = new PubSubChannels(options.host);
+    const { totalMemoryBytes } = options.host.processStats();
+    this.totalOutput = new TotalOutput(this.clients, this.outputLimits, totalMemoryBytes);
     this.aclFile = options.settings.aclFile ?? null;
     this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
     this.table = makeTable(options.commands, serverCommands);
@@ -317,11 +322,18 @@ export class RedisServer implements ConnectionServer {
       this.fail(entry, error, reply, auditOutcome);
     }
     if (calls > 0) this.timed(client, entry, args, begin, calls);
-    if (pending === null || entry.server!.endsProcess) return pending;
+    if (pending === null) return this.isTurnLong(entry) ? this.engine.nextTurn() : null;
+    if (entry.server!.endsProcess) return pending;
     return pending.then(
       () => auditOutcome?.(null),
       (error) => this.fail(entry, error, reply, auditOutcome),
     );
+  }
+
+  private isTurnLong({ flags }: TableEntry): boolean {
+    if (flags.has("admin") || (flags.has("fast") && this.pubsub.patternCount === 0)) return false;
+    this.refreshClock();
+    return this.host.clock.nowMs() - this.nowMs > turnMsMax;
   }
 
   private fail(

@@ -12,6 +12,7 @@ import { idBytes, idOf, zeroId } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
 import { type StreamNode, section, writeNode } from "../../keyspace/streams/records.ts";
 import { openOrNew, type Stream } from "../../keyspace/streams/stream.ts";
+import { DistinctBytes } from "../distinct.ts";
 import { decodeListpack } from "./listpack.ts";
 import type { RdbReader } from "./strings.ts";
 
@@ -137,6 +138,11 @@ function readList<Item>(reader: RdbReader, read: () => Item): Item[] {
 const takeId = (reader: RdbReader): Buffer => Buffer.from(need(reader.take(idBytes)));
 const nameOf = (id: Buffer): string => id.toString("latin1");
 
+function haveDistinctNames(all: readonly { readonly name: Buffer }[]): boolean {
+  const names = new DistinctBytes();
+  return all.every(({ name }) => names.add(name));
+}
+
 function readGroup(reader: RdbReader, isNew: boolean): LoadedGroup {
   const name = need(reader.string());
   const lastId = readId(reader);
@@ -156,7 +162,7 @@ function readGroup(reader: RdbReader, isNew: boolean): LoadedGroup {
   const owned = consumers.flatMap(({ ids }) => ids.map(nameOf));
   check(owned.length === rows.length && new Set(owned).size === owned.length);
   check(owned.every((id) => pending.has(id)));
-  check(new Set(consumers.map((consumer) => nameOf(consumer.name))).size === consumers.length);
+  check(haveDistinctNames(consumers));
   return { name, lastId, entriesRead, pending, consumers };
 }
 
@@ -178,7 +184,7 @@ export function readStream(reader: RdbReader, isNew: boolean): LoadedStream | nu
     const maxDeletedId = isNew ? readId(reader) : zeroId;
     const entriesAdded = isNew ? need(reader.long()) : null;
     const groups = readList(reader, () => readGroup(reader, isNew));
-    check(new Set(groups.map(({ name }) => nameOf(name))).size === groups.length);
+    check(haveDistinctNames(groups));
     check((nodes.at(-1)?.node.lastId ?? zeroId).compare(lastId) <= 0 || length === 0);
     return { type: "stream", nodes, lastId, maxDeletedId, entriesAdded, groups };
   } catch (error) {

@@ -9,7 +9,7 @@ import type { Keyspace } from "../../keyspace/api.ts";
 import { type Budget, price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { LoadedLibrary } from "../../lua/engine.ts";
-import { type LibraryFunction, wrongName } from "../../lua/register-function.ts";
+import { type LibraryFunction, namePattern, wrongName } from "../../lua/register-function.ts";
 import type { ScriptRuntime } from "../../lua/runtime.ts";
 import { compiled } from "./compiling.ts";
 import { shebangBytesMax } from "./shebang.ts";
@@ -50,7 +50,7 @@ function libraryName(source: Buffer): string {
     name = option.slice("name=".length);
   }
   if (name === null) throw new CommandError("ERR Library name was not given");
-  if (!/^\w+$/.test(name)) throw new CommandError(wrongName);
+  if (!namePattern.test(name)) throw new CommandError(wrongName);
   if (engine.toLowerCase() !== "#!lua")
     throw new CommandError(`ERR Engine '${engine.slice(2)}' not found`);
   return name;

@@ -6,6 +6,8 @@
  * @module
  */
 
+import { longNameBytesMax, longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
+import type { Args } from "../../commands/args.ts";
 import type { CommandSpec } from "../../commands/command.ts";
 import { price } from "../../keyspace/budget.ts";
 import type { Databases } from "../../keyspace/databases.ts";
@@ -36,6 +38,8 @@ export class WaitingQueue implements KeyObserver {
   private readonly ready = new Map<string, Place>();
   /** Number of clients that get a reply when their key is deleted. */
   private endedByRemoval = 0;
+  /** Sum of `longNamesIn` over the waiters. */
+  private longNames = 0;
 
   constructor(databases: Databases) {
     this.databases = databases;
@@ -63,6 +67,11 @@ export class WaitingQueue implements KeyObserver {
     for (const waiter of found) this.enter(waiter);
   }
 
+  /** False if a client must not wait with these arguments, because of their long names. */
+  hasRoomFor(args: Args): boolean {
+    return this.longNames + longNamesIn(args) <= longNamesMax;
+  }
+
   add(waiter: Waiter): void {
     this.databases.internal.hash(hashName).set(fieldOf(waiter.node, waiter.number), rowOf(waiter));
     this.enter(waiter);
@@ -71,6 +80,7 @@ export class WaitingQueue implements KeyObserver {
   private enter(waiter: Waiter): void {
     this.waiters.set(nameOf(waiter.node, waiter.number), waiter);
     if (waiter.spec.waits.endsWithKey) this.endedByRemoval++;
+    this.longNames += longNamesIn(waiter.args);
     for (const key of keysOf(waiter)) {
       const name = placeName(waiter.database, key, 0, key.length);
       let found = this.places.get(name);
@@ -96,6 +106,7 @@ export class WaitingQueue implements KeyObserver {
     this.databases.internal.hash(hashName).delete(fieldOf(waiter.node, waiter.number));
     this.waiters.delete(nameOf(waiter.node, waiter.number));
     if (waiter.spec.waits.endsWithKey) this.endedByRemoval--;
+    this.longNames -= longNamesIn(waiter.args);
     for (const key of keysOf(waiter)) {
       const name = placeName(waiter.database, key, 0, key.length);
       const found = this.places.get(name);
@@ -173,6 +184,18 @@ function keysOf({ spec, parsed }: Waiter): readonly Buffer[] {
 
 const nameOf = (node: bigint, number: number): string => `${node} ${number}`;
 
+/** Number of long arguments; Infinity if one is too long. */
+function longNamesIn(args: Args): number {
+  let count = 0;
+  for (let n = 0; n < args.count; n++) {
+    if (args.length(n) > longNameBytesMax) return Number.POSITIVE_INFINITY;
+    if (args.length(n) > shortNameBytesMax) count++;
+  }
+  return count;
+}
+
+/** Empty for a key for which nobody can wait. */
 function placeName(database: number, buffer: Buffer, start: number, end: number): string {
+  if (end - start > longNameBytesMax) return "";
   return `${database} ${buffer.toString("latin1", start, end)}`;
 }

@@ -8,6 +8,7 @@
 
 import { getSafe64 } from "../../../base/bytes.ts";
 import { StrongroomError } from "../../../base/errors.ts";
+import { longNamesText } from "../../../base/long-names.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { Args } from "../../commands/args.ts";
 import { serveFirst } from "../../commands/blocking.ts";
@@ -59,6 +60,8 @@ export class Waiting {
       this.databases.beginCommand(false);
       payForArguments(this.databases.budget, spec, args);
       if (serveFirst(spec.waits, context, spec.parse(args), reply)) return null;
+      if (!this.queue.hasRoomFor(args))
+        throw new CommandError(`ERR for clients that wait, ${longNamesText}`);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       reply.error(error.message);
@@ -159,7 +162,7 @@ export class Waiting {
     }
     this.databases.implied.writing = false;
     this.budget.pause();
-    this.budget.end();
+    this.budget.endWaiter();
     sink.waiterServed(waiter);
   }
 }

@@ -200,8 +200,8 @@ export class SegmentStore implements Store {
     return randomRoot(this.storeState.index, keyspace, draw);
   }
 
-  expired(nowMs: number, slotsMax: number, visit: VisitRoot, alive: VisitLifetime): void {
-    this.expiry.expired(nowMs, slotsMax, visit, alive);
+  expired(nowMs: number, slotsMax: number, visit: VisitRoot, alive: VisitLifetime): boolean {
+    return this.expiry.expired(nowMs, slotsMax, visit, alive);
   }
 
   dropKeyspace(keyspace: number): void {

@@ -4,11 +4,13 @@
  */
 
 import { syntaxError } from "../../../../state/commands/errors.ts";
-import { globMatches } from "../../../../state/commands/glob.ts";
+import { paidMatch } from "../../../../state/commands/glob.ts";
+import { price } from "../../../../state/keyspace/budget.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { awaitFollowers, isOfGroup, setForGroup } from "../../config/group.ts";
 import { sharedKind } from "../../config/parameters.ts";
 import type { Call, SettingChange } from "../../context.ts";
+import { serverBudget } from "../budget.ts";
 import { adminFlags, bulkLatin1, command, container } from "../define.ts";
 
 const since = "2.0.0";
@@ -18,12 +20,16 @@ const since = "2.0.0";
  */
 function namesOf({ server, args }: Call): string[] {
   const found = new Map<string, string>();
+  const budget = serverBudget(server);
+  const { names } = server.settings;
   for (let i = 0; i < args.count; i++) {
+    budget.pay(names.length * price.argument);
     const asked = args.text(i);
     const lower = asked.toLowerCase();
     const pattern = /[[*?]/.test(asked) ? Buffer.from(lower, "latin1") : null;
-    for (const name of server.settings.names) {
-      const fits = pattern === null ? name === lower : globMatches(pattern, Buffer.from(name));
+    for (const name of names) {
+      const fits =
+        pattern === null ? name === lower : paidMatch(budget, pattern, Buffer.from(name));
       if (fits && !found.has(name)) found.set(name, pattern === null ? asked : name);
     }
   }

@@ -6,6 +6,7 @@ import { idsIn } from "../../../../state/acl/catalog.ts";
 import type { CommandDocs } from "../../../../state/commands/command.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { globMatches } from "../../../../state/commands/glob.ts";
+import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call, ServerCommand, TableEntry } from "../../context.ts";
 import { always, container, command as define } from "../define.ts";
 import { writeDocs } from "./command/docs.ts";
@@ -20,7 +21,12 @@ function sub(name: string, arity: number, docs: Omit<CommandDocs, "group">, run:
   return define({ name, arity, flags: always, ...docs, run });
 }
 
+/** More than there are commands. A name can take 10,000 bytes in the reply. */
+const namesMax = 2000;
+
 function named({ server, args }: Call): (TableEntry | null)[] {
+  if (args.count > namesMax)
+    throw new CommandError(`ERR too many names; ask for at most ${namesMax} commands at once`);
   const found: (TableEntry | null)[] = [];
   for (let i = 0; i < args.count; i++) found.push(server.table.byName(args.text(i)));
   return found;

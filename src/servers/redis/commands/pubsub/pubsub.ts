@@ -2,9 +2,10 @@
  * PUBSUB CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB: the subscriptions on this node.
  * @module
  */
-import { globMatches } from "../../../../state/commands/glob.ts";
+import { paidMatch } from "../../../../state/commands/glob.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call, ServerCommand, SubscriptionKind } from "../../context.ts";
+import { serverBudget } from "../budget.ts";
 import { bulkLatin1, command, container } from "../define.ts";
 
 const flags = ["pubsub", "loading", "stale"];
@@ -29,8 +30,9 @@ function names(name: string, kind: SubscriptionKind): ServerCommand {
       const { server, args, reply } = call;
       if (args.count > 1) throw new CommandError(tooMany(args.first > 0 ? args.text(-1) : name));
       const all = server.pubsub.names(kind);
+      const budget = serverBudget(server);
       const found = all.filter(
-        (one) => args.count === 0 || globMatches(args.bytes(0), Buffer.from(one, "latin1")),
+        (one) => args.count === 0 || paidMatch(budget, args.bytes(0), Buffer.from(one, "latin1")),
       );
       reply.array(found.length);
       for (const one of found) bulkLatin1(call, one);

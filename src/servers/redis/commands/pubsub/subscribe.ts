@@ -4,6 +4,7 @@
  * sends a single message.
  * @module
  */
+import { longNamesText } from "../../../../base/long-names.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call, ServerCommand, SubscriptionKind } from "../../context.ts";
 import { command } from "../define.ts";
@@ -56,9 +57,12 @@ function join(word: string, kind: SubscriptionKind, syntax: string): ServerComma
       const { server, client, args } = call;
       if (count(call, kind) + args.count > subscriptionsMax)
         throw new CommandError("ERR too many subscriptions");
-      for (let i = 0; i < args.count; i++) {
-        server.pubsub.subscribe(client, kind, args.text(i));
-        confirm(call, word, kind, args.text(i));
+      const names = Array.from({ length: args.count }, (_, i) => args.text(i));
+      if (!server.pubsub.hasRoomFor(kind, names))
+        throw new CommandError(`ERR for subscriptions, ${longNamesText}`);
+      for (const name of names) {
+        server.pubsub.subscribe(client, kind, name);
+        confirm(call, word, kind, name);
       }
       client.refresh();
     },

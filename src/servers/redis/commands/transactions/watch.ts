@@ -2,6 +2,7 @@
  * WATCH key [key ...]. +OK. A change of one of these keys then stops EXEC.
  * @module
  */
+import { shortNameBytesMax } from "../../../../base/long-names.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { WatchToken } from "../../engine-api.ts";
 import { command } from "../define.ts";
@@ -37,8 +38,9 @@ export const watch = command({
     const known = namesOf(session.watches);
     for (let i = 0; i < args.count; i++) {
       const key = args.bytes(i);
-      const name = `${session.db} ${key.toString("latin1")}`;
-      if (known.has(name)) continue;
+      // A second watch of a key is harmless, so long names are not compared.
+      const name = key.length > shortNameBytesMax ? "" : `${session.db} ${key.toString("latin1")}`;
+      if (name !== "" && known.has(name)) continue;
       session.watches.push(server.engine.watch(session.db, key));
       known.add(name);
     }

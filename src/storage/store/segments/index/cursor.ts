@@ -134,16 +134,18 @@ export class IndexCursor {
     this.next = null;
   }
 
-  /** Visits the roots with an expiry among the next `budget` slots, expired or alive. */
+  /**
+   * Visits the roots with an expiry among the next `budget` slots, expired or alive. See `walk`.
+   */
   expired(
     nowMs: number,
     budget: number,
     visit: Visit,
     alive: (keyspace: number, leftMs: number) => void,
-  ): void {
-    if (this.index.expiring === 0) return;
+  ): boolean {
+    if (this.index.expiring === 0) return true;
     const now = Math.floor(nowMs / 1000);
-    this.walk(budget, (words, at) => {
+    return this.walk(budget, (words, at) => {
       const expiry = words[at + wordExpiry];
       if (expiry === 0 || !isLiveRoot(words[at + wordFlags])) return false;
       if (expiry > now) alive(words[at + wordKeyspace], expiry * 1000 - nowMs);

@@ -3,8 +3,12 @@
  * durable.
  * @module
  */
+import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command } from "../../define.ts";
+
+/** The time to apply rules grows with the square of their number, also at each start. */
+const rulesMax = 10_000;
 
 export const setuser = command({
   name: "setuser",
@@ -18,6 +22,8 @@ export const setuser = command({
   answersLater: () => true,
   run: async ({ server, args, reply }) => {
     const [name = "", ...rules] = Array.from({ length: args.count }, (_, n) => args.text(n));
+    if (rules.reduce((sum, rule) => sum + rule.split(" ", rulesMax + 1).length, 0) > rulesMax)
+      throw new CommandError(`ERR too many rules; give at most ${rulesMax} in one command`);
     await server.users.set(name, rules);
     await awaitFollowers(server);
     reply.ok();

@@ -2,7 +2,9 @@
  * Parses the arguments of MIGRATE, with the checks and errors of Redis 7.0 in the same order.
  * @module
  */
+
 import type { Args } from "../../../../../state/commands/args.ts";
+import { ByteNames } from "../../../../../state/commands/distinct.ts";
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 
@@ -63,7 +65,8 @@ export function parseMigrate(args: Args): MigrateRequest {
       "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string",
     );
   const timeout = args.long(4);
-  const keys = new Map(migratedKeys(args).map((at) => [args.text(at), copyOf(at)]));
+  const names = new ByteNames();
+  const keys = new Map(migratedKeys(args).map((at) => [names.of(args.bytes(at)), copyOf(at)]));
   return {
     host: args.text(0),
     port: Number.parseInt(args.text(1), 10) || 0,

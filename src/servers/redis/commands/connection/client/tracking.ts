@@ -3,6 +3,7 @@
  * Announces changed keys to a client that caches values.
  * @module
  */
+import { shortNameBytesMax } from "../../../../../base/long-names.ts";
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { Call, Tracking } from "../../../context.ts";
@@ -12,6 +13,10 @@ const reenable =
   "before disabling tracking for this client, and then re-enabling it with a different mode.";
 const fixedBroadcast = `ERR You can't switch BCAST mode on/off ${reenable}`;
 const fixedOption = `ERR You can't switch OPTIN/OPTOUT mode ${reenable}`;
+const prefixesMax = 1000;
+const tooMany =
+  `ERR A client can track ${prefixesMax} prefixes of up to ${shortNameBytesMax} bytes. ` +
+  "Use fewer and shorter ones.";
 
 interface Options {
   redirect: number;
@@ -80,6 +85,9 @@ function enable(call: Call): void {
   const options = optionsOf(call);
   const mode = modeOf(options, old);
   const known = old?.prefixes ?? [];
+  const isLong = options.prefixes.some(({ length }) => length > shortNameBytesMax);
+  if (isLong || known.length + options.prefixes.length > prefixesMax)
+    throw new CommandError(tooMany);
   checkOverlaps(known, options.prefixes);
   const isAll = mode === "broadcast" && options.prefixes.length === 0;
   const prefixes = [...new Set([...known, ...(isAll ? [""] : options.prefixes)])].sort();

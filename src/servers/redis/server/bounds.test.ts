@@ -1,0 +1,119 @@
+// Goal: no server command takes unbounded time or memory, and a client that is refused or
+// disconnected for that does not harm the others.
+import { expect, test, vi } from "vitest";
+import { longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
+import { PrefixIndex } from "../prefix-index.ts";
+import { FakeServer } from "../testing/fake.ts";
+
+const range = (count: number): number[] => Array.from({ length: count }, (_, n) => n);
+const words = (count: number, word: (n: number) => string): string =>
+  range(count).map(word).join(" ");
+
+test("output: the client with the most unread output is disconnected, and no other", () => {
+  const server = new FakeServer();
+  server.redis.totalOutput.bytesMax = 1 << 20;
+  const [greedy, other] = [server.connect(), server.connect()];
+  other.call(`SET k ${"v".repeat(50_000)}`);
+  other.transport.stuck = true;
+  other.call("GET k");
+  expect(greedy.call(`MGET ${words(10, () => "k")}`).length).toBeGreaterThan(500_000);
+  expect(greedy.call(`MGET ${words(100, () => "k")}`)).toBe("");
+  expect([greedy, other].map(({ transport }) => transport.destroyed)).toEqual([true, false]);
+});
+
+test("output: the limit holds for the sum of many clients", () => {
+  const server = new FakeServer();
+  server.redis.totalOutput.bytesMax = 8 << 20;
+  server.connect().call("SETRANGE k 400000 v");
+  for (const _ of range(100)) {
+    const client = server.connect();
+    client.transport.stuck = true;
+    client.call("GET k");
+  }
+  expect(server.redis.clients.size).toBeLessThan(25);
+  expect(server.redis.clients.size).toBeGreaterThan(15);
+});
+
+test("patterns: a costly subscriber is disconnected, and the others get the message", () => {
+  const server = new FakeServer();
+  server.redis.pubsub.stepsMax = 100_000;
+  const [costly, other, publisher] = range(3).map(() => server.connect());
+  other.call("PSUBSCRIBE b*");
+  costly.call(`PSUBSCRIBE ${words(50, (n) => `*${"a".repeat(100)}b${n}`)}`);
+  other.call("PSUBSCRIBE a*");
+  // The count begins again in each tick.
+  for (const _ of range(200)) publisher.call("PUBLISH c m");
+  expect(costly.transport.destroyed).toBe(false);
+  expect(publisher.call(`PUBLISH ${"a".repeat(200)} m`)).toBe(":1\r\n");
+  expect(costly.transport.destroyed).toBe(true);
+  expect(other.transport.sent()).toContain("pmessage");
+});
+
+test("patterns: PUBSUB CHANNELS and CONFIG GET end at the budget", () => {
+  const server = new FakeServer();
+  Object.assign(server.engine.settings, { get: () => "100000" });
+  server.connect().call(`SUBSCRIBE ${words(50, (n) => "a".repeat(200) + n)}`);
+  const client = server.connect();
+  expect(client.call("PUBSUB CHANNELS a*")).toMatch(/^\*50\r/);
+  expect(client.call(`PUBSUB CHANNELS *${"a".repeat(100)}b`)).toContain("REQUEST_TOO_LONG");
+  expect(client.call(`CONFIG GET ${words(1000, () => "*x?")}`)).toContain("REQUEST_TOO_LONG");
+});
+
+test("subscriptions: long names are limited, and give their room back", () => {
+  const server = new FakeServer();
+  const [one, other] = [server.connect(), server.connect()];
+  const subscribe = (n: number): string => `SUBSCRIBE ${"x".repeat(shortNameBytesMax)}${n}`;
+  for (const n of range(longNamesMax)) one.call(subscribe(n));
+  expect(other.call(subscribe(-1))).toMatch(/^-ERR for subscriptions/);
+  expect(other.call(subscribe(0))).toContain("subscribe");
+  one.connection.kill();
+  expect(other.call(subscribe(-1))).toMatch(/:2\r\n$/);
+});
+
+test.each([
+  `COMMAND DOCS ${words(2001, () => "client")}`,
+  `CLIENT TRACKING ON BCAST ${words(1001, (n) => `PREFIX ${n}:`)}`,
+  `ACL SETUSER u ${words(10_001, () => "on")}`,
+])("arguments: too many are refused (%#)", async (line) => {
+  const client = new FakeServer().connect();
+  client.send(line);
+  await new Promise(setImmediate);
+  expect(client.call()).toMatch(/^-ERR (too many|A client can track)/);
+});
+
+test("transaction: slow server commands end after their time, and its writes all run", () => {
+  const server = new FakeServer();
+  const stats = server.host.processStats();
+  server.host.processStats = () => {
+    server.host.block(6000);
+    return stats;
+  };
+  const replies = server
+    .connect()
+    .call("MULTI", "INFO cpu", "INFO cpu", "ECHO e", "INCR n", "EXEC");
+  expect(replies).toMatch(/used_cpu.*REQUEST_TOO_LONG[^\n]*\n\$1\r\ne\r\n:1\r\n$/s);
+});
+
+test("pipeline: after a slow server command, other clients get their turn", async () => {
+  const server = new FakeServer();
+  const stats = server.host.processStats();
+  const slow = vi.spyOn(server.host, "processStats").mockImplementation(() => {
+    server.host.block(200);
+    return stats;
+  });
+  const client = server.connect();
+  expect(client.call("INFO cpu", "PING")).not.toContain("PONG");
+  slow.mockRestore();
+  await server.engine.nextTurn();
+  expect(client.call()).toBe("+PONG\r\n");
+});
+
+test("prefix index: it finds exactly the prefixes of a key", () => {
+  const texts = range(128).map((n) => (n + 1).toString(2).slice(1));
+  for (const step of [1, 3, 7]) {
+    const prefixes = texts.filter((_, n) => n % step === step - 1);
+    const index = new PrefixIndex(prefixes);
+    for (const key of texts)
+      expect([...index.of(key)].reverse()).toEqual(prefixes.filter((one) => key.startsWith(one)));
+  }
+});
