@@ -7,6 +7,9 @@ import { submit } from "../replica/api/call.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
+import { nameInError } from "../state/commands/errors.ts";
+import { functionParts } from "../state/commands/scripting/call-function.ts";
+import { digestIn } from "../state/commands/scripting/evaluate.ts";
 import { commandNamed } from "../state/commands/table.ts";
 import { openTestNode } from "./testing/harness.ts";
 
@@ -36,11 +39,11 @@ test("waiting: the clients that one entry serves share a budget", async () => {
   const greedy = range(40).map(() => wait());
   const modest = wait("COUNT", "1");
   await until(() => node.engine.blocked.count === 41);
-  await exec(...range(8).map(() => ["xadd", "s", "*", "f", "v".repeat(250_000)]));
+  await exec(...range(8).map(() => ["xadd", "s", "*", "f", "v".repeat(100_000)]));
   const replies = await Promise.all(greedy);
-  expect(replies[0].length).toBeGreaterThan(2_000_000);
+  expect(replies[0].length).toBeGreaterThan(800_000);
   expect(replies.at(-1)?.slice(0, 100)).toContain("ENTRY_TOO_LONG");
-  expect((await modest).length).toBeGreaterThan(250_000);
+  expect((await modest).length).toBeGreaterThan(100_000);
   await node.close();
 });
 
@@ -51,4 +54,15 @@ test("tracking: the change of a key with a long name counts as a change of all k
   for (const key of ["short", long(0)]) await run("incr", key);
   expect(seen).toEqual([["short"], null]);
   await node.close();
+});
+
+test("names: one that does not fit into a text is unknown like any other", () => {
+  // The pages of this buffer are never touched.
+  const huge = Buffer.alloc(2 ** 29);
+  const args = Args.of("", "0");
+  const bytes = args.bytes.bind(args);
+  args.bytes = (n) => (n === 0 ? huge : bytes(n));
+  expect(functionParts.parse(args).name.toString("latin1")).toHaveLength(shortNameBytesMax + 1);
+  expect(digestIn(huge)).toHaveLength(41);
+  expect(nameInError(huge)).toBe("");
 });

@@ -4,6 +4,7 @@
  * allow, so every key of the command is checked, with what the command does to it.
  * @module
  */
+import { longNameBytesMax } from "../../base/long-names.ts";
 import type { Args } from "../commands/args.ts";
 import { type CommandAccess, needOf } from "./access.ts";
 import { listedCommands } from "./catalog.ts";
@@ -100,6 +101,7 @@ export class Selector {
   /** @param isPattern - A pattern is allowed only if it is one of the selector's own patterns. */
   allowsChannel(name: Buffer, isPattern: boolean): boolean {
     if (this.allChannels) return true;
+    if (isPattern && name.length > longNameBytesMax) return false;
     const text = isPattern ? name.toString("latin1") : "";
     return this.channels.some((pattern) =>
       isPattern ? pattern.text === text : pattern.matches(name, 0, name.length),

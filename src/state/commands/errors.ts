@@ -18,8 +18,11 @@ export const badExpire = (command: string): CommandError =>
   new CommandError(`ERR invalid expire time in '${command}' command`);
 export const databaseRange = (): CommandError => new CommandError("ERR DB index is out of range");
 
-/** A name for an error reply. Redis ends it at a zero byte. */
-export const nameInError = (name: Buffer): string => name.toString("latin1").split("\0", 1)[0];
+const nameInErrorBytesMax = 1 << 16;
+
+/** A name for an error reply. Redis ends it at a zero byte. Two whole names may not fit a text. */
+export const nameInError = (name: Buffer): string =>
+  name.toString("latin1", 0, nameInErrorBytesMax).split("\0", 1)[0];
 
 /** @param count - Number of arguments without the name of the command or container. */
 export function arityFits(arity: number, count: number): boolean {

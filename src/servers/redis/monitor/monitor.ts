@@ -9,6 +9,8 @@ import { isSecret, redacted } from "./redaction.ts";
 
 /** Maximum number of bytes shown of one argument. */
 const argumentBytesMax = 64 * 1024;
+/** A line shows no further arguments once it has this length. */
+const lineBytesMax = 1 << 20;
 
 /** Quotes a string like sdscatrepr of Redis, without control bytes. */
 function quote(text: string): string {
@@ -44,8 +46,13 @@ function monitorLine(
   const seconds = Math.floor(server.nowMs / 1000);
   const micros = Math.floor((server.nowMs % 1000) * 1000);
   const words = nameWords(entry.name, args).map(quote);
-  for (let i = 0; i < args.count; i++)
-    words.push(isSecret(entry.name, args, i) ? quote(redacted) : shown(args, i));
+  let i = 0;
+  for (let bytes = 0; i < args.count && bytes < lineBytesMax; i++) {
+    const word = isSecret(entry.name, args, i) ? quote(redacted) : shown(args, i);
+    words.push(word);
+    bytes += word.length;
+  }
+  if (i < args.count) words.push(`... (${args.count - i} more arguments)`);
   const from = client.transport.unix ? `unix:${client.transport.localAddress}` : client.address;
   const time = `${seconds}.${micros.toString().padStart(6, "0")}`;
   return `${time} [${client.session.db} ${from}] ${words.join(" ")}`;

@@ -108,6 +108,16 @@ test("pipeline: after a slow server command, other clients get their turn", asyn
   expect(client.call()).toBe("+PONG\r\n");
 });
 
+test("texts: a client's name and a line of MONITOR are limited", () => {
+  const server = new FakeServer();
+  const [monitor, client] = [server.connect(), server.connect()];
+  expect(client.call(`CLIENT SETNAME ${"n".repeat(5000)}`)).toContain("cannot be longer");
+  monitor.call("MONITOR");
+  const key = `$50000\r\n${"k".repeat(50_000)}`;
+  client.call("*31", "$4\r\nMGET", ...range(30).map(() => key));
+  expect(monitor.transport.sent().slice(-30)).toContain('" ... (9 more arguments)');
+});
+
 test("prefix index: it finds exactly the prefixes of a key", () => {
   const texts = range(128).map((n) => (n + 1).toString(2).slice(1));
   for (const step of [1, 3, 7]) {

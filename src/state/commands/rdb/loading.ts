@@ -74,13 +74,18 @@ function readScored(
   return sortedSet(values, scores);
 }
 
+/** No server writes a longer score, and a much longer one would not fit into a text. */
+const scoreBytesMax = 5120;
+
 /** Splits members and scores that follow each other. */
 function pairedScores(rows: Buffer[] | null): LoadedValue | null {
   if (rows === null || rows.length % 2 !== 0) return null;
   const scores = rows.filter((_, n) => n % 2 === 1);
   return sortedSet(
     rows.filter((_, n) => n % 2 === 0),
-    scores.map((score) => doubleOf(score.toString("latin1"))),
+    scores.map((score) =>
+      score.length > scoreBytesMax ? invalid : doubleOf(score.toString("latin1")),
+    ),
   );
 }
 

@@ -70,7 +70,7 @@ class Elements {
     return need(this.all[this.next++]);
   }
   integer(): bigint {
-    const text = this.take().toString("latin1");
+    const text = this.take().toString("latin1", 0, 21);
     check(/^-?\d{1,19}$/.test(text));
     return BigInt(text);
   }

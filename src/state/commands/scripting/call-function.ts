@@ -3,6 +3,7 @@
  * @module
  */
 
+import { shortNameBytesMax } from "../../../base/long-names.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { LibraryFunction } from "../../lua/register-function.ts";
@@ -33,7 +34,11 @@ export const functionParts = {
   group: "scripting",
   since: "7.0.0",
   complexity: "That of the function",
-  parse: (args: Args): FunctionCall => ({ name: args.bytes(0), values: valuesOrError(args) }),
+  parse: (args: Args): FunctionCall => ({
+    // A longer name is as unknown as its beginning, and may not fit into a text.
+    name: args.bytes(0).subarray(0, shortNameBytesMax + 1),
+    values: valuesOrError(args),
+  }),
 } as const;
 
 /** @param isReadOnly - FCALL_RO, which refuses functions that may write. */

@@ -7,7 +7,7 @@
  */
 import { defineCommand } from "../command.ts";
 import { parseStored, scriptFlags, scriptParts } from "./define.ts";
-import { evaluateStored, isReadOnly, type ScriptCommand } from "./evaluate.ts";
+import { digestIn, evaluateStored, isReadOnly, type ScriptCommand } from "./evaluate.ts";
 import { findScript } from "./stored-scripts.ts";
 import { scriptKeys } from "./values.ts";
 
@@ -23,7 +23,7 @@ export const evalsha = defineCommand<ScriptCommand>({
   arguments: "sha1 numkeys:integer key@0?* arg?*",
   runsScripts: true,
   changesNothing({ keyspace }, { script }) {
-    const source = findScript(keyspace, script.toString("latin1").toLowerCase());
+    const source = findScript(keyspace, digestIn(script));
     return source !== null && isReadOnly(source);
   },
   preload: (context, { values }, needs) => values.preload(context, needs),

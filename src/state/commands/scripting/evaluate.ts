@@ -62,10 +62,13 @@ export function evaluate(context: CommandContext, call: ScriptCommand, reply: Re
   runScript(context, script, call.values, !readOnly && !inner.isRead, reply);
 }
 
+/** The argument of EVALSHA as text. A longer one is as unknown as its beginning. */
+export const digestIn = (bytes: Buffer): string => bytes.toString("latin1", 0, 41).toLowerCase();
+
 /** EVALSHA. */
 export function evaluateStored(context: CommandContext, call: ScriptCommand, reply: Reply): void {
   const { scripts, isRead } = innerOf(context);
-  const name = call.script.toString("latin1").toLowerCase();
+  const name = digestIn(call.script);
   const source = findScript(context.keyspace, name);
   // EVAL_RO cannot store its script, but it remains in memory.
   if (source === null && !(isRead && scripts.has(name))) throw noScript();

@@ -45,9 +45,8 @@ function filtered(call: Call): TableEntry[] {
   const { all } = server.table;
   if (args.count === 0) return [...all];
   if (args.count !== 3 || !args.is(0, "filterby")) throw syntaxError();
-  const pattern = args.bytes(2);
   if (args.is(1, "pattern")) {
-    const lower = Buffer.from(pattern.toString("latin1").toLowerCase(), "latin1");
+    const lower = Buffer.from(args.text(2).toLowerCase(), "latin1");
     return all.filter((entry) => globMatches(lower, Buffer.from(entry.name)));
   }
   if (args.is(1, "aclcat")) {

@@ -5,8 +5,13 @@
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { bulkLatin1, command, sessionFlags } from "../../define.ts";
 
+const nameBytesMax = 4096;
+
 /** Accepts printable characters without spaces, as Redis does. @throws CommandError */
 export function checkName(name: string, what = "Client names"): string {
+  // CLIENT LIST joins the names of all clients into one text.
+  if (name.length > nameBytesMax)
+    throw new CommandError(`ERR ${what} cannot be longer than ${nameBytesMax} bytes.`);
   if (!/^[!-~]*$/.test(name))
     throw new CommandError(`ERR ${what} cannot contain spaces, newlines or special characters.`);
   return name;
