@@ -2,9 +2,10 @@
 // rewrite and the retirement of a key, compaction, expiry and eviction.
 // Method: a node on a disk in memory holds all types of collections.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
+import { Replica } from "../replica/replica.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 import { contents, hset, rpush, sadd, texts, zadd } from "./testing/large-collections.ts";
 import { countPages, damagePages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
@@ -147,6 +148,8 @@ test("pages: compaction keeps an expired collection until its pages are deleted"
   // The time of the next commit is behind the expiry.
   await node.run("set", "k", "v");
   await node.node.checkpoint();
+  // The keys stay, as if they had expired just after the rotation.
+  vi.spyOn(Replica.prototype, "deleteExpired").mockResolvedValueOnce();
   await rewrite(node);
   expect(countPages(node.node)).toMatchObject({ collections: 4, missing: 0, leaked: 0 });
   // One key expires when a command replaces it, the others in the background.

@@ -1,8 +1,9 @@
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import type { WatchToken } from "../replica/api/engine-api.ts";
+import { Replica } from "../replica/replica.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import { commandNamed } from "../state/commands/table.ts";
@@ -52,6 +53,7 @@ test("watch: a replay does not run a transaction that was refused", async () => 
   await node.run("set", "other", "1");
   await node.node.checkpoint();
   // The compactor drops the expired key, but the key is still in memory.
+  vi.spyOn(Replica.prototype, "deleteExpired").mockResolvedValueOnce();
   await node.node.rotate("storage");
   await node.node.checkpoint();
   await until(() => node.node.status().keys.find(({ id }) => id === 1)?.bytes === 0);
