@@ -2,12 +2,14 @@
  * The parts that make a node a member of a cluster.
  * @module
  */
+import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
 import { StrongroomError } from "../base/errors.ts";
 import { clusterAddresses } from "../cli/settings/cluster.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
-import { GrpcConnection } from "../platform/net/grpc.ts";
+import { GrpcConnection, type GrpcTls } from "../platform/net/grpc.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { patientScheduler } from "../platform/process/scheduler.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
@@ -21,26 +23,30 @@ export interface Cluster extends ClusterParts {
   readonly peers: PeerConnections;
 }
 
-/** @returns the text of a PEM file. @throws CONFIG_INVALID. */
-function pem(path: string): string {
+/** Reads the files, and checks that they belong together. @throws CONFIG_INVALID. */
+function tlsOf({ "etcd-ca": ca, "etcd-cert": cert, "etcd-key": key }: Settings): GrpcTls {
   try {
-    return readFileSync(path, "utf8");
+    const tls = {
+      ...(ca === undefined ? {} : { ca: readFileSync(ca, "utf8") }),
+      ...(cert === undefined ? {} : { cert: readFileSync(cert, "utf8") }),
+      ...(key === undefined ? {} : { key: readFileSync(key, "utf8") }),
+    };
+    // A context ignores authorities that it cannot parse.
+    if (tls.ca !== undefined) new X509Certificate(tls.ca);
+    createSecureContext(tls);
+    return tls;
   } catch (error) {
-    throw new StrongroomError("CONFIG_INVALID", (error as Error).message, { cause: error });
+    const detail = `etcd-ca, etcd-cert or etcd-key: ${(error as Error).message}`;
+    throw new StrongroomError("CONFIG_INVALID", detail, { cause: error });
   }
 }
 
 function serversOf(settings: Settings): EtcdServers {
-  const { "etcd-ca": ca, "etcd-cert": cert, "etcd-key": key } = settings;
   const { "etcd-user": user, "etcd-password": password } = settings;
   return {
     connect: (url, tls) => new GrpcConnection(url, tls),
     endpoints: settings.etcd,
-    tls: {
-      ...(ca === undefined ? {} : { ca: pem(ca) }),
-      ...(cert === undefined ? {} : { cert: pem(cert) }),
-      ...(key === undefined ? {} : { key: pem(key) }),
-    },
+    tls: tlsOf(settings),
     ...(user === undefined || password === undefined ? {} : { login: { user, password } }),
   };
 }

@@ -115,7 +115,7 @@ export async function listen(
   }
   applyGroupSettings(listening.redis);
   return {
-    port: listening.port,
+    port: settings.port === 0 ? 0 : listening.port,
     measures: () => commandMetrics(listening.redis),
     prepareTls: (next) =>
       settings["tls-port"] === 0 ? () => {} : listening.prepareTls(pems(next)),

@@ -5,6 +5,7 @@
  * in the log. The crash report does not contain the error's message, which may quote data.
  * @module
  */
+import type { AlarmListener } from "../base/alarm.ts";
 import { readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
@@ -114,10 +115,16 @@ async function openServed(
     return new Promise(() => {});
   };
   const stopping = (): boolean => stop.reason !== null;
-  const deps = { alarm: alarmOf(logger), audit, shutdown, stopping, ...hooks };
+  const log = alarmOf(logger);
+  const alarm: AlarmListener = (event, detail, error) => {
+    if (event === "founding-waits") hooks.waiting(detail);
+    log(event, detail, error);
+  };
+  const deps = { alarm, audit, shutdown, stopping, ...hooks };
   if (settings.etcd.length === 0) return openNode(nodeOptions(settings), deps);
   const { clusterOf } = await import("./cluster.ts");
-  const cluster = await clusterOf(settings);
+  const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);
+  const cluster = await clusterOf(settings).finally(() => clearTimeout(waits));
   peers = cluster.peers;
   return openNode(nodeOptions(settings), { ...deps, cluster });
 }

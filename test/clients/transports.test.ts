@@ -58,6 +58,15 @@ test("transports: TLS without client certificates", async () => {
   expect(cli(...at, "ping")).toBe("PONG");
 });
 
+test("transports: a node with only a TLS port names a command that connects", async () => {
+  const tlsPort = await freePort();
+  const flags = ["--port", "0", "--tls-port", `${tlsPort}`, "--tls-cert", cert, "--tls-key", key];
+  const node = await new Server({ flags }).spawn();
+  await expect.poll(() => node.output, { timeout: 30_000 }).toContain("SIGTERM");
+  node.signal("SIGTERM");
+  expect((await node.ended).output).toContain(`redis-cli -p ${tlsPort} --tls`);
+});
+
 test("transports: a Unix socket, and a data directory that is a symbolic link", async () => {
   const path = join(folder, "socket");
   mkdirSync(join(folder, "disk"), { mode: 0o700 });

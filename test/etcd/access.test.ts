@@ -7,6 +7,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { GrpcConnection, type GrpcTls } from "../../src/platform/net/grpc.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { ListNode } from "../../src/storage/log/cluster-suite.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
@@ -43,6 +44,14 @@ test("access: TLS with client certificates", { tags: "openssl" }, async () => {
   await node.follow();
   await node.appendMany(1, 20);
   await log.close();
+  const failure = (tls: GrpcTls): Promise<unknown> => {
+    const connection = new GrpcConnection(etcd.endpoints[0], tls);
+    const call = connection.unary({ path: "/etcdserverpb.KV/Range", message: [] }, 30_000);
+    return call.catch((error: Error) => error.message).finally(() => connection.close());
+  };
+  expect(await failure({ cert: clientTls.cert, key: clientTls.key })).toMatch(
+    /^https:[\d/.:]+ [a-z -]*certificate[a-z ]*$/,
+  );
   await etcd.stop();
 });
 

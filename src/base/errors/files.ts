@@ -141,9 +141,9 @@ export const fileErrors = {
   },
   LOG_UNREACHABLE: {
     retryable: true,
-    what: "etcd does not answer, so the node cannot confirm that it still leads",
-    kept: "all acknowledged writes are durable, and this read was not executed",
-    todo: "check the etcd members and the network between them and the node, then try again",
+    what: "etcd does not answer",
+    kept: "all acknowledged writes are durable",
+    todo: "check that most members of etcd run, and their addresses and certificates; then try again",
   },
   LOG_NOT_TRUNCATED: {
     retryable: true,

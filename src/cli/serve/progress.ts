@@ -15,6 +15,7 @@ const namedEntries = 4;
 export class StartProgress {
   private readonly clock: Clock;
   private readonly logger: Logger;
+  private step = "opening keys, store and log";
   private entry = 0;
   private last = 0;
   private nextLineMs = Number.NEGATIVE_INFINITY;
@@ -27,7 +28,11 @@ export class StartProgress {
   /** The present step, in a few words. */
   get text(): string {
     const { entry, last } = this;
-    return entry === 0 ? "opening keys, store and log" : `replaying log entry ${entry} of ${last}`;
+    return entry === 0 ? this.step : `replaying log entry ${entry} of ${last}`;
+  }
+
+  waiting(reason: string): void {
+    this.step = `waiting: ${reason}`;
   }
 
   replaying(entry: number, last: number): void {

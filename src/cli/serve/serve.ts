@@ -51,6 +51,8 @@ export interface StartHooks {
   /** The node has locked its data directory. */
   locked(): Promise<void>;
   replaying(index: number, last: number): void;
+  /** The start cannot continue yet. */
+  waiting(reason: string): void;
 }
 
 /** The parts of a running server. `bin` passes the real ones, tests pass fakes. */
@@ -148,6 +150,7 @@ async function openWithAdminPort<Node extends ServedNode>(
   const node = await parts.openNode(settings, stop, logger, auditLog ?? noAudit, {
     locked: async () => void (await opened()),
     replaying: (index, last) => progress.replaying(index, last),
+    waiting: (reason) => progress.waiting(reason),
   });
   closers.splice(mark, 0, () => node.close());
   return { node, admin: await opened() };

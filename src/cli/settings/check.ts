@@ -54,11 +54,23 @@ function checkAdmin(settings: Settings): void {
 function checkCluster(settings: Settings): void {
   clusterAddresses(settings);
   for (const url of settings.etcd)
-    if (!/^https?:\/\/[^/\s]+$/.test(url)) throw invalid("etcd must be http(s)://HOST:PORT");
+    if (!/^https?:\/\/[^/\s@]+$/.test(url) || !URL.canParse(url))
+      throw invalid("etcd must be http(s)://HOST:PORT; repeat the setting for each member");
   if ((settings["etcd-user"] === undefined) !== (settings["etcd-password"] === undefined))
     throw invalid("etcd-user and etcd-password must be used together");
   if ((settings["etcd-cert"] === undefined) !== (settings["etcd-key"] === undefined))
     throw invalid("etcd-cert and etcd-key must be used together");
+  const hasFiles = settings["etcd-ca"] !== undefined || settings["etcd-cert"] !== undefined;
+  if (hasFiles && !settings.etcd.some((url) => url.startsWith("https:")))
+    throw invalid("etcd-ca and etcd-cert have no effect with http://: write etcd as https://…");
+}
+
+/** The members of etcd on other machines that are reached without TLS. */
+function plainEtcd({ etcd }: Settings): string[] {
+  return etcd.filter((url) => {
+    const parsed = URL.parse(url);
+    return parsed?.protocol === "http:" && !isLoopback(parsed.hostname.replace(/^\[|\]$/g, ""));
+  });
 }
 
 /** Warnings for the log about risky settings. */
@@ -80,6 +92,12 @@ export function warningsOf(settings: Settings): string[] {
     warnings.push(
       "listening on the network without TLS: commands and values are sent unencrypted;" +
         " use --tls-port and --port 0",
+    );
+  const plain = plainEtcd(settings);
+  if (plain.length > 0)
+    warnings.push(
+      `etcd is reached without TLS at ${plain.join(", ")}: anybody on the network can delete the` +
+        " log or stop the cluster; use https:// with --etcd-ca, --etcd-cert and --etcd-key",
     );
   if (settings.compress)
     warnings.push(

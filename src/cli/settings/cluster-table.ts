@@ -9,7 +9,7 @@ export const clusterSettings = {
     kind: "list",
     placeholder: "url",
     default: [],
-    help: "join the cluster whose log is in this etcd: http://HOST:PORT or https://… of its members",
+    help: "join the cluster whose log is in this etcd: https://HOST:PORT of each member",
   },
   founders: {
     kind: "count",

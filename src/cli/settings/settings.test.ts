@@ -150,6 +150,24 @@ test("settings: a warning for a network address without password or TLS", () => 
   expect(warnings({ encryption: "off", compress: "on" })).toHaveLength(1);
 });
 
+test("settings: a warning for etcd on another machine without TLS", () => {
+  const warnings = (...etcd: string[]) => warningsOf(resolve({ etcd }).settings);
+  expect(warnings("http://127.0.0.1:2379", "http://[::1]:2379", "http://localhost")).toEqual([]);
+  expect(warnings("https://10.0.0.11:2379")).toEqual([]);
+  for (const url of ["http://10.0.0.12:2379", "http://[fd00::1]:2379", "http://127.example.com"])
+    expect(warnings("https://10.0.0.11:2379", url)).toEqual([
+      expect.stringContaining(`etcd is reached without TLS at ${url}: `),
+    ]);
+});
+
+test("settings: addresses and certificates of etcd that cannot work are refused", () => {
+  const check = (flags: Record<string, string>) => () => checkSettings(resolve(flags).settings);
+  expect(check({ etcd: "https://a:2379", "etcd-ca": "ca.pem" })).not.toThrow();
+  expect(check({ etcd: "http://a:2379", "etcd-ca": "ca.pem" })).toThrow("no effect with http://");
+  for (const etcd of ["http://user:secret@a:2379", "http://a:99999", "a:2379"])
+    expect(check({ etcd }), etcd).toThrow("etcd must be http(s)://HOST:PORT");
+});
+
 test("settings: every name is a flag and has a unique environment variable", () => {
   expect(settingNames.filter((name) => !/^[a-z]+(-[a-z]+)*$/.test(name))).toEqual([]);
   const variables = settingNames.map(environmentName);

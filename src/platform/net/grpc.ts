@@ -57,15 +57,26 @@ const sessionMemoryMebibytes = 256;
 /** HTTP/2 error code CANCEL. */
 const cancel = 8;
 
+/** The cause of an error of a connection, without the details of Node.js and OpenSSL. */
+function causeOf(error: Error): string {
+  const inner = error.cause instanceof Error ? error.cause : error;
+  const alert = /alert ([a-z ]+):/.exec(inner.message)?.[1];
+  if (alert !== undefined) return `the server has refused the TLS connection: ${alert}`;
+  if (inner.message.includes("wrong version number")) return "the server does not use TLS";
+  return inner.message.split(/[;\n]/)[0];
+}
+
 /** One connection to one server. After an error of the connection, open another one. */
 export class GrpcConnection {
   private readonly session: ClientHttp2Session;
+  private readonly url: string;
   closed = false;
 
   /** @param url - `http://HOST:PORT` or `https://HOST:PORT`. */
   constructor(url: string, tls: GrpcTls = {}) {
     const settings = { initialWindowSize: windowBytes, enablePush: false };
     const maxSessionMemory = sessionMemoryMebibytes;
+    this.url = url;
     this.session = connect(url, { ...tls, settings, maxSessionMemory });
     this.session.on("connect", () => {
       // The caller may have closed the connection in the meantime.
@@ -107,7 +118,7 @@ export class GrpcConnection {
    */
   stream(call: GrpcCall, complete: boolean, events: GrpcStreamEvents): () => void {
     let over = false;
-    const lost = new GrpcError(grpcStatus.unavailable, "the connection was lost");
+    const lost = new GrpcError(grpcStatus.unavailable, `${this.url}: the connection was lost`);
     let status = lost;
     const end = (): void => {
       if (over) return;
@@ -138,7 +149,8 @@ export class GrpcConnection {
     stream.on("trailers", readStatus);
     stream.on("data", (data: Buffer) => frames.add(data));
     stream.on("error", (error) => {
-      if (status === lost) status = new GrpcError(grpcStatus.unavailable, error.message);
+      if (status === lost)
+        status = new GrpcError(grpcStatus.unavailable, `${this.url}: ${causeOf(error)}`);
     });
     stream.on("close", end);
     send(stream, call.message, complete);
