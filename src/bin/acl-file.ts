@@ -1,7 +1,8 @@
 /**
  * Applies the file of `--aclfile` at a start, if it has changed since it was last loaded or saved.
- * An unchanged file has no effect, so a restart keeps the changes of ACL SETUSER. Hazard: the node
- * may be unable to write now. Nobody can log in until the rules of the file hold.
+ * An unchanged file has no effect, so a restart keeps the changes of ACL SETUSER, and those of
+ * the newer file of another node. Hazard: the node may be unable to write now. Nobody can log in
+ * until the rules of the file hold.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -21,26 +22,35 @@ export async function loadAclFile(node: StrongroomNode, file: AclFile, logger: L
   const found = parseFile(file.path, text, users.options, users.host.sha256);
   if (found.errors.length > 0)
     throw new StrongroomError("ACL_FILE_UNUSABLE", found.errors.slice(0, 10).join(" "));
-  // An operator has created an empty file for ACL SAVE.
-  if (found.users.size === 0 && !users.knowsFile) return;
-  if (!users.lockUntilLoaded(text)) return;
   const { cluster } = node;
+  users.fileOwner = cluster?.self.nodeId ?? null;
+  // An operator has created an empty file for ACL SAVE.
+  const isPlaceholder = found.users.size === 0 && !users.knowsFile;
+  const isChanged = !isPlaceholder && users.lockUntilLoaded(text);
   let failure: unknown = null;
-  const attempt = async (count: number): Promise<void> => {
-    for (let n = 0; n < count && users.isLocked; n++) {
+  /** @returns true once the group has recorded this file. */
+  const attempt = async (count: number): Promise<boolean> => {
+    for (let n = 0; n < count; n++) {
       const atLeader = cluster?.leads === false ? cluster.changeUsers.bind(cluster) : undefined;
-      await users.load(found.users, text, atLeader).catch((error) => {
+      try {
+        if (users.isLocked) await users.load(found.users, text, atLeader);
+        if (!users.isLocked) {
+          await users.noteFile(text, atLeader);
+          if (isChanged) logger.info({ users: found.users.size }, "loaded the changed ACL file");
+          return true;
+        }
+      } catch (error) {
         failure = error;
-      });
-      if (users.isLocked) await systemScheduler.delay(retryMs);
+      }
+      await systemScheduler.delay(retryMs);
     }
-    if (!users.isLocked) logger.info({ users: found.users.size }, "loaded the changed ACL file");
+    return false;
   };
-  await attempt(attemptsAwaited);
-  if (!users.isLocked) return;
-  logger.error(
-    failure === null ? {} : loggableFields(failure),
-    "the node cannot store the users of the changed ACL file; it refuses all clients until it can",
-  );
+  if (await attempt(attemptsAwaited)) return;
+  if (users.isLocked)
+    logger.error(
+      failure === null ? {} : loggableFields(failure),
+      "the node cannot store the users of the changed ACL file; it refuses all clients until it can",
+    );
   void attempt(Number.POSITIVE_INFINITY);
 }

@@ -133,7 +133,8 @@ function reportLeader(view: ClusterView, logger: Logger): void {
   let known = "";
   const update = (): void => {
     const { leader, leads } = view;
-    const now = leads ? "this node leads the cluster" : "this node follows the leader";
+    const follows = leader === null ? "no node leads the cluster" : "this node follows the leader";
+    const now = leads ? "this node leads the cluster" : follows;
     const address = leader?.clientAddress ?? "none";
     if (known === now + address) return;
     known = now + address;

@@ -37,6 +37,11 @@ test("cluster: the table shows who leads and who is behind", () => {
   ]);
 });
 
+test("cluster: no node is behind a waiting one", () => {
+  const members = [member("a"), member("b", { state: "waiting", appliedIndex: 50_000 })];
+  expect(renderMembers(members)[1]).toMatch(/ 100 +0$/);
+});
+
 test("cluster: with several groups, the table shows the slots of each", () => {
   const other = { group: 1, slots: "9000-16383", appliedIndex: 5 };
   const members = [

@@ -56,7 +56,7 @@ function conclude(context: CliContext, options: Options, progress: RecoveryProgr
   const done = `recovered: the log continues after entry ${index} with the data of node ${chosen}`;
   print(context, options, { phase, nodes, logLast, chosen }, () =>
     phase === "intact"
-      ? ["the log is intact: nothing was changed"]
+      ? ["the log is intact: nothing was changed", "If a node waits, see `cluster doctor`."]
       : [...positions(progress), ...(phase === "done" ? [done] : [])],
   );
   if (phase === "fork") throw new StrongroomError("RECOVERY_FORK");

@@ -7,7 +7,11 @@ import { renderTable } from "../table.ts";
 
 /** Number of log entries that the most advanced node has applied and this one has not. */
 export function lagOf(member: ClusterMember, members: readonly ClusterMember[]): number {
-  return Math.max(...members.map(({ appliedIndex }) => appliedIndex)) - member.appliedIndex;
+  // A waiting node may have entries of another history.
+  const alike = members.filter(
+    ({ state }) => (state === "waiting") === (member.state === "waiting"),
+  );
+  return Math.max(...alike.map(({ appliedIndex }) => appliedIndex)) - member.appliedIndex;
 }
 
 /** The groups in order, each with its nodes. */

@@ -69,7 +69,7 @@ function causeOf(error: Error): string {
 /** One connection to one server. After an error of the connection, open another one. */
 export class GrpcConnection {
   private readonly session: ClientHttp2Session;
-  private readonly url: string;
+  protected readonly url: string;
   closed = false;
 
   /** @param url - `http://HOST:PORT` or `https://HOST:PORT`. */

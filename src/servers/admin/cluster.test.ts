@@ -73,6 +73,13 @@ test("admin: a node shows the state of all members", async () => {
   ]);
 });
 
+test("admin: a running node is not also shown as silent", async () => {
+  const former = { ...member("b"), incarnation: "former", alive: false };
+  port.node.cluster = { ...cluster, members: [former, ...members] };
+  const found = (await client.getCluster()).members;
+  expect(found.map(({ nodeId }) => nodeId)).toEqual(["a", "b", "c", "d"]);
+});
+
 test("admin: a node removes itself or another member, also one that does not run", async () => {
   port.node.cluster = cluster;
   await client.leaveCluster({ nodeId: "b" });

@@ -51,11 +51,17 @@ export function groupNumbers({ cluster }: AdminBackend): number[] {
   return [...new Set([groups.own, ...groups.all.map(({ group }) => group)])].sort((a, b) => a - b);
 }
 
+/** Leaves out the silent lives of a node that has a newer one. */
+function latest(members: readonly Member[]): Member[] {
+  const running = new Set(members.filter(({ alive }) => alive).map(({ nodeId }) => nodeId));
+  return members.filter(({ alive, nodeId }) => alive || !running.has(nodeId));
+}
+
 /** The members of all groups that run, or that died moments ago. */
 function membersOf(cluster: ClusterMembership): FoundMember[] {
   const own = ownGroup(cluster);
   const listed = (group: number, slots: string, seen: Pick<GroupSummary, "members" | "leader">) =>
-    seen.members.map((member): FoundMember => {
+    latest(seen.members).map((member): FoundMember => {
       const shown = { group, slots, leads: member.incarnation === seen.leader?.incarnation };
       return { member, shown, ...(group === own.group ? {} : { otherGroup: group }) };
     });

@@ -12,7 +12,10 @@ import { mergeSelectors, User, type UserOptions, withDigest } from "./user.ts";
 
 export const defaultName = "default";
 const defaultRules = "on nopass ~* &* +@all";
-/** The row with the digest of the ACL file that was last loaded or saved. */
+/**
+ * The row with the digest of the ACL file that was last loaded or saved. In a cluster, each node
+ * also has a row for its own file, with a space and its id after this name.
+ */
 const fileRow = "acl file";
 /** The row with the digests of start passwords that a later change has replaced, newest first. */
 const replacedRow = "replaced passwords";
@@ -58,6 +61,8 @@ export class UserDirectory {
   private started: string | null = null;
   /** Digest of an ACL file whose rules do not hold yet; null if there is none. */
   private awaitedFile: string | null = null;
+  /** In a cluster: the id of this node, if it has an ACL file. */
+  fileOwner: string | null = null;
   /** Belongs to the engine. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
 
@@ -237,15 +242,27 @@ export class UserDirectory {
     return this.awaitedFile !== null;
   }
 
-  /** Lets nobody in until this ACL file is loaded. @returns false if it is loaded already. */
+  /**
+   * Lets nobody in until this ACL file is loaded.
+   * @returns false if it is the group's newest file, or if it has not changed at this node.
+   */
   lockUntilLoaded(text: string): boolean {
-    const { from, to } = this.fileChange(text);
-    this.awaitedFile = from === to ? null : to;
+    const rows = this.fileChanges(text);
+    this.awaitedFile = rows.some(({ from, to }) => from === to) ? null : rows[0].to;
     return this.isLocked;
   }
 
-  private fileChange(text: string): RowChange {
-    return this.row(fileRow, this.host.sha256(Buffer.from(text, "latin1")).toString("hex"));
+  /** Records that this node has the file, so that it counts as unchanged at the next start. */
+  noteFile(text: string, write?: SharedUsers["change"]): Promise<void> {
+    const own = (): RowChange[] => this.fileChanges(text).slice(1);
+    return this.commit(write, () => own().filter(({ from, to }) => from !== to));
+  }
+
+  /** The row of the group, then that of this node. */
+  private fileChanges(text: string): RowChange[] {
+    const digest = this.host.sha256(Buffer.from(text, "latin1")).toString("hex");
+    const own = this.fileOwner === null ? [] : [`${fileRow} ${this.fileOwner}`];
+    return [fileRow, ...own].map((name) => this.row(name, digest));
   }
 
   /**
@@ -259,13 +276,13 @@ export class UserDirectory {
     return this.commit(write, () => {
       const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
       const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
-      return [...this.rowsOf(new Map([...deleted, ...found])), this.fileChange(text)];
+      return [...this.rowsOf(new Map([...deleted, ...found])), ...this.fileChanges(text)];
     });
   }
 
   /** Records the text that ACL SAVE has written, so that the next start does not load it. */
   saved(text: string, write?: SharedUsers["change"]): Promise<void> {
-    return this.commit(write, () => [this.fileChange(text)]);
+    return this.commit(write, () => this.fileChanges(text));
   }
 
   /**
@@ -280,7 +297,9 @@ export class UserDirectory {
   private rowsOf(users: ReadonlyMap<string, User | null>): RowChange[] {
     const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
     if (this.started === null || !users.has(defaultName)) return rows;
-    const replaced = [...new Set([this.started, ...this.replaced])].slice(0, replacedMax);
+    // Other nodes may have been started with the present password.
+    const ended = new Set([this.started, ...this.default.passwords, ...this.replaced]);
+    const replaced = [...ended].slice(0, replacedMax);
     return [...rows, this.row(replacedRow, replaced.join(" "))];
   }
 

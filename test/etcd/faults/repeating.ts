@@ -10,11 +10,8 @@ const repeatedShare = 0.03;
 const delayMsMax = 8000;
 
 export class RepeatingConnection extends GrpcConnection {
-  private readonly url: string;
-
   constructor(url: string) {
     super(url);
-    this.url = url;
   }
 
   override unary(call: GrpcCall, timeoutMs: number): Promise<Buffer> {
