@@ -50,7 +50,7 @@ export async function loadAclFile(node: StrongroomNode, file: AclFile, logger: L
   if (users.isLocked)
     logger.error(
       failure === null ? {} : loggableFields(failure),
-      "the node cannot store the users of the changed ACL file; it refuses all clients until it can",
+      "the node cannot store the users of the changed ACL file, and admits nobody until it can",
     );
   void attempt(Number.POSITIVE_INFINITY);
 }

@@ -1,15 +1,15 @@
 #!/usr/bin/env node
-import { readFileSync } from "node:fs";
-import { flushCompileCache } from "node:module";
-import { homedir } from "node:os";
-import { setFlagsFromString } from "node:v8";
-import type { Audit } from "../audit/event.ts";
 /**
  * The main program. It connects the parts and turns signals and crashes into exit statuses. After a
  * crash it exits immediately, because the state in memory may be wrong; all acknowledged writes are
  * in the log. The crash report does not contain the error's message, which may quote data.
  * @module
  */
+import { readFileSync } from "node:fs";
+import { flushCompileCache } from "node:module";
+import { homedir } from "node:os";
+import { setFlagsFromString } from "node:v8";
+import type { Audit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
 import { isStrongroomError } from "../base/errors.ts";
 import type { CliContext } from "../cli/context.ts";

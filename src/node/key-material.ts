@@ -316,7 +316,7 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
 /**
  * Checks that a node with keys belongs to this group. Its keyring file stays as it is: the group
  * may have another history than the node's store.
- * @throws SIDECAR_FOREIGN, CLUSTER_DOCUMENT_REFUSED, KEK_*.
+ * @throws RECOVERY_OTHER_DATABASE, CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
 async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
   const shared = await sharedDocument(options, own, deps);
@@ -326,7 +326,7 @@ async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: 
 /**
  * The document of the group, for a node that has keys. Such a node does not depend on it.
  * @returns null, after an alarm, if it is missing or refused.
- * @throws SIDECAR_FOREIGN if the node was started in another database's group.
+ * @throws RECOVERY_OTHER_DATABASE if the node was started in another database's group.
  */
 async function sharedDocument(
   options: NodeOptions,
@@ -341,7 +341,7 @@ async function sharedDocument(
   } catch (error) {
     if (!isRefusal(error)) throw error;
     if (bytes !== null && (await isStranger(bytes, options, own, deps)))
-      throw new StrongroomError("SIDECAR_FOREIGN", "etcd has another database for this group");
+      throw new StrongroomError("RECOVERY_OTHER_DATABASE");
     deps.joining?.alarm("document-refused", error, error.explain());
     return null;
   }

@@ -258,7 +258,7 @@ test("recovery: a node at the root of another database does not stop that one", 
   await a.node.close();
   const stranger = await other.open("b");
   mine.root = other.root;
-  await expect(mine.start("a")).rejects.toMatchObject({ code: "SIDECAR_FOREIGN" });
+  await expect(mine.start("a")).rejects.toMatchObject({ code: "RECOVERY_OTHER_DATABASE" });
   await count([stranger], 1);
   // An unused root is like an empty etcd.
   mine.root = `${newRoot()}/0`;

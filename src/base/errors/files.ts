@@ -143,7 +143,7 @@ export const fileErrors = {
     retryable: true,
     what: "etcd does not answer",
     kept: "all acknowledged writes are durable",
-    todo: "check that most members of etcd run, and their addresses and certificates; then try again",
+    todo: "check that most members of etcd run, and their addresses and certificates; try again",
   },
   LOG_NOT_TRUNCATED: {
     retryable: true,

@@ -135,8 +135,10 @@ export const peerErrors = {
   RECOVERY_OTHER_DATABASE: {
     retryable: false,
     what: "etcd has another database under this node's root and group",
-    kept: "nothing was changed",
-    todo: "start the nodes with an --etcd-root that is not in use, and repeat the command",
+    kept: "nothing was changed, and this node keeps its data",
+    todo:
+      "check --etcd, --etcd-root and --group; to continue with this node's data, start the " +
+      "nodes with an --etcd-root that is not in use, and run `strongroom cluster recover`",
   },
   RECOVERY_INTERRUPTED: {
     retryable: true,

@@ -46,7 +46,8 @@ async function close(context: CliContext, parts: StoppedParts, options: Options)
 const advice = {
   attach: (index: number) => [
     `the directory belongs to a member of a cluster now, with all data up to log entry ${index}`,
-    "Start it with --etcd, run `strongroom cluster recover --nodes 1`, then start empty nodes.",
+    "Start it with --etcd, and with an --etcd-root that is not in use.",
+    "Run `strongroom cluster recover --nodes 1`, then start empty nodes.",
   ],
   detach: (index: number) => [
     `the directory belongs to a single node now, with the data up to log index ${index}`,

@@ -10,10 +10,6 @@ const repeatedShare = 0.03;
 const delayMsMax = 8000;
 
 export class RepeatingConnection extends GrpcConnection {
-  constructor(url: string) {
-    super(url);
-  }
-
   override unary(call: GrpcCall, timeoutMs: number): Promise<Buffer> {
     if (call.path === method.transaction && Math.random() < repeatedShare) this.repeat(call);
     return super.unary(call, timeoutMs);

@@ -111,7 +111,8 @@ export class EtcdGroups implements ClusterGroups {
     this.firstSlots = firstSlotsOf(options, count);
     const isSure = count === options.count || (count > 0 && group >= count);
     const began = `--groups is ${options.count}, but etcd has ${count} in ${root}/groups`;
-    this.foundingProblem = isSure ? null : `${began}: use the same number for all nodes`;
+    const advice = "use the same number for all nodes; if no group exists yet, delete that key";
+    this.foundingProblem = isSure ? null : `${began}: ${advice}`;
     this.keys = new ClusterKeys(root);
     this.due = new Signal(scheduler);
     void this.repeat();
