@@ -29,6 +29,8 @@ import { joinLog } from "./open-group.ts";
 /** After this many failure timeouts, an earlier process of this node that has ended is silent. */
 const formerLifeTimeouts = 3;
 const pollMs = 50;
+/** If a poll takes longer, the process was paused. */
+const pollMsMax = 500;
 
 /**
  * Deletes the files of snapshots that were being sent or received.
@@ -189,17 +191,29 @@ export class MemberOpening {
   }
 }
 
-/** Refuses a second process with the id of a live node: a clone, or the same `--node-id` twice. */
-async function needOwnId({ scheduler, clock }: NodeContext, log: ClusterLog): Promise<void> {
+/**
+ * Refuses a second process with the id of a live node: a clone, or the same `--node-id` twice.
+ * Hazard: the life of a process that has ended looks alive for a moment whenever this node sees it
+ * anew, as in a restored etcd or after a pause. So only a life that stays alive counts.
+ */
+export async function needOwnId(
+  { scheduler, clock }: Pick<NodeContext, "scheduler" | "clock">,
+  log: Pick<ClusterLog, "self" | "members" | "failureTimeoutMs">,
+): Promise<void> {
   const { nodeId, incarnation } = log.self;
-  const began = clock.monotonicMs();
-  const taken = (): boolean =>
-    log.members.some(
-      (one) => one.alive && one.nodeId === nodeId && one.incarnation !== incarnation,
-    );
-  while (taken()) {
-    if (clock.monotonicMs() - began > formerLifeTimeouts * log.failureTimeoutMs)
+  const isRival = (one: Member): boolean =>
+    one.alive &&
+    one.nodeId === nodeId &&
+    ![incarnation, log.self.incarnation].includes(one.incarnation);
+  let aliveMs = new Map<string, number>();
+  for (let stepMs = 0; ; ) {
+    const rivals = log.members.filter(isRival).map((one) => one.incarnation);
+    if (rivals.length === 0) return;
+    aliveMs = new Map(rivals.map((one) => [one, (aliveMs.get(one) ?? -stepMs) + stepMs]));
+    if (Math.max(...aliveMs.values()) > formerLifeTimeouts * log.failureTimeoutMs)
       throw new StrongroomError("NODE_ID_TAKEN", nodeId);
+    const beganMs = clock.monotonicMs();
     await scheduler.delay(pollMs);
+    stepMs = Math.min(clock.monotonicMs() - beganMs, pollMsMax);
   }
 }

@@ -240,14 +240,18 @@ class Opening {
     refuseOwnLog(system.disk, system.options.dataDir);
     this.trust = new ClusterTrust(system, kekSet);
     const opening = new MemberOpening(system, this.trust, closers);
+    const open = async (): Promise<Replica> => {
+      const opened = await this.openKeysAndGroup(deps, kekSet);
+      // A snapshot may replace the store, which has the only other copy of the node's id.
+      await this.saveRebuilt(opened.material);
+      opened.group.replica.space.makeRoom();
+      await this.restore(opened);
+      return opened.group.replica;
+    };
+    // A node that has waited enters after `openNode` has returned.
     const enter = (): Promise<Joined> =>
-      opening.enter(async () => {
-        const opened = await this.openKeysAndGroup(deps, kekSet);
-        // A snapshot may replace the store, which has the only other copy of the node's id.
-        await this.saveRebuilt(opened.material);
-        opened.group.replica.space.makeRoom();
-        await this.restore(opened);
-        return opened.group.replica;
+      opening.enter(open).catch((error) => {
+        throw pathError(error, system.options.dataDir);
       });
     const waits = new Promise<{ replica: Replica; membership: null }>((resolve) => {
       opening.onGroup = (replica) => {

@@ -244,3 +244,16 @@ test("snapshot: a chunk opens only in its place, unchanged, and with its header"
   refuses(copy(0), new SnapshotChunks(primitives, secret, other));
   refuses(copy(0), new SnapshotChunks(primitives, Buffer.alloc(32, 8), header));
 });
+
+test("snapshot: a node that has waited for a sender names a full disk with a code", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  await (await leaderOf(nodes)).run("incr", "n");
+  await truncate(nodes, cluster);
+  cluster.peers.unreachable.add("c");
+  const late = await cluster.start("c");
+  cluster.disks.get("c")?.fail("write", "ENOSPC", 100, (path) => path.endsWith(".segment"));
+  cluster.peers.unreachable.clear();
+  await expect(late.node.joined).rejects.toMatchObject({ code: "DATA_DIR_UNUSABLE" });
+  await closeAll([late, ...nodes]);
+});

@@ -38,8 +38,8 @@ export interface ObserverDeps {
 
 const timeoutMs = 1500;
 const retryMs = 30;
-/** Number of keys in one read of the log's end. */
-const pageKeys = 1000;
+/** Number of keys in one read of the log's end. A retry takes few, because the link may be slow. */
+const pageKeys = { first: 1000, retry: 32 } as const;
 /** More entries than can be in flight, so the log has no gap this far before its newest entry. */
 const gapMax = 16;
 
@@ -90,21 +90,23 @@ export class Observer {
   private async readAndWatch(): Promise<void> {
     this.endWatch();
     this.reading = true;
+    let limit: number = pageKeys.first;
     while (this.reading && !this.stopped) {
       try {
-        const revision = await this.read();
+        const revision = await this.read(limit);
         this.heardMs = this.deps.clock.monotonicMs();
         if (!this.stopped) this.watch(revision + 1);
         this.reading = false;
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
+        limit = pageKeys.retry;
         await this.deps.scheduler.delay(retryMs);
       }
     }
   }
 
   /** @returns the revision of the view. */
-  private async read(): Promise<number> {
+  private async read(limit: number): Promise<number> {
     const { channels, keys, tail } = this.deps;
     const { last } = tail;
     let from = Math.max(1, last);
@@ -116,13 +118,13 @@ export class Observer {
         { kind: "get", ...keys.synced },
         { kind: "get", ...keys.entries, limit: 1, keysOnly: true },
         { kind: "get", key: keys.entry(last), keysOnly: true },
-        { kind: "get", ...keys.entriesFrom(from), limit: pageKeys, keysOnly: true },
+        { kind: "get", ...keys.entriesFrom(from), limit, keysOnly: true },
       ];
       const result = await readGroup(channels.control, keys, operations, timeoutMs);
       const [oldest, , end] = result.ranges.slice(4) as [RangeResult, RangeResult, RangeResult];
       if (!end.more) {
         // An append was acknowledged in the meantime.
-        if (tail.last !== last && !tail.owned) return this.read();
+        if (tail.last !== last && !tail.owned) return this.read(limit);
         return this.loaded(result);
       }
       // This node is far behind. The number of entries tells where the log ends.
