@@ -10,7 +10,8 @@ import type { Machine } from "./machine.ts";
 import type { Action } from "./operator.ts";
 
 const kinds = ["e/", "e/", "life/", "held/", "leader", "keyring", "lost", "node/", "parts/"];
-const yearMs = 365 * 86_400_000;
+/** Twenty minutes, and a year. */
+const aheadMs = [1_200_000, 365 * 86_400_000];
 
 interface Target {
   readonly store: EtcdStore;
@@ -71,7 +72,7 @@ export const attacks: Readonly<Record<string, Action>> = {
     const life = { nodeId: "x", ...addresses, validMs: 2000, clockMs: Math.floor(world.wallMs) };
     store.write(
       `${prefix}life/${name}`,
-      Buffer.from(JSON.stringify({ ...life, clockMs: life.clockMs + yearMs })),
+      Buffer.from(JSON.stringify({ ...life, clockMs: life.clockMs + world.pick(aheadMs) })),
     );
     store.write(`${prefix}held/${name}`, Buffer.from("999999"));
     if (world.chance() < 0.5) store.write(`${prefix}leader`, Buffer.from(name));

@@ -7,7 +7,7 @@ import { StrongroomError } from "../../src/base/errors.ts";
 import { call } from "../../src/replica/api/call.ts";
 import { ReplyError, type Value } from "../../src/resp/values.ts";
 import { Args } from "../../src/state/commands/args.ts";
-import type { CommandSpec } from "../../src/state/commands/command.ts";
+import { type CommandSpec, isWrite } from "../../src/state/commands/command.ts";
 import { commandNamed } from "../../src/state/commands/table.ts";
 import type { Group } from "./cluster.ts";
 import { checkList, type Operation } from "./history.ts";
@@ -41,6 +41,7 @@ export class Clients {
     const run = async (): Promise<Value> => {
       if (node.cluster?.leads !== true) return new ReplyError("not the leader");
       const spec = commandNamed(name) as CommandSpec;
+      if (isWrite(spec) && node.engine.busy) return new ReplyError("the server holds writes back");
       return call(node.engine, spec, 0, Args.of(...args), () => new NoAnswer());
     };
     try {
@@ -86,19 +87,29 @@ export class Clients {
     return reply !== undefined && !(reply instanceof ReplyError);
   }
 
-  /** One client, until the faults end. */
+  private act(to: Machine): Promise<unknown> {
+    const { world, plan } = this.group.cluster;
+    const choice = world.chance();
+    if (choice < (plan.mode === "space" ? 0.45 : 0.15)) return this.fill(to);
+    if (choice > 0.95) return this.send(to, "append", `${this.prefix}text`, secret);
+    return this.perform(world.pick(["push", "read"]), to);
+  }
+
+  /** One client, until the faults end. A late reply does not delay its next command for long. */
   async work(): Promise<void> {
-    const { cluster } = this.group;
-    const { world, plan } = cluster;
-    while (cluster.isFaulty) {
-      await world.sleep(world.chance() < 0.5 ? world.between(0, 4) : world.between(0, 700));
-      const to: Machine | undefined = world.pick(this.group.leaders);
+    const { group } = this;
+    const { world } = group.cluster;
+    const sent: Promise<unknown>[] = [];
+    while (group.cluster.isFaulty) {
+      // Stale reads are most likely while two nodes believe that they lead.
+      const isEager = world.chance() < (group.leaders.length > 1 ? 0.9 : 0.5);
+      await world.sleep(world.between(0, isEager ? 4 : 700));
+      const to: Machine | undefined = world.pick(group.leaders);
       if (to === undefined) continue;
-      const choice = world.chance();
-      if (choice < (plan.mode === "space" ? 0.45 : 0.15)) await this.fill(to);
-      else if (choice > 0.95) await this.send(to, "append", `${this.prefix}text`, secret);
-      else await this.perform(world.pick(["push", "read"]), to);
+      sent.push(this.act(to));
+      await Promise.race([sent.at(-1), world.sleep(100)]);
     }
+    await Promise.all(sent);
   }
 
   /**

@@ -64,6 +64,7 @@ export class Cluster {
   lossMs = Number.NEGATIVE_INFINITY;
   /** False once the faults have ended. */
   isFaulty = true;
+  onAlarm: (machine: Machine) => void = () => {};
 
   constructor(world: World, plan: Plan) {
     this.world = world;

@@ -7,7 +7,7 @@ import { etcdHost } from "./etcd/service.ts";
 import { EtcdStore } from "./etcd/store.ts";
 import type { Machine } from "./machine.ts";
 import type { Link } from "./network.ts";
-import { type Action, closeLogs } from "./operator.ts";
+import { type Action, closeLogs, commands } from "./operator.ts";
 
 /** The keys of another user of the same etcd. */
 export const foreignPrefix = "/other/";
@@ -67,10 +67,21 @@ export const faults: Readonly<Record<string, Action>> = {
     machine.wipe();
     later(cluster, () => machine.start());
   },
+  "full disk": ({ disk }, cluster) => {
+    const usedBytes = [...disk.contents().values()].reduce((sum, { length }) => sum + length, 0);
+    disk.capacityBytes = usedBytes + cluster.world.pick([0, 8192]);
+    later(cluster, () => Object.assign(disk, { capacityBytes: Number.POSITIVE_INFINITY }));
+  },
   "clock jump": (machine, { world }) => {
     machine.skewMs = world.between(-10_000, 10_000);
   },
   partition: (machine, cluster) => disturb(machine, cluster, { isCut: true }),
+  "leader cut off": ({ group: { leaders } }, { network, world }) => {
+    const links = leaders.map(({ name }) => network.link(etcdHost, name));
+    links.push(...leaders.map(({ name }) => network.link(name, etcdHost)));
+    for (const link of links) link.isCut = true;
+    for (const link of links) world.after(5000, () => link.heal());
+  },
   "packet loss": (machine, cluster) => disturb(machine, cluster, { loss: 0.2 }),
   latency: (machine, cluster) =>
     disturb(machine, cluster, { latencyMs: cluster.world.pick([20, 150, 600]) }),
@@ -125,15 +136,32 @@ export async function replaceEtcd(cluster: Cluster, store: EtcdStore, closes: bo
   if (etcd.store === store) etcd.barred.clear();
 }
 
-const restore = (closes: boolean): Action => {
-  return (_, cluster) => replaceEtcd(cluster, cluster.world.pick(cluster.backups).copy(), closes);
-};
+/** Often the nodes are down meanwhile, and return one after the other, maybe an empty one first. */
+function disaster(data: "lost" | "restored", closes: boolean): Action {
+  return async (machine, cluster) => {
+    const { world, machines, backups } = cluster;
+    const { group } = machine;
+    const isOutage = world.chance() < 0.6;
+    if (isOutage && world.chance() < 0.5 && group.hasCopyOf(machine)) machine.wipe();
+    if (isOutage) await Promise.all(machines.map((one) => one.stop()));
+    if (!cluster.isFaulty) return;
+    const store = data === "lost" ? new EtcdStore() : world.pick(backups).copy();
+    await replaceEtcd(cluster, store, closes);
+    if (isOutage) group.machines.toSorted((a, b) => a.stored.index - b.stored.index)[0].start();
+    for (const one of isOutage ? machines : []) later(cluster, () => one.start());
+    for (let phase: unknown; phase === undefined; ) {
+      await world.sleep(world.between(0, 1000));
+      if (!cluster.isFaulty) return;
+      phase = await commands.recover(world.pick(group.machines), cluster);
+    }
+  };
+}
 
 export const disasters: Readonly<Record<string, Action>> = {
-  "etcd lost": (_, cluster) => replaceEtcd(cluster, new EtcdStore(), false),
-  "etcd restored and closed": restore(true),
+  "etcd lost": disaster("lost", false),
+  "etcd restored and closed": disaster("restored", true),
 };
 
 export const riskyDisasters: Readonly<Record<string, Action>> = {
-  "etcd restored": restore(false),
+  "etcd restored": disaster("restored", false),
 };

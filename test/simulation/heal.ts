@@ -16,7 +16,7 @@ import { Finding } from "./world.ts";
 const healMsMax = 90_000;
 const pollMs = 250;
 /** Bandwidth of a link that stays slow. A large value needs longer than the first time-out. */
-const slowBytesPerMs = 20;
+const slowBytesPerMs = 14;
 
 function describe({ name, process, node, applied }: Machine): string {
   if (node === null) return `${name} ${process === null ? "is down" : "starts"}`;
@@ -45,6 +45,7 @@ export async function endFaults(cluster: Cluster): Promise<void> {
   for (const { key } of etcd.store.below(foreignPrefix)) etcd.store.write(key, null);
   for (const { process, disk } of cluster.machines) {
     disk.stopAfter(Number.POSITIVE_INFINITY);
+    disk.capacityBytes = Number.POSITIVE_INFINITY;
     if (process !== null) world.resume(process);
   }
   // The operator gives up an etcd that an attacker has had.
@@ -77,7 +78,11 @@ export async function needSlowProgress(group: Group, clients: Clients): Promise<
   const index = Math.max(...group.machines.map(({ applied }) => applied.index));
   slowDown(etcdHost, slow.name);
   slow.start();
-  await need(group, `entry ${index} at ${slow.name}`, () => slow.applied.index >= index);
+  // The whole log may take longer than the bound, so the bound applies to each step.
+  while (slow.applied.index < index) {
+    const next = slow.applied.index + 1;
+    await need(group, `entry ${next} at ${slow.name}`, () => slow.applied.index >= next);
+  }
   network.heal();
 }
 

@@ -171,6 +171,7 @@ export class Machine {
     const { cluster } = this.group;
     this.note(`alarm ${event}: ${detail.slice(0, 240)}`);
     cluster.count(`alarm ${event}`);
+    cluster.onAlarm(this);
     if (event === "halted") cluster.world.after(0, () => this.failed(process, "halt", detail));
     if (event === "history-forked" && !this.group.mayFork)
       cluster.world.fail(new Finding("fork", `${this.name}: ${detail}`));
@@ -190,7 +191,9 @@ export class Machine {
     const { cluster, mayFork, mayMissUpgrade } = this.group;
     if (!process.alive) return;
     const isOutdated = this.levelMax === 1 && /FEATURE_/.test(detail);
-    const isExplained = isOutdated ? mayMissUpgrade(process) : /LOG_UNREACHABLE/.test(detail);
+    const isExplained = isOutdated
+      ? mayMissUpgrade(process)
+      : /LOG_UNREACHABLE|_FULL|ENOSPC/.test(detail);
     if (!isExplained && !mayFork) throw new Finding(kind, `${this.name}: ${detail}`);
     if (isOutdated) this.levelMax = 2;
     this.group.failures.set(this, detail);

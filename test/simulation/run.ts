@@ -8,6 +8,7 @@ import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
 import { endFaults, needHealth, needLoneSurvivor, needSlowProgress } from "./heal.ts";
+import type { Machine } from "./machine.ts";
 import { type Action, commands, riskyCommands } from "./operator.ts";
 import { drawPlan, type Mode, modeOf } from "./plan.ts";
 import { replaceSockets } from "./sockets.ts";
@@ -52,20 +53,35 @@ async function inject(cluster: Cluster): Promise<Promise<unknown>[]> {
   const { world, plan, etcd } = cluster;
   const { general, special } = drawActions(cluster);
   const endMs = world.nowMs + plan.faultsMs;
-  const pauseMsMax = world.pick([1000, 2500, 5000]);
+  const pauseMsMax = world.pick([600, 1500, 2500, 5000]);
+  const specialShare = plan.mode === "hostile" ? 0.5 : 0.25;
   const running: Promise<unknown>[] = [];
+  const act = (machine: Machine): void => {
+    machine.compareState();
+    const [name, action] = world.pick(world.chance() < specialShare ? special : general);
+    machine.note(name.toUpperCase());
+    cluster.count(name);
+    running.push(Promise.resolve(action(machine, cluster)).catch((error) => world.fail(error)));
+  };
+  // An alarm marks a rare state, such as a snapshot or the end of a recovery.
+  cluster.onAlarm = (machine) => {
+    if (world.chance() < 0.25)
+      world.after(10 ** world.between(0, 2.7), () => cluster.isFaulty && act(machine));
+  };
   for (const group of cluster.groups) group.mayFork = plan.mode === "hostile";
   cluster.backups.push(etcd.store.copy());
+  // A node that is away for long has outdated data.
+  if (world.chance() < 0.4) {
+    await world.sleep(world.between(0, 2000));
+    await world.pick(cluster.machines).stop();
+    cluster.backups.push(etcd.store.copy());
+    await world.sleep(world.between(0, 4000));
+  }
   while (world.nowMs < endMs) {
     await world.sleep(world.between(0, world.chance() < 0.25 ? 20 : pauseMsMax));
     if (world.chance() < 0.3 && etcd.barred.size === 0) cluster.backups.push(etcd.store.copy());
     const group = world.pick(cluster.groups);
-    const machine = world.pick([...group.machines, ...group.leaders]);
-    machine.compareState();
-    const [name, action] = world.pick(world.chance() < 0.25 ? special : general);
-    machine.note(name.toUpperCase());
-    cluster.count(name);
-    running.push(Promise.resolve(action(machine, cluster)).catch((error) => world.fail(error)));
+    act(world.pick([...group.machines, ...group.leaders]));
   }
   return running;
 }

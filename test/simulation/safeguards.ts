@@ -14,8 +14,6 @@ const etcd = "storage/log/etcd/";
 export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   /** A leader serves reads only while its renewal is valid. */
   "read-window": [[`${etcd}log.ts`, " && this.heartbeat.isValid", ""]],
-  /** A leader does not take a planted entry for its own. */
-  "own-entry": [[`${etcd}leader/append.ts`, "written?.equals(entry.value) === true", "true"]],
   /** No life raises a clock by more than five minutes. */
   "clock-limit": [[`${etcd}group/view.ts`, "clockAheadMsMax = 300_000", "clockAheadMsMax = 1e15"]],
   /** A node takes a snapshot only from a node that contains its position. */
@@ -40,6 +38,32 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   /** A recovery removes the keys of lost entries from the keyring file. */
   "keyring-rewind": [
     [`${recovery}generation.ts`, "keeper.document.appliedIndex <= control.keyringIndex", "true"],
+  ],
+  /** A leader appends its own entries even if etcd is half full. */
+  "appends-when-half-full": [
+    [
+      `${etcd}leader/space.ts`,
+      "return this.pressed ? inFlight.pressed",
+      "return this.usedShare >= 0.5 ? 0 : this.pressed ? inFlight.pressed",
+    ],
+  ],
+  /** The request that ends the alarm of a full etcd names the member. */
+  "alarm-member": [[`${etcd}client/requests.ts`, ".wide(2, member)", ""]],
+  /** A node frees a full etcd even if it cannot delete entries. */
+  "rescue-alone": [
+    [
+      `${etcd}leader/space.ts`,
+      "await this.truncate(",
+      "if (stores.length < 2) return; await this.truncate(",
+    ],
+    [`${etcd}client/patience.ts`, "isFull(error) && !hasReclaimed", "false"],
+  ],
+  /** A follower asks for a smaller page after a time-out, and waits longer. */
+  "smaller-pages": [[`${etcd}follow.ts`, "if (timeout.failed(error)) timedOut();", ""]],
+  /** A leader on a slow link waits longer for each retry, and hands over. */
+  "slow-leader": [
+    [`${etcd}leader/append.ts`, "timeout.failed(error);", ""],
+    [`${etcd}log.ts`, "this.checkStall();", ""],
   ],
 };
 

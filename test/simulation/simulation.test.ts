@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
+import { safeguards } from "./safeguards.ts";
 
 /** @returns the output. */
 function simulate(...flags: (string | number)[]): Promise<string> {
@@ -16,9 +17,16 @@ function simulate(...flags: (string | number)[]): Promise<string> {
 const fingerprintIn = (output: string) => /^fingerprint.*: (\w{8})$/m.exec(output)?.[1];
 
 test("simulation: fixed seeds find nothing, and a seed alone repeats its run exactly", async () => {
-  const [first, count] = [3, sized(3, 3)];
+  const [first, count] = [1, sized(10, 1000)];
   const all = await simulate("--seed", first, "--count", count);
   expect(all).toContain(`${count} runs, 0 findings`);
   const last = await simulate("--seed", first + count - 1, "--trace");
   expect(fingerprintIn(last)).toBe(fingerprintIn(all) ?? "a fingerprint");
+});
+
+const removed = sized(["alarm-member"], Object.keys(safeguards));
+
+test.each(removed)("simulation: it finds a fault without the safeguard %s", async (name) => {
+  const output = await simulate("--seed", 1, "--count", 2000, "--without", name);
+  expect(output).toMatch(/^FINDING in seed/m);
 });
