@@ -5,6 +5,7 @@ import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import { closeAll, inStep, leaderOf, recover, TestCluster } from "./testing/nodes.ts";
 
 const groups: ClusterGroups = {
+  markLost: async () => {},
   own: 1,
   firstSlots: "0-99",
   foundingProblem: null,

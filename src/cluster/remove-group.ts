@@ -6,13 +6,17 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import { formatSlots, union } from "../base/slots.ts";
-import { removedRow, type SlotState } from "../state/keyspace/slots/state.ts";
+import { removedRow, type SlotState, type SlotTable } from "../state/keyspace/slots/state.ts";
 import { listChanges, readGroupList } from "./group-list.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 export interface RemovalDeps {
   /** The groups of the cluster. */
   readonly groups: readonly number[];
+  /** Those of which a node runs. */
+  readonly running: readonly number[];
+  /** `ClusterGroups.markLost`. */
+  readonly markLost: (group: number) => Promise<void>;
   readonly sideOf: (group: number) => Pick<GroupSide, "state" | "change">;
 }
 
@@ -47,12 +51,36 @@ async function closeForMoves(side: ReturnType<RemovalDeps["sideOf"]>): Promise<v
   refuse(later);
 }
 
+/** The slots that none of these groups owns. */
+function orphansIn(states: readonly SlotState[]): SlotTable {
+  const owned = states.map((state) => state.owned).reduce(union);
+  return owned.map((isOwned) => 1 - isOwned);
+}
+
+/** A slot that moves has no owner for a moment. It must not pass for a slot of the lost group. */
+function needQuiet(states: readonly SlotState[], orphans: SlotTable): void {
+  const isSame = formatSlots(orphansIn(states)) === formatSlots(orphans);
+  if (!isSame || states.some((state) => partnersOf(state).length > 0))
+    refuse("a move of slots has not ended");
+}
+
 /**
  * @param force - Do not ask the group itself, because its nodes are gone. The other groups must
- *   still own all slots.
+ *   still own all slots, unless there is an heir.
+ * @param heir - The group that takes the remaining slots, without their keys.
  * @throws GROUP_REMOVAL_REFUSED, SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE.
  */
-export async function removeGroup(deps: RemovalDeps, group: number, force: boolean): Promise<void> {
+export async function removeGroup(
+  deps: RemovalDeps,
+  group: number,
+  force: boolean,
+  heir?: number,
+): Promise<void> {
+  if (heir !== undefined) {
+    if (heir === group || !deps.groups.includes(heir))
+      throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${heir}`);
+    if (deps.running.includes(group)) refuse("its nodes run, so its keys are not lost");
+  }
   const others = deps.groups.filter((one) => one !== group).map(deps.sideOf);
   const read = (): Promise<SlotState[]> => Promise.all(others.map((side) => side.state()));
   const listed = (await read()).flatMap(({ rows }) => readGroupList(rows).get(group) ?? []);
@@ -61,17 +89,24 @@ export async function removeGroup(deps: RemovalDeps, group: number, force: boole
   const states = await read();
   if (states.some((state) => partnersOf(state).includes(group)))
     refuse("a move of slots has not ended");
-  if (
-    states
-      .map(({ owned }) => owned)
-      .reduce(union)
-      .includes(0)
-  )
-    refuse("the other groups do not own all slots");
+  const orphans = orphansIn(states);
+  if (heir !== undefined) needQuiet(await read(), orphans);
+  else if (orphans.includes(1))
+    refuse("the other groups do not own all slots; if its data is lost, add --give-slots-to");
   const removal = new Map([[group, { ...listed[0], removed: true }]]);
   for (const side of others)
     for (let done = false; !done; ) {
       const changes = listChanges((await side.state()).rows, removal);
       done = changes.length === 0 || (await side.change(changes));
     }
+  if (heir === undefined || !orphans.includes(1)) return;
+  // A node of the group that returns after all must not serve these slots, too.
+  await deps.markLost(group);
+  const side = deps.sideOf(heir);
+  needQuiet(await read(), orphans);
+  const state = await side.state();
+  if (state.leftover.some((left, slot) => left === 1 && orphans[slot] === 1))
+    refuse(`group ${heir} is still deleting old keys of these slots`);
+  if (!(await side.change([state.setOwned(union(state.owned, orphans))])))
+    refuse(`the slots of group ${heir} have changed`);
 }

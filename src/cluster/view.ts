@@ -142,12 +142,19 @@ export class MemberView implements ClusterMembership {
     return differences(await first.environment(), await second.environment());
   }
 
-  async removeGroup(group: number, force: boolean): Promise<void> {
+  async removeGroup(group: number, force: boolean, heir?: number): Promise<void> {
     // The other groups close their links to this node before the last one has answered.
     if (group === this.groups?.own)
       throw new StrongroomError("GROUP_REMOVAL_REFUSED", "ask a node of another group");
-    const groups = this.groups?.all.map((one) => one.group) ?? [];
-    await removeGroup({ groups, sideOf: (number) => this.slotsOf(number) }, group, force);
+    const all = this.groups?.all ?? [];
+    const running = all.filter(({ members }) => members.some(({ alive }) => alive));
+    const deps = {
+      groups: all.map((one) => one.group),
+      running: running.map((one) => one.group),
+      markLost: async (number: number) => this.groups?.markLost(number),
+      sideOf: (number: number) => this.slotsOf(number),
+    };
+    await removeGroup(deps, group, force, heir);
   }
 
   slotsOf(group: number): RemoteSide {

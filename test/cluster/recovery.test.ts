@@ -42,6 +42,7 @@ test("recovery: from a single node to a cluster, through a restored etcd, and ba
   await a.spawn();
   await untilPrinted(a, "is WAITING");
   await need(a.run("cluster", "doctor"), 3, /waits: \[LOG_LOST\].*cluster recover/);
+  await need(a.run("cluster", "slots"), 1, "[LOG_LOST]");
   await need(a.run("cluster", "recover", "--nodes", "1"), 0, "recovered: the log continues");
   await untilPrinted(a, "is ready");
   const b = await new Server({ kek: a.kek, flags: await flags() }).start();

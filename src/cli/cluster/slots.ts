@@ -105,6 +105,10 @@ function addRemoveGroup(cluster: Command, context: CliContext): void {
     )
     .argument("<group>", "number of the group")
     .option("--force", "do not ask the group itself, because its nodes are gone")
+    .option(
+      "--give-slots-to <group>",
+      "with --force, if the group's data is lost for good: this group takes its slots, empty",
+    )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster remove-group 2 --data-dir rooms")
     .action(async (given: string, options: Options) => {
       const group = numberOf({ group: given }, "group");
@@ -112,8 +116,12 @@ function addRemoveGroup(cluster: Command, context: CliContext): void {
       const other = groups.find((one) => one !== group);
       const client = await clientOf(context, { ...options, group: other });
       const force = options.force === true;
+      const to = { "give-slots-to": options.giveSlotsTo };
+      const heir = options.giveSlotsTo === undefined ? {} : { heir: numberOf(to, "give-slots-to") };
+      if ("heir" in heir && !force)
+        throw new StrongroomError("CONFIG_INVALID", "--give-slots-to loses keys, so add --force");
       await change(context, options, (requestId) =>
-        client.removeGroup({ group, force, requestId }),
+        client.removeGroup({ group, force, ...heir, requestId }),
       );
       print(context, options, { group }, () => [
         `group ${group} is removed: stop its nodes, and delete their data directories`,

@@ -186,9 +186,10 @@ export interface ClusterMembership extends ClusterView {
   /**
    * Removes a group without slots from the lists of all other groups.
    * @param force - Do not ask the group itself.
+   * @param heir - The group that takes the slots of a lost one, without their keys.
    * @throws GROUP_REMOVAL_REFUSED, and as `SlotCalls`.
    */
-  removeGroup(group: number, force: boolean): Promise<void>;
+  removeGroup(group: number, force: boolean, heir?: number): Promise<void>;
 }
 
 /** The calls to the leader of any group. They throw CLUSTER_NO_LEADER, SLOTS_GROUP_UNKNOWN. */

@@ -338,7 +338,7 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
     },
     recoverLog: answering((request) => recoverLog(backend, request)),
     removeGroup: async (request) => {
-      const remove = () => removeGroup(backend, request.group, request.force);
+      const remove = () => removeGroup(backend, request);
       return { applied: (await changes.local(request, "free", remove)).applied };
     },
     moveSlots: async (request) => {

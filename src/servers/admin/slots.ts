@@ -19,6 +19,8 @@ export async function slotGroups({
   const groups = cluster?.groups ?? null;
   if (cluster === null || groups === null) throw new StrongroomError("CLUSTER_NONE");
   await groups.refresh();
+  // A node that has not joined knows no group. This throws the reason.
+  if (groups.all.length === 0) cluster.slotsOf(groups.own);
   return Promise.all(
     groups.all.map(async ({ group, slots, leader }) => {
       const state = await cluster
@@ -62,9 +64,12 @@ export async function beginMove(
 }
 
 /** @throws CLUSTER_NONE, and as `ClusterMembership.removeGroup`. */
-export async function removeGroup({ cluster }: AdminBackend, group: number, force: boolean) {
+export async function removeGroup(
+  { cluster }: AdminBackend,
+  { group, force, heir }: { group: number; force: boolean; heir?: number | undefined },
+) {
   if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
-  await cluster.removeGroup(group, force);
+  await cluster.removeGroup(group, force, heir);
 }
 
 function tableOf(text: string): Uint8Array {

@@ -48,5 +48,7 @@ export interface ClusterGroups {
   refresh(): Promise<void>;
   /** The keyring document of any group. @throws LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
   keyring(group: number): Promise<Buffer | null>;
+  /** Lets no node of a group lead any more. @throws as `keyring`. */
+  markLost(group: number): Promise<void>;
   close(): void;
 }

@@ -252,6 +252,16 @@ export class EtcdGroups implements ClusterGroups {
     return ranges[0]?.found[0]?.value ?? null;
   }
 
+  async markLost(group: number): Promise<void> {
+    const { lost, leader } = this.keys.group(group);
+    await transactPatiently(this.channel, this.options, {
+      success: [
+        { kind: "put", key: lost, value: Buffer.from("1") },
+        { kind: "put", key: leader, value: Buffer.alloc(0) },
+      ],
+    });
+  }
+
   close(): void {
     this.closed = true;
     this.channel.close();

@@ -1,0 +1,49 @@
+// Goal: the slots of a lost group get a new owner, and no other slot changes its owner.
+// Method: the replicated rows of two groups, from which group 2 is missing.
+import { expect, test, vi } from "vitest";
+import { SlotState } from "../state/keyspace/slots/state.ts";
+import type { RowChange } from "../state/keyspace/stored-rows.ts";
+import { readGroupList } from "./group-list.ts";
+import { removeGroup } from "./remove-group.ts";
+
+function cluster(running = [0, 1]) {
+  const rows = ["0-99", "200-16383"].map(
+    (owned) => new Map(Object.entries({ owned, "group:2": `${"ab".repeat(16)} 5001` })),
+  );
+  const sideOf = (group: number) => ({
+    state: async () => new SlotState(new Map(rows[group])),
+    change: async (changes: readonly RowChange[]) => {
+      if (changes.some(({ name, from }) => (rows[group].get(name) ?? "") !== from)) return false;
+      for (const { name, to } of changes) rows[group].set(name, to);
+      return true;
+    },
+  });
+  const owned = () => rows.map((one) => one.get("owned"));
+  const markLost = vi.fn(async () => {});
+  return { rows, owned, deps: { groups: [0, 1, 2], running, sideOf, markLost } };
+}
+
+test("remove group: an heir takes the slots of a lost group, and only once", async () => {
+  const { rows, owned, deps } = cluster();
+  await expect(removeGroup(deps, 2, true)).rejects.toThrow("--give-slots-to");
+  await removeGroup(deps, 2, true, 0);
+  await removeGroup(deps, 2, true, 1);
+  expect(owned()).toEqual(["0-199", "200-16383"]);
+  expect(deps.markLost.mock.calls).toEqual([[2]]);
+  expect(rows.map((one) => readGroupList(one).get(2)?.removed)).toEqual([true, true]);
+});
+
+test("remove group: no heir takes slots that are in use, move, or have old keys", async () => {
+  await expect(removeGroup(cluster([0, 1, 2]).deps, 2, true, 0)).rejects.toThrow("its nodes run");
+  for (const heir of [2, 7])
+    await expect(removeGroup(cluster().deps, 2, true, heir)).rejects.toThrow("GROUP_UNKNOWN");
+  for (const [name, text, reason] of [
+    ["out", "1 given 1 150", "has not ended"],
+    ["leftover", "150", "old keys"],
+  ]) {
+    const { rows, owned, deps } = cluster();
+    rows[0].set(name, text);
+    await expect(removeGroup(deps, 2, true, 0)).rejects.toThrow(reason);
+    expect(owned()).toEqual(["0-99", "200-16383"]);
+  }
+});
