@@ -26,7 +26,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The node refuses writes: {{ $labels.code }}'
-          description: '`strongroom status` shows the reason. Free disk space, or after `date` showed the right time run `redis-cli CONFIG SET clock trusted`. See docs/operations/troubleshooting.md'
+          description: '`strongroom status` shows the reason. Free disk space, free space in etcd, or after `date` showed the right time run `redis-cli CONFIG SET clock trusted`. See docs/operations/troubleshooting.md'
       - alert: StrongroomMissing
         expr: 'absent(strongroom_info)'
         for: 2m
@@ -193,7 +193,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'No node leads the cluster, so there are no writes'
+          summary: 'The node reaches no leader, so its clients are not served'
           description: 'Check that most members of etcd run. `strongroom cluster doctor` shows more. See docs/operations/cluster.md'
       - alert: StrongroomNodeMissing
         expr: 'strongroom_cluster_nodes < 2'
@@ -227,11 +227,27 @@ groups:
         annotations:
           summary: 'A node has refused a keyring document or a process in etcd'
           description: 'Read the reason in the log, and find out who can write to etcd. See docs/threat-model.md'
+      - alert: StrongroomEtcdUnreachable
+        expr: 'strongroom_cluster_etcd_reachable == 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'etcd does not confirm the renewals of the node'
+          description: 'etcd has no quorum, is full, or the node cannot reach it. `strongroom cluster doctor` shows which. See docs/operations/etcd.md'
+      - alert: StrongroomEtcdFull
+        expr: 'strongroom_cluster_etcd_full > 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'etcd is full, and refuses all writes'
+          description: 'Delete other keys in etcd, or raise its --quota-backend-bytes. The nodes then end its alarm. See docs/operations/etcd.md'
       - alert: StrongroomEtcdAlmostFull
         expr: 'strongroom_cluster_etcd_used_ratio > 0.4'
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: 'etcd is {{ $value | humanizePercentage }} full: writes wait from 50% on'
+          summary: 'etcd is {{ $value | humanizePercentage }} full: writes stop from 50% on'
           description: 'Check that all nodes run and flush their stores. Raise --quota-backend-bytes of etcd. See docs/operations/etcd.md'

@@ -8,7 +8,7 @@ import { StrongroomError } from "../base/errors.ts";
 import { change } from "./admin/call.ts";
 import { print } from "./admin/print.ts";
 import { addTarget, clientOf, type Options } from "./admin/target.ts";
-import { allMembers } from "./cluster/commands.ts";
+import { allMembers } from "./cluster/members.ts";
 import type { CliContext } from "./context.ts";
 import { renderTable } from "./table.ts";
 

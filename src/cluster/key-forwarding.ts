@@ -33,7 +33,13 @@ const storeOperations = [
 ] as const;
 
 /** The operations that a node runs for other nodes. */
-export const sharedOperations = [...leaderOperations, ...storeOperations, "proof"] as const;
+export const sharedOperations = [
+  ...leaderOperations,
+  ...storeOperations,
+  "proof",
+  "probeKeks",
+  "keyring",
+] as const;
 export type SharedOperation = (typeof sharedOperations)[number];
 
 /** A new leader usually takes over within 3 s. */

@@ -17,6 +17,7 @@ import {
 import { listChanges, readGroupList } from "./group-list.ts";
 import { Introductions } from "./introductions.ts";
 import { KeyringPublisher } from "./keyring.ts";
+import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
 import { GroupCalls } from "./slots/group-calls.ts";
@@ -46,6 +47,7 @@ interface MembershipParts {
 
 export class Membership {
   readonly leadership: Leadership;
+  readonly contact: LeaderContact;
   /** Null if there is only one group. */
   readonly slotMoves: SlotMoves | null = null;
   private readonly groupCalls: GroupCalls | null = null;
@@ -92,6 +94,8 @@ export class Membership {
       if (!(await this.registration.attempt(true))) throw new StrongroomError("CLUSTER_NO_LEADER");
     };
     this.leadership = new Leadership(replica, log, encryption);
+    const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
+    this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });
     this.registration = new StorageRegistration(replica, log, peers);
     this.publisher = new KeyringPublisher(root, replica.node);
     replica.shareKeyring = () => this.publisher.published();
@@ -108,6 +112,12 @@ export class Membership {
    *   NODE_STOPPING.
    */
   async join(): Promise<void> {
+    await this.catchUp();
+    this.contact.reached();
+    this.replica.reach = this.contact;
+  }
+
+  private async catchUp(): Promise<void> {
     const { node, applier, machine } = this.replica;
     const { last } = this.log;
     this.replica.phase = "serving";
@@ -129,6 +139,7 @@ export class Membership {
   tick(): void {
     const { node } = this.replica;
     this.checkLog();
+    this.contact.tick();
     this.enroll();
     this.shareList();
     void this.spreadLeaders();

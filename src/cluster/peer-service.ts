@@ -13,12 +13,14 @@ import {
 import { noStamp } from "../formats/codec/stamp.ts";
 import { keyOperations } from "../key-management/operations.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
+import type { DigestReport } from "../replica/api/doctor-api.ts";
 import type { HeldFiles, PeerCalls, SnapshotNeed } from "../replica/api/peer-api.ts";
 import type { AdoptionOrder, PositionReport } from "../replica/api/recovery-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import { ReplicatedUsers } from "../replica/shared/replicated-users.ts";
 import { statusOf } from "../replica/status.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
+import { RunningDigest } from "./doctor/running-digest.ts";
 import { sharedOperations } from "./key-forwarding.ts";
 import type { Waiting } from "./recovery/waiting.ts";
 import type { SlotMoves } from "./slots/slot-moves.ts";
@@ -34,6 +36,7 @@ export class PeerService implements PeerCalls {
   waiting: Waiting | null = null;
   readonly admin: PeerCalls["admin"];
   private readonly secret: Uint8Array;
+  private running: RunningDigest | null = null;
 
   /** @param secret - Shared by the members. Snapshots are encrypted under a key derived from it. */
   constructor(replica: Replica, secret: Uint8Array, admin: PeerCalls["admin"]) {
@@ -77,6 +80,14 @@ export class PeerService implements PeerCalls {
   private get follows(): boolean {
     const { phase, waits, applier } = this.replica;
     return phase === "serving" && waits === null && applier.haltedBy === null;
+  }
+
+  async digest(index: number): Promise<DigestReport> {
+    if (!Number.isSafeInteger(index)) throw new StrongroomError("PEER_REFUSED", "no index");
+    const { applier, waits } = this.replica;
+    if (!this.follows) throw waits ?? applier.haltedBy ?? new StrongroomError("PEER_BEHIND");
+    if (this.running?.hasEnded !== false) this.running = new RunningDigest(this.replica);
+    return this.running.report(index);
   }
 
   async adopt(order: AdoptionOrder): Promise<void> {

@@ -7,6 +7,7 @@ import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Position } from "../control/positions.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
+import type { Comparison, Examination } from "../replica/api/doctor-api.ts";
 import type { ClusterMembership, ClusterParts, PeerCalls } from "../replica/api/peer-api.ts";
 import type {
   PositionReport,
@@ -16,6 +17,8 @@ import type {
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
+import { compareReplicas } from "./doctor/comparison.ts";
+import { examineNodes } from "./doctor/examination.ts";
 import type { Membership } from "./membership.ts";
 import type { PeerService } from "./peer-service.ts";
 import { Recovery } from "./recovery/recovery.ts";
@@ -89,6 +92,12 @@ export class MemberView implements ClusterMembership {
   get leads(): boolean {
     return this.membership?.leads === true;
   }
+  get isMaster(): boolean {
+    return this.membership?.contact.isLeader === true;
+  }
+  get reachesLeader(): boolean {
+    return this.membership?.contact.loss === null;
+  }
   get mayReadLocally(): boolean {
     return this.membership?.follows === true;
   }
@@ -108,6 +117,29 @@ export class MemberView implements ClusterMembership {
 
   positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport> {
     return this.to(member, group).position(others);
+  }
+
+  async examine(): Promise<Examination> {
+    const { scheduler } = this.own.replica.node;
+    const [storage, nodes] = await Promise.all([
+      this.parts.root.examine(),
+      examineNodes(this.newest, (member) => this.to(member), scheduler),
+    ]);
+    return { storage, nodes };
+  }
+
+  compare(): Promise<Comparison> {
+    return compareReplicas({
+      members: this.newest.filter(({ alive, waits }) => alive && waits !== true),
+      digest: (member, index) => this.to(member).digest(index),
+      scheduler: this.own.replica.node.scheduler,
+    });
+  }
+
+  /** One member for each node. After a restart, etcd has two for some seconds. */
+  private get newest(): Member[] {
+    const aliveLast = this.members.toSorted((one, other) => +one.alive - +other.alive);
+    return [...new Map(aliveLast.map((member) => [member.nodeId, member])).values()];
   }
 
   recover(request: RecoveryRequest): Promise<RecoveryProgress> {

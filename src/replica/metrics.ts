@@ -42,7 +42,11 @@ export interface NodeMetrics {
 
 export interface ClusterMetrics {
   readonly leads: boolean;
+  /** False if the node has not been the leader, or reached it, for 5 s. */
   readonly hasLeader: boolean;
+  readonly isRenewed: boolean;
+  /** True while etcd refuses all writes. */
+  readonly isFull: boolean;
   /** Nodes that run, including this one. */
   readonly nodes: number;
   /** Entries in the log that this node has not applied yet. */
@@ -51,12 +55,14 @@ export interface ClusterMetrics {
   readonly usedShare: number;
 }
 
-function clusterMetrics({ cluster, machine }: Replica): ClusterMetrics | null {
+function clusterMetrics({ cluster, machine, reach }: Replica): ClusterMetrics | null {
   if (cluster === null) return null;
-  const { leads, leader, members, last, space } = cluster;
+  const { members, last, space } = cluster;
   return {
-    leads,
-    hasLeader: leader?.alive === true,
+    leads: reach.isLeader,
+    hasLeader: reach.loss === null,
+    isRenewed: cluster.isRenewed,
+    isFull: space.isFull,
     nodes: members.filter(({ alive }) => alive).length,
     behind: Math.max(last - machine.appliedIndex, 0),
     usedShare: space.usedShare,

@@ -49,7 +49,7 @@ import { MemoryLoader } from "./read/memory-loader.ts";
 import { RecordLoader } from "./read/record-loader.ts";
 import { BatchReplies, refusalText } from "./reply/batch-replies.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
-import { statusOf } from "./status.ts";
+import { type LeaderReach, notJoined, statusOf } from "./status.ts";
 
 /** Longest time without a commit. */
 const idleMsMax = 1_800_000;
@@ -104,6 +104,10 @@ export class Replica implements ApplyObserver {
   following: StrongroomError | null = null;
   /** The reason why a member of a cluster does not follow the log; null if it does. */
   waits: StrongroomError | null = null;
+  /** For a member of a cluster. */
+  reach: LeaderReach = notJoined;
+  /** Called between entries, at least once after each. */
+  readonly afterEntry = new Set<() => void>();
   /** The engine reads it for each write. */
   readonly role: { refusal: CommandError | null } = { refusal: null };
   /** True if the leader refused to register this node, which must apply a key change first. */
@@ -257,6 +261,7 @@ export class Replica implements ApplyObserver {
 
   /** Starts a due flush first, because a new flush may end the backpressure. */
   applied(): void {
+    if (this.afterEntry.size > 0) for (const run of this.afterEntry) run();
     if (this.phase === "serving") this.flusher.tick();
     this.engine.progressed();
   }

@@ -17,6 +17,20 @@ import type { Flusher } from "./flush/flusher.ts";
 import type { NodeContext } from "./node-context.ts";
 import type { Proposer } from "./propose/proposer.ts";
 
+/** Whether the clients of a member of a cluster reach a leader. */
+export interface LeaderReach {
+  /** True while this node leads, accepts writes, and has a valid renewal. */
+  readonly isLeader: boolean;
+  /** The reason why it has not been such a leader, or reached one, for seconds; else null. */
+  readonly loss: StrongroomError | null;
+}
+
+/** The reach of a node until it has joined its group. */
+export const notJoined: LeaderReach = {
+  isLeader: false,
+  loss: new StrongroomError("CLUSTER_NOT_JOINED"),
+};
+
 /** The parts of a group that the status needs. */
 export interface StatusSource {
   readonly node: Pick<
@@ -35,7 +49,7 @@ export interface StatusSource {
   readonly store: SegmentStore;
   readonly log: GroupLog;
   readonly cluster: ClusterLog | null;
-  readonly following: Error | null;
+  readonly reach: LeaderReach;
 }
 
 /** Errors of the clock already say what to do. */
@@ -104,9 +118,10 @@ export function incapacityOf({ node, executor }: Pick<StatusSource, "node" | "ex
 }
 
 function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
-  const { node, following } = group;
+  const { node, reach } = group;
   return {
-    role: log.leads && following === null ? "leader" : "follower",
+    role: reach.isLeader ? "leader" : "follower",
+    cutOff: reach.loss?.explain() ?? null,
     leader: log.leader?.nodeId ?? null,
     incapable: incapacityOf(group),
     kekIds: node.kekSet.keks.map(({ id }) => id),

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { closeAll, leaderOf } from "../../src/cluster/testing/nodes.ts";
 import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
 import { until } from "../../src/platform/testing/wait.ts";
+import { healthPages } from "../../src/servers/admin/health.ts";
 import { isFull } from "../../src/storage/log/etcd/client/channel.ts";
 import {
   encodeTransaction,
@@ -50,6 +51,8 @@ test("half full: a lone node refuses writes, until a second one joins", async ()
   expect(a.node.status().writesRefused).toMatch(/only 1 of the 2 nodes/);
   expect(await a.run("strlen", "k")).toBe(`:${value.length}\r\n`);
   expect(await x.run("set", "other", "group")).toBe("+OK\r\n");
+  const readiness = healthPages(a.node, () => true)["/readyz"];
+  await until(async () => /"ready".*LOG_NOT_TRUNCATED/.test((await readiness()).text));
   const b = await lone.open("b", options);
   await until(() => isWritten(a));
   await closeAll([a, b, x]);
@@ -78,6 +81,10 @@ test("full: a lone node ends the alarm once other keys are gone, also at its sta
       isFull,
     ),
   );
+  await until(async () => {
+    const alarms = (await first.node.cluster?.examine())?.storage.alarms;
+    return alarms?.[0]?.member === "m0" && alarms[0].kind === "NOSPACE";
+  });
   await group.kill(first);
   const starting = group.open("a", options);
   await run({ kind: "delete", key: Buffer.from("junk/"), end: Buffer.from("junk0") });

@@ -116,14 +116,26 @@ export class FaultCluster {
     return { "data-dir": this.disk(name), "state-dir": join(this.directory, "state", name) };
   }
 
-  /** Runs a command of an operator on the machine of a node. @returns whether it succeeded. */
-  async administer(name: string, command: readonly string[]): Promise<boolean> {
+  /**
+   * Runs a command of an operator on the machine of a node.
+   * @param printed - Gets its standard output.
+   * @returns whether it succeeded.
+   */
+  async administer(
+    name: string,
+    command: readonly string[],
+    printed = (_: Buffer) => {},
+  ): Promise<boolean> {
     const argv = [...strongroom, ...command, ...flagsOf(this.directories(name))];
     const [program, ...args] = this.network.on(name, argv);
     const log = openSync(join(this.directory, "operator.log"), "a");
     writeSync(log, `${new Date().toISOString()} ${name}: ${command.join(" ")}\n`);
-    const child = spawn(program as string, args, { stdio: ["ignore", log, log] });
-    const status = await new Promise((resolve) => child.once("exit", resolve));
+    const child = spawn(program as string, args, { stdio: ["ignore", "pipe", log] });
+    child.stdout?.on("data", (part: Buffer) => {
+      writeSync(log, part);
+      printed(part);
+    });
+    const status = await new Promise((resolve) => child.once("close", resolve));
     closeSync(log);
     return status === 0;
   }

@@ -13,6 +13,7 @@ import { Choices } from "../differential/random.ts";
 import { Clients } from "./clients.ts";
 import { clientPort, FaultCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
+import { checkHealing } from "./healing.ts";
 import { Network, program } from "./network.ts";
 import { durationMs, groups, members, nodes, seed } from "./options.ts";
 import { compareNodes } from "./states.ts";
@@ -50,7 +51,8 @@ async function round(number: number): Promise<string[]> {
   mkdirSync(results);
   const history = join(results, "history");
   await clients.stop();
-  const wrong = await compareGroups();
+  const wrong = await checkHealing(cluster, network, note);
+  if (wrong.length === 0) wrong.push(...(await compareGroups()));
   if (wrong.length > 0) return wrong;
   writeFileSync(history, await clients.finalHistory());
   wrong.push(...(await compareGroups(true)));

@@ -27,6 +27,24 @@ export const peerErrors = {
       "check that the address belongs to the right node, and that both nodes run versions that " +
       "can work together",
   },
+  CLUSTER_CUT_OFF: {
+    retryable: true,
+    what: "the node is no working leader, and has not reached one for 5 seconds",
+    kept: "all acknowledged writes are durable",
+    todo: "send clients to another node, and run `strongroom cluster doctor`",
+  },
+  CLUSTER_NOT_JOINED: {
+    retryable: true,
+    what: "the node has not caught up with its group yet",
+    kept: "all acknowledged writes are durable",
+    todo: "wait, and if this lasts, read the log of the node and check its link to etcd",
+  },
+  CLUSTER_NOT_COMPARED: {
+    retryable: true,
+    what: "the node cannot compute the digest of its data",
+    kept: "the node serves as before",
+    todo: "run `strongroom cluster doctor --deep` again when there are fewer writes",
+  },
   CLUSTER_NO_LEADER: {
     retryable: true,
     what: "no node leads the cluster at the moment",

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import type { ClusterMember } from "../../servers/admin/client.ts";
 import { problemsOf } from "./doctor.ts";
+import { etcdProblems, nodeProblems } from "./findings.ts";
 import { renderMembers } from "./status.ts";
 
 function member(nodeId: string, changes: Partial<ClusterMember> = {}): ClusterMember {
@@ -55,8 +56,8 @@ test("cluster: with several groups, the table shows the slots of each", () => {
     "1      c          c:6380   leader    serving        5       0  9000-16383",
     "1      d          d:6380   follower  serving        5       0",
   ]);
-  expect(problemsOf([...members, member("b", { slots: "0-8999" })], [])).toEqual([]);
-  const [first, second] = problemsOf([member("a", { slots: "0-8999" }), member("b")], []);
+  expect(problemsOf([...members, member("b", { slots: "0-8999" })])).toEqual([]);
+  const [first, second] = problemsOf([member("a", { slots: "0-8999" }), member("b")]);
   expect([first, second]).toEqual([
     expect.stringMatching(/^some hash slots have no group/),
     undefined,
@@ -66,7 +67,11 @@ test("cluster: with several groups, the table shows the slots of each", () => {
 const unwell: readonly [string, readonly ClusterMember[], RegExp][] = [
   ["nobody leads", [member("a", { leads: false }), member("b")], /^no node leads/],
   ["one node", [member("a")], /^only one node runs/],
-  ["a silent node", [member("a"), member("b"), member("c", { alive: false })], /^node c .*not run/],
+  [
+    "a silent node",
+    [member("a"), member("b"), member("c", { alive: false, state: "unreachable" })],
+    /^node c .*not run/,
+  ],
   ["an unreachable node", [member("a"), member("b", { state: "unreachable" })], /at b:6382/],
   ["a halt", [member("a"), member("b", { state: "halted", problem: "[X]" })], /halted: \[X\]/],
   ["a full disk", [member("a", { problem: "[Y]" }), member("b")], /refuses writes: \[Y\]/],
@@ -75,15 +80,47 @@ const unwell: readonly [string, readonly ClusterMember[], RegExp][] = [
 ];
 
 test.each(unwell)("cluster: doctor reports %s", (_, members, problem) => {
-  const found = problemsOf(members, []);
+  const found = problemsOf(members);
   expect(found).toHaveLength(1);
   expect(found[0]).toMatch(problem);
 });
 
-test("cluster: doctor reports a KEK that fails, and is silent about a healthy cluster", () => {
-  const members = [member("a"), member("b")];
-  expect(problemsOf(members, [{ id: "k", healthy: true }])).toEqual([]);
-  expect(problemsOf(members, [{ id: "k", healthy: false }])).toEqual([
-    "KEK k fails on the asked node: see `strongroom keys status`",
+test("cluster: doctor is silent about a healthy cluster, also with one copy on purpose", () => {
+  expect(problemsOf([member("a"), member("b")])).toEqual([]);
+  expect(problemsOf([member("a")], 1)).toEqual([]);
+});
+
+test("cluster: doctor reports forks, the newest data, and the KEKs of every node", () => {
+  const node = (nodeId: string, index: number, lacks: string[], kekProblems: string[] = []) => {
+    return { nodeId, index, lacks, kekProblems };
+  };
+  const members = [member("a"), member("b", { state: "waiting" })];
+  expect(nodeProblems([node("a", 9, []), node("b", 5, ["a"], ["KEK k fails"])], members)).toEqual([
+    "node b: KEK k fails",
   ]);
+  expect(nodeProblems([node("a", 9, ["b"]), node("b", 12, ["a"])], members)).toEqual([
+    expect.stringMatching(/node a \(entry 9\) and node b \(entry 12\) fork/),
+  ]);
+  expect(nodeProblems([node("a", 9, ["b"]), node("b", 12, [])], members)).toEqual([
+    expect.stringMatching(/^node b \(entry 12\) has the newest data/),
+  ]);
+});
+
+const endpoint = (name: string, changes = {}) => {
+  const sizes = { usedBytes: 10, fileBytes: 20, quotaBytes: 100 };
+  return { endpoint: `http://${name}`, name, failure: "", ...sizes, ...changes };
+};
+const dead = { name: "", failure: "refused", quotaBytes: 0 };
+
+test.each([
+  ["nothing", {}, []],
+  ["a dead member", { endpoints: [endpoint("x"), endpoint("y", dead)] }, [/http:..y does not/]],
+  ["no quorum", { endpoints: [endpoint("x", dead), endpoint("y", dead)] }, [/no quorum/]],
+  ["an unknown member", { members: ["x", "y", "z"] }, [/lacks \(z\)/]],
+  ["an alarm", { alarms: [{ member: "y", kind: "NOSPACE" }] }, [/is full.*member y/]],
+  ["little space", { endpoints: [endpoint("x"), endpoint("y", { usedBytes: 51 })] }, [/51 %/]],
+])("cluster: in etcd, doctor reports %s", (_, changes, expected) => {
+  const endpoints = [endpoint("x"), endpoint("y")];
+  const found = etcdProblems({ copies: 2, endpoints, members: ["x", "y"], alarms: [], ...changes });
+  expect(found).toEqual(expected.map((text) => expect.stringMatching(text)));
 });

@@ -4,27 +4,14 @@
  * @module
  */
 import type { Command } from "commander";
-import type { ClusterMember } from "../../servers/admin/client.ts";
 import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
-import { problemsOf } from "./doctor.ts";
+import { diagnose, renderDiagnosis } from "./examine.ts";
+import { allMembers } from "./members.ts";
 import { addSlots } from "./slots.ts";
 import { renderMembers } from "./status.ts";
-
-/** The nodes of all groups. Only a group itself knows its stopped nodes. */
-export async function allMembers(context: CliContext, options: Options): Promise<ClusterMember[]> {
-  const { members } = await (await clientOf(context, options)).getCluster();
-  const own = members.find(({ self }) => self)?.group;
-  const stopped = members
-    .filter(({ group, leads, state }) => group !== own && leads && state !== "unreachable")
-    .map(async ({ group }) => {
-      const known = (await (await clientOf(context, { ...options, group })).getCluster()).members;
-      return known.filter(({ state }) => state === "stopped");
-    });
-  return [...members, ...(await Promise.all(stopped)).flat()];
-}
 
 /** @param end - Called with false if the command worked but found a problem. */
 export function addCluster(
@@ -47,17 +34,15 @@ export function addCluster(
   addTarget(cluster.command("doctor"))
     .summary("find problems of the cluster")
     .description(
-      "Checks all nodes. Names each problem and what to do. The exit status is 3 if there is one.",
+      "Checks etcd, and the state, position and KEKs of all nodes. Names each problem and what " +
+        "to do. The exit status is 3 if there is one.",
     )
+    .option("--deep", "also compare the data of the nodes; they read all of it, and go on serving")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster doctor --data-dir rooms")
     .action(async (options: Options) => {
-      const client = await clientOf(context, options);
-      const members = await allMembers(context, options);
-      const problems = problemsOf(members, (await client.probeKeks()).keks);
-      print(context, options, { problems }, () =>
-        problems.length === 0 ? ["no problem was found"] : problems,
-      );
-      end(problems.length === 0);
+      const diagnosis = await diagnose(context, options);
+      print(context, options, diagnosis, () => renderDiagnosis(diagnosis));
+      end(diagnosis.problems.length === 0);
     });
   addSlots(cluster, context);
   addTarget(cluster.command("leave"))

@@ -15,7 +15,7 @@ import type { KeyInfo } from "../../replica/api/key-api.ts";
 import type { AdminClient, ClusterMember } from "../../servers/admin/client.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
-import { allMembers } from "../cluster/commands.ts";
+import { allMembers } from "../cluster/members.ts";
 import { tokenOf } from "../cluster/token.ts";
 import type { CliContext } from "../context.ts";
 

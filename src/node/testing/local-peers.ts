@@ -48,6 +48,7 @@ const silent: PeerCalls = {
   propose: refuse,
   status: refuse,
   position: refuse,
+  digest: refuse,
   adopt: refuse,
   durable: refuse,
   leave: refuse,

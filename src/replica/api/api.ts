@@ -97,7 +97,10 @@ export interface NodeStatus {
 }
 
 export interface ClusterStatus {
+  /** `leader` needs a valid renewal. */
   readonly role: "leader" | "follower";
+  /** The reason why the node has not been the leader, or reached it, for 5 s; else null. */
+  readonly cutOff: string | null;
   /** Id of the node that leads; null if there is none. */
   readonly leader: string | null;
   /** Ids of the KEKs that the node has opened. */

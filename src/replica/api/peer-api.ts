@@ -19,6 +19,7 @@ import type {
   Member,
 } from "../../storage/log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
+import type { Comparison, DigestReport, Examination } from "./doctor-api.ts";
 import type {
   AdoptionOrder,
   PositionReport,
@@ -49,6 +50,12 @@ export interface PeerCalls {
   status(): Promise<NodeStatus>;
   /** The node's position, and which of the `others` it contains. Also while the node waits. */
   position(others: readonly Position[]): Promise<PositionReport>;
+  /**
+   * The digest of the node's data right after an entry that it has not passed. The first call
+   * begins the work, which ends some seconds after the last one.
+   * @param index - 0 asks only for the progress.
+   */
+  digest(index: number): Promise<DigestReport>;
   /**
    * Lets a waiting node continue the closed log with its data.
    * @throws RECOVERY_INTERRUPTED if the closure or the node's position is another one by now.
@@ -143,6 +150,10 @@ export interface ClusterView
   extends Pick<ClusterLog, "self" | "members" | "leader" | "leads" | "onChange" | "resign"> {
   /** All groups of the cluster. Null: there is only this one. */
   readonly groups: ClusterGroups | null;
+  /** As `leads`, but also false without a valid renewal: another node may lead by then. */
+  readonly isMaster: boolean;
+  /** False if this node has not been such a leader, or reached one, for 5 s. */
+  readonly reachesLeader: boolean;
   /**
    * False while this node waits or takes the state of another one, and after a halt. The leader
    * must then run all commands, also those of READONLY clients.
@@ -158,6 +169,10 @@ export interface ClusterMembership extends ClusterView {
   statusOf(member: Member, group?: number): Promise<NodeStatus>;
   /** As `PeerCalls.position`, for any node, also this one. @throws PEER_UNREACHABLE. */
   positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport>;
+  /** Asks etcd, and the nodes of this group. Takes a few seconds if some do not answer. */
+  examine(): Promise<Examination>;
+  /** Takes the next step of a comparison of this group's nodes. Call it until it is done. */
+  compare(): Promise<Comparison>;
   /**
    * Takes the next step of `cluster recover` in this node's group. Call it until the phase is
    * final.

@@ -31,6 +31,8 @@ export { type AdminTarget, findNode } from "./find.ts";
 export type Done = Applied & { readonly requestId: string };
 export type RewriteDone = Response<proto.StartRewriteResponse>;
 export type ClusterMember = Plain<proto.ClusterMember>;
+export type EtcdReport = Plain<proto.EtcdReport>;
+export type ExaminedNode = Plain<proto.ExaminedNode>;
 export type SlotGroup = Plain<proto.SlotGroup>;
 export type SlotMove = Plain<proto.SlotMove>;
 

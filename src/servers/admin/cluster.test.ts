@@ -38,6 +38,10 @@ const cluster: ClusterMembership = {
   slotsOf: () => {
     throw new StrongroomError("CLUSTER_NONE");
   },
+  isMaster: false,
+  reachesLeader: true,
+  examine: () => Promise.reject(new StrongroomError("LOG_UNREACHABLE")),
+  compare: () => Promise.reject(new StrongroomError("LOG_UNREACHABLE")),
   mayReadLocally: true,
   onChange: () => {},
   resign: async () => {},

@@ -8,6 +8,10 @@ import { StrongroomError } from "../../base/errors.ts";
 import { allSlots, formatSlots } from "../../base/slots.ts";
 import {
   type ClusterMemberSchema,
+  type CompareReplicasResponse,
+  CompareReplicasResponseSchema,
+  type ExamineGroupResponse,
+  ExamineGroupResponseSchema,
   type RecoverLogRequest,
   type RecoverLogResponse,
   RecoverLogResponseSchema,
@@ -18,6 +22,7 @@ import type { GroupSummary } from "../../storage/log/cluster-groups.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AdminBackend } from "./backend.ts";
 import { toMessage } from "./convert.ts";
+import { kekWarnings } from "./health.ts";
 
 type MemberInit = MessageInitShape<typeof ClusterMemberSchema>;
 
@@ -85,17 +90,23 @@ async function statusOf(
 
 function problemOf({ haltReason, writesRefused, encryption, cluster }: NodeStatus): string {
   const waits = encryption ? cluster?.incapable : null;
-  return haltReason ?? writesRefused ?? waits ?? "";
+  return haltReason ?? writesRefused ?? waits ?? cluster?.cutOff ?? "";
 }
 
 /** @throws CLUSTER_NONE. */
-export async function clusterMembers(backend: AdminBackend): Promise<MemberInit[]> {
+export async function clusterMembers(
+  backend: AdminBackend,
+  runningOnly = false,
+): Promise<MemberInit[]> {
   const cluster = clusterOf(backend);
   const running = membersOf(cluster).map(async (found) => {
     const status = await statusOf(backend, cluster, found);
     const { nodeId, incarnation, clientAddress, peerAddress, synced, alive } = found.member;
     return {
       ...{ nodeId, incarnation, clientAddress, peerAddress, alive, ...found.shown },
+      leads: status?.cluster
+        ? status.cluster.role === "leader"
+        : found.shown.leads === true && alive,
       durableIndex: BigInt(status?.durableIndex ?? synced),
       self: incarnation === cluster.self.incarnation,
       state: status?.state ?? "unreachable",
@@ -108,10 +119,25 @@ export async function clusterMembers(backend: AdminBackend): Promise<MemberInit[
     };
   });
   const { group, slots } = ownGroup(cluster);
-  const stopped = (await cluster.stopped()).map(({ nodeId, clientAddress }) => ({
+  const stopped = (runningOnly ? [] : await cluster.stopped()).map(({ nodeId, clientAddress }) => ({
     ...{ nodeId, clientAddress, alive: false, state: "stopped", group, slots },
   }));
   return [...(await Promise.all(running)), ...stopped];
+}
+
+/** @throws CLUSTER_NONE. */
+export async function examineGroup(backend: AdminBackend): Promise<ExamineGroupResponse> {
+  const { storage, nodes } = await clusterOf(backend).examine();
+  const examined = nodes.map(({ keyring, ...node }) => {
+    const late = ["the check of its KEKs has not ended in time: see `strongroom keys status`"];
+    return { ...node, kekProblems: keyring === null ? late : kekWarnings(keyring) };
+  });
+  return toMessage(ExamineGroupResponseSchema, { etcd: storage, nodes: examined });
+}
+
+/** @throws CLUSTER_NONE. */
+export async function compareReplicas(backend: AdminBackend): Promise<CompareReplicasResponse> {
+  return toMessage(CompareReplicasResponseSchema, await clusterOf(backend).compare());
 }
 
 /**

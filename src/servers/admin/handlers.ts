@@ -22,7 +22,14 @@ import {
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
 import type { AdminBackend } from "./backend.ts";
-import { clusterMembers, groupNumbers, recoverLog, removeNode } from "./cluster.ts";
+import {
+  clusterMembers,
+  compareReplicas,
+  examineGroup,
+  groupNumbers,
+  recoverLog,
+  removeNode,
+} from "./cluster.ts";
 import { toMessage } from "./convert.ts";
 import { wireError } from "./errors.ts";
 import { OtherGroups } from "./groups.ts";
@@ -145,6 +152,8 @@ type Reading = Pick<
   | "getCapability"
   | "getStatus"
   | "getCluster"
+  | "examineGroup"
+  | "compareReplicas"
   | "getSlots"
   | "getKeyHistory"
   | "probeKeks"
@@ -180,7 +189,12 @@ function reading({ backend, probe, etcd }: HandlerDeps): Reading {
       keyring: toMessage(KeyringSchema, keys.keyring()),
       groups: groupNumbers(backend),
     })),
-    getCluster: answering(async () => ({ members: await clusterMembers(backend), ...etcd })),
+    getCluster: answering(async ({ runningOnly }) => ({
+      members: await clusterMembers(backend, runningOnly),
+      ...etcd,
+    })),
+    examineGroup: answering(() => examineGroup(backend)),
+    compareReplicas: answering(() => compareReplicas(backend)),
     getSlots: answering(async () => ({ groups: await slotGroups(backend) })),
     getKeyHistory: answering(() => ({
       events: keys.history().map((event) => toMessage(KeyEventSchema, event)),

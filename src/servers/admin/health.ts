@@ -1,10 +1,13 @@
 /**
  * Health checks for process managers and monitoring. `/healthz` responds while the process works at
  * all. `/readyz` returns 200 while reads and writes are served, else 503 with the reasons.
+ * `/leaderz` returns 200 only at the node that executes the writes.
  * @module
  */
+import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { KeyOperations, KeyringInfo } from "../../replica/api/key-api.ts";
+import { shortageCodes } from "../../replica/prepare/shared-space.ts";
 import type { Page, Pages } from "./pages.ts";
 
 export interface HealthSource {
@@ -16,21 +19,43 @@ function json(status: number, body: unknown): Page {
   return { status, type: "application/json", text: `${JSON.stringify(body)}\n` };
 }
 
-/** Reasons why clients are not served, or why writes are refused; empty if there are none. */
-async function unready(source: HealthSource, listens: () => boolean): Promise<string[]> {
-  const { state, haltReason, writesRefused } = await source.status();
+/** True if etcd is short of space. Reads still work, and no other node would do better. */
+function isShort({ writesRefused = "" }: NodeStatus): boolean {
+  return shortageCodes.some((code) => code === parseError(writesRefused)?.code);
+}
+
+/** Reasons why the node serves no client; empty if there are none. */
+function unserved({ state, haltReason, writesRefused, cluster }: NodeStatus, listens: boolean) {
   if (state === "halted") return [`halted: ${haltReason ?? "unknown"}`];
   if (state === "waiting") return [`waiting: ${writesRefused}`];
   if (state === "stopping") return ["stopping"];
-  if (!listens()) return ["starting"];
-  return writesRefused === undefined ? [] : [writesRefused];
+  if (!listens) return ["starting"];
+  return cluster?.cutOff == null ? [] : [cluster.cutOff];
+}
+
+function readiness(source: HealthSource, status: NodeStatus, listens: boolean): Page {
+  const reasons = unserved(status, listens);
+  const lines = warnings(source);
+  const { writesRefused } = status;
+  if (writesRefused !== undefined && isShort(status)) lines.push(writesRefused);
+  else if (writesRefused !== undefined && reasons.length === 0) reasons.push(writesRefused);
+  const ready = reasons.length === 0;
+  return json(ready ? 200 : 503, { status: ready ? "ready" : "unready", reasons, warnings: lines });
+}
+
+function leadership(status: NodeStatus, listens: boolean): Page {
+  const reasons = unserved(status, listens);
+  if (reasons.length === 0 && status.cluster?.role === "follower")
+    reasons.push("this node does not lead, or etcd has not confirmed it");
+  const leads = reasons.length === 0;
+  return json(leads ? 200 : 503, { status: leads ? "leader" : "not leader", reasons });
 }
 
 /**
  * Warnings about KEKs that fail or do not wrap all keys. While the node runs, it has the keys in
  * memory and the data can still be saved; after a restart it cannot.
  */
-function kekWarnings({ keks, keys }: KeyringInfo): string[] {
+export function kekWarnings({ keks, keys }: KeyringInfo): string[] {
   const lines = keks
     .filter(({ healthy }) => !healthy)
     .map(({ id, reason }) => `KEK ${id} fails: ${reason}`);
@@ -70,18 +95,14 @@ const alive = async (): Promise<Page> => json(200, { status: "ok" });
 export function startingPages(progress: () => string): Pages {
   const starting = async (): Promise<Page> =>
     json(503, { status: "unready", reasons: [`starting: ${progress()}`], warnings: [] });
-  return { "/healthz": alive, "/readyz": starting, "/metrics": starting };
+  return { "/healthz": alive, "/readyz": starting, "/leaderz": starting, "/metrics": starting };
 }
 
 /** @param listens - True once clients can connect. */
 export function healthPages(source: HealthSource, listens: () => boolean): Pages {
   return {
     "/healthz": alive,
-    "/readyz": async () => {
-      const reasons = await unready(source, listens);
-      const ready = reasons.length === 0;
-      const status = ready ? "ready" : "unready";
-      return json(ready ? 200 : 503, { status, reasons, warnings: warnings(source) });
-    },
+    "/readyz": async () => readiness(source, await source.status(), listens()),
+    "/leaderz": async () => leadership(await source.status(), listens()),
   };
 }

@@ -6,6 +6,7 @@ import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Position } from "../../control/positions.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
+import type { DigestReport } from "../../replica/api/doctor-api.ts";
 import type { HeldFiles, PeerCalls, SnapshotNeed } from "../../replica/api/peer-api.ts";
 import type { AdoptionOrder, PositionReport } from "../../replica/api/recovery-api.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
@@ -35,6 +36,11 @@ export class RemoteCalls implements PeerCalls {
   async position(others: readonly Position[]): Promise<PositionReport> {
     const reply = await this.call(serviceNumbers.position, Buffer.from(JSON.stringify(others)));
     return JSON.parse(reply.toString()) as PositionReport;
+  }
+
+  async digest(index: number): Promise<DigestReport> {
+    const reply = await this.call(serviceNumbers.digest, Buffer.from(JSON.stringify(index)));
+    return JSON.parse(reply.toString()) as DigestReport;
   }
 
   async adopt(order: AdoptionOrder): Promise<void> {
@@ -180,6 +186,7 @@ export function callServices(calls: PeerCalls): [number, Service][] {
       answering(async () => Buffer.from(JSON.stringify(await calls.status()))),
     ],
     [serviceNumbers.position, answeringJson((others: Position[]) => calls.position(others))],
+    [serviceNumbers.digest, answeringJson((index: number) => calls.digest(index))],
     [serviceNumbers.adopt, answeringJson((order: AdoptionOrder) => calls.adopt(order))],
     [serviceNumbers.durable, answering(async () => indexBytes(await calls.durable()))],
     [serviceNumbers.snapshot, sendingSnapshot(calls)],

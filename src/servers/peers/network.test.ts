@@ -36,6 +36,7 @@ const calls: PeerCalls = {
   },
   status: async () => ({ nodeId: "b" }) as never,
   position: async (others) => ({ position: others[0] }) as never,
+  digest: () => Promise.reject(new StrongroomError("PEER_BEHIND")),
   adopt: async () => {},
   durable: async () => 7 as LogIndex,
   slots: async (request) => request,

@@ -28,6 +28,8 @@ export const serviceNumbers = {
   adopt: 14,
   /** A change of ACL users, for the leader. */
   users: 15,
+  /** The digest of the data after an entry. */
+  digest: 16,
   /** An operation on keys. */
   keys: 20,
   /** A call of the admin service, from a node of another group. */

@@ -9,9 +9,9 @@ import { expect, test } from "vitest";
 import { expireCode } from "../../formats/codec/batch.ts";
 import type { BatchItem, Command, Transaction } from "../../formats/codec/testing/batches.ts";
 import { sized } from "../../platform/testing/sized.ts";
+import { keyState } from "./key-state.ts";
 import { Restless, type Storage, storageSteps } from "./testing/restless.ts";
 import { command, Rig } from "./testing/rig.ts";
-import { keyState } from "./testing/state-hash.ts";
 
 const key = fc.constantFrom(
   "a",

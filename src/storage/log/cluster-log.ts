@@ -54,6 +54,8 @@ export interface StorageMember {
 }
 
 export interface StorageReport {
+  /** Number of stores that must hold an entry before this node deletes it there. */
+  readonly copies: number;
   readonly endpoints: readonly StorageMember[];
   /** Names of all members; empty if none tells them. */
   readonly members: readonly string[];

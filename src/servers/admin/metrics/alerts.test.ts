@@ -85,6 +85,8 @@ const cases: readonly Case[] = [
   ["NodeBehind", 6, { strongroom_cluster_behind_entries: always(20_000) }],
   ["EtcdRecordRefused", 6, { 'strongroom_alarms_total{event="life-refused"}': event }],
   ["SnapshotsRepeat", 6, { 'strongroom_alarms_total{event="snapshot-received"}': "0+1x90" }],
+  ["EtcdUnreachable", 6, { strongroom_cluster_etcd_reachable: always(0) }],
+  ["EtcdFull", 6, { strongroom_cluster_etcd_full: always(1) }],
   ["EtcdAlmostFull", 6, { strongroom_cluster_etcd_used_ratio: always(0.45) }],
 ];
 

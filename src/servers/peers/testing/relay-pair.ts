@@ -26,6 +26,7 @@ export class FakeView implements ClusterView {
   readonly self: Member;
   leader: Member | null = this.members[0] ?? null;
   mayReadLocally = true;
+  readonly reachesLeader = true;
   private readonly listeners: (() => void)[] = [];
 
   constructor(self: number) {
@@ -33,6 +34,9 @@ export class FakeView implements ClusterView {
   }
   get leads(): boolean {
     return this.leader === this.self;
+  }
+  get isMaster(): boolean {
+    return this.leads;
   }
   onChange(run: () => void): void {
     this.listeners.push(run);

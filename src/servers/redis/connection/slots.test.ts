@@ -38,6 +38,8 @@ function serverWith({ settings = {}, leads = true, slots = "0-9999", hasLeader =
     leads,
     members: [self],
     groups,
+    isMaster: leads,
+    reachesLeader: hasLeader,
     mayReadLocally: true,
     onChange: () => {},
   };

@@ -110,8 +110,9 @@ export class EtcdRoot implements ClusterRoot {
     await this.transact({ success: [{ kind: "put", key, value }] });
   }
 
-  examine(): Promise<StorageReport> {
-    return examine(this.options.servers, this.keys.leader, this.limits.quotaBytes);
+  async examine(): Promise<StorageReport> {
+    const { quotaBytes, storesMin: copies } = this.limits;
+    return { copies, ...(await examine(this.options.servers, this.keys.leader, quotaBytes)) };
   }
 
   async forget(nodeId: string): Promise<void> {

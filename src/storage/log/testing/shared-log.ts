@@ -223,7 +223,7 @@ export class SharedRoot implements ClusterRoot {
   }
 
   async examine() {
-    return { endpoints: [], members: [], alarms: [] };
+    return { copies: 2, endpoints: [], members: [], alarms: [] };
   }
 
   async close(): Promise<void> {}

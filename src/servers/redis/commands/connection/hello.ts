@@ -57,7 +57,7 @@ function about({ reply, client, server }: Call): void {
   reply.bulkText("mode");
   reply.bulkText(server.cluster === null ? "standalone" : "cluster");
   reply.bulkText("role");
-  reply.bulkText(server.relays ? "replica" : "master");
+  reply.bulkText(server.cluster?.view.isMaster === false ? "replica" : "master");
   reply.bulkText("modules");
   reply.array(0);
 }

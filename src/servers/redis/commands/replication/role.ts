@@ -1,18 +1,20 @@
 /**
  * ROLE. At the leader: "master", the applied index as offset, and the other nodes. At a
- * follower: "slave", the address of the leader, the state of the connection, the applied index.
+ * follower: "slave", the address of the leader, the state of the connection, the applied index. A
+ * leader without a valid renewal answers as a follower without a leader.
  * @module
  */
 import type { Call } from "../../context.ts";
-import { type ClusterNode, nodesOf } from "../cluster/cluster/nodes-of.ts";
+import { type ClusterNode, isMaster, linkOf, nodesOf } from "../cluster/cluster/nodes-of.ts";
 import { command } from "../define.ts";
 
-function writeFollower({ reply, server }: Call, master: ClusterNode | undefined): void {
+function writeFollower({ reply, server }: Call): void {
+  const { master, isUp } = linkOf(server);
   reply.array(5);
   reply.bulkText("slave");
   reply.bulkText(master?.host ?? "");
   reply.integer(master?.port ?? 0);
-  reply.bulkText(master === undefined ? "connect" : "connected");
+  reply.bulkText(isUp ? "connected" : "connect");
   reply.integer(server.engine.status().appliedIndex);
 }
 
@@ -39,12 +41,11 @@ export const role = command({
   run: (call) => {
     const { server } = call;
     const nodes = nodesOf(server, server.cluster);
-    const master = nodes.find(({ isMaster }) => isMaster);
-    if (server.relays) writeFollower(call, master);
+    if (!isMaster(server)) writeFollower(call);
     else
       writeLeader(
         call,
-        nodes.filter(({ isMaster, alive }) => !isMaster && alive),
+        nodes.filter((node) => !node.isMaster && node.alive),
       );
   },
 });

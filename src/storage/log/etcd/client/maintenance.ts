@@ -21,6 +21,8 @@ import {
 const timeoutMs = 2000;
 /** Defragmentation copies the whole file, and the member does not answer meanwhile. */
 const defragmentTimeoutMs = 120_000;
+/** It hardly helps a file of which this much is used. */
+const denseShare = 0.95;
 
 async function ask<T>(channel: EtcdChannel, path: string, decode: (answer: Buffer) => T) {
   return decodeAnswer(await channel.call(path, new MessageWriter(), timeoutMs), decode);
@@ -64,19 +66,26 @@ export async function defragment(
  * Lets a full etcd accept writes again, if enough of its keys were deleted. Otherwise etcd raises
  * its alarm again at the next write.
  * @param key - Any key that the user may read.
+ * @param before - The result of the last call. If nothing was deleted since, only members with free
+ *   space in their files are defragmented again.
+ * @returns etcd's revision.
  * @throws GrpcError.
  */
-export async function reclaim(channel: EtcdChannel, key: Buffer): Promise<void> {
+export async function reclaim(channel: EtcdChannel, key: Buffer, before = 0): Promise<number> {
   const get = { kind: "get", key, keysOnly: true } as const;
   const { revision } = await channel.transact({ success: [get] }, timeoutMs);
   const alarms = async (): Promise<EtcdAlarm[]> =>
     (await ask(channel, method.alarm, decodeAlarms)).filter(({ kind }) => kind === noSpaceAlarm);
   // Another node has done the work.
-  if ((await alarms()).length === 0) return;
+  if ((await alarms()).length === 0) return before;
   await channel.compact(revision, defragmentTimeoutMs);
-  await defragment(channel.servers, () => true);
+  await defragment(
+    channel.servers,
+    ({ fileBytes, usedBytes }) => revision !== before || usedBytes < denseShare * fileBytes,
+  );
   for (const { member } of await alarms())
     await channel.call(method.alarm, encodeDisarm(member), timeoutMs);
+  return revision;
 }
 
 /** Anybody may have written these texts, and they reach the terminal of an operator. */
@@ -111,7 +120,7 @@ export async function examine(
   servers: EtcdServers,
   key: Buffer,
   quotaBytes: number,
-): Promise<StorageReport> {
+): Promise<Omit<StorageReport, "copies">> {
   const found = await Promise.all(servers.endpoints.map((one) => examineMember(servers, one, key)));
   const listed = found.find(({ members }) => members !== null)?.members ?? [];
   const nameOf = (id: bigint | undefined): string =>

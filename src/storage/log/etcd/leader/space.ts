@@ -49,7 +49,7 @@ const pressedShare = 0.25;
 /** A group that cannot delete its entries stops first, so that the other groups go on. */
 const stoppedShare = { stuck: 0.5, others: 0.6 } as const;
 /** No single request may fill etcd beyond this. */
-const filledShareMax = 0.85;
+const filledShareMax = 0.8;
 const fileShareMax = 0.6;
 
 const inFlight = { normal: 4, pressed: 1 } as const;
@@ -65,7 +65,7 @@ export class Space implements LogSpace {
   private checkedBytes = 0;
   private obstacle: string | null = null;
   private defragmentedMs = Number.NEGATIVE_INFINITY;
-  private rescues = { count: 0, nextMs: 0 };
+  private rescues = { count: 0, nextMs: 0, revision: 0 };
 
   constructor(deps: SpaceDeps) {
     this.deps = deps;
@@ -128,7 +128,7 @@ export class Space implements LogSpace {
   /** Call it after each renewal that etcd has accepted. */
   accepted(): void {
     this.isFull = false;
-    this.rescues = { count: 0, nextMs: 0 };
+    this.rescues = { count: 0, nextMs: 0, revision: 0 };
   }
 
   /**
@@ -145,7 +145,7 @@ export class Space implements LogSpace {
     try {
       if (rescues.count < 2 && stores.some(({ nodeId }) => nodeId < self.nodeId)) return;
       await this.truncate(stores.map(({ index }) => index));
-      await reclaim(channel, keys.leader);
+      rescues.revision = await reclaim(channel, keys.leader, rescues.revision);
     } finally {
       const nowMs = clock.monotonicMs();
       const pauseMs = Math.min(rescuePauseMs.max, rescuePauseMs.first * 2 ** rescues.count++);

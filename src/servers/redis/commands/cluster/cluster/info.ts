@@ -1,11 +1,11 @@
 /**
  * CLUSTER INFO. Lines `field:value`. The state is "fail" while a slot
- * has no owner, or its group has no leader.
+ * has no owner, or its group has no leader, or this node does not reach its own leader.
  * @module
  */
 import { slotCount } from "../../../../../base/slots.ts";
 import type { Call } from "../../../context.ts";
-import { type ClusterShard, shardsOf } from "./nodes-of.ts";
+import { type ClusterShard, clusterOf, shardsOf } from "./nodes-of.ts";
 
 function countSlots(shards: readonly ClusterShard[]): number {
   const ranges = shards.flatMap((shard) => shard.ranges);
@@ -15,9 +15,12 @@ function countSlots(shards: readonly ClusterShard[]): number {
 export function clusterInfo(call: Call): void {
   const shards = shardsOf(call);
   const assigned = countSlots(shards);
-  const served = countSlots(shards.filter(({ nodes }) => nodes[0]?.isMaster && nodes[0].alive));
+  const { reachesLeader } = clusterOf(call).view;
+  const isServed = ({ nodes }: ClusterShard): boolean =>
+    nodes[0]?.isMaster && nodes[0].alive && (reachesLeader || !nodes.some(({ isSelf }) => isSelf));
+  const served = countSlots(shards.filter(isServed));
   const fields: [string, string | number][] = [
-    ["cluster_state", served === slotCount ? "ok" : "fail"],
+    ["cluster_state", served === slotCount && reachesLeader ? "ok" : "fail"],
     ["cluster_slots_assigned", assigned],
     ["cluster_slots_ok", served],
     ["cluster_slots_pfail", 0],

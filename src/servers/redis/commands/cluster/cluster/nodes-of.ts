@@ -53,6 +53,17 @@ export function nodesOf(server: ServerContext, cluster: ClusterAccess | null): C
   return cluster === null ? [] : describe(server, cluster, cluster.view);
 }
 
+/** True for a single node, and for a leader with a valid renewal. */
+export function isMaster({ cluster }: ServerContext): boolean {
+  return cluster?.view.isMaster ?? true;
+}
+
+/** For a node that is no master: the leader that it names, and whether it reaches that node. */
+export function linkOf(server: ServerContext): { master: ClusterNode | undefined; isUp: boolean } {
+  const master = nodesOf(server, server.cluster).find((node) => node.isMaster && !node.isSelf);
+  return { master, isUp: master?.alive === true && server.cluster?.view.reachesLeader === true };
+}
+
 function describe(
   server: ServerContext,
   cluster: ClusterAccess,

@@ -5,17 +5,18 @@
  */
 import { countFollowers } from "../../../cluster-api.ts";
 import type { ServerContext } from "../../../context.ts";
-import { type ClusterNode, nodesOf } from "../../cluster/cluster/nodes-of.ts";
+import { type ClusterNode, isMaster, linkOf, nodesOf } from "../../cluster/cluster/nodes-of.ts";
 import type { Field } from "./memory.ts";
 
-function followerFields(server: ServerContext, master: ClusterNode | undefined): Field[] {
+function followerFields(server: ServerContext): Field[] {
+  const { master, isUp } = linkOf(server);
   const { appliedIndex } = server.engine.status();
   return [
     ["role", "slave"],
     ["master_host", master?.host ?? ""],
     ["master_port", master?.port ?? 0],
-    ["master_link_status", master === undefined ? "down" : "up"],
-    ["master_last_io_seconds_ago", master === undefined ? -1 : 0],
+    ["master_link_status", isUp ? "up" : "down"],
+    ["master_last_io_seconds_ago", isUp ? 0 : -1],
     ["master_sync_in_progress", 0],
     ["slave_read_repl_offset", appliedIndex],
     ["slave_repl_offset", appliedIndex],
@@ -27,7 +28,7 @@ function followerFields(server: ServerContext, master: ClusterNode | undefined):
 }
 
 function leaderFields(nodes: readonly ClusterNode[]): Field[] {
-  const online = nodes.filter(({ isMaster, alive }) => !isMaster && alive);
+  const online = nodes.filter((node) => !node.isMaster && node.alive);
   return [
     ["role", "master"],
     ["connected_slaves", online.length],
@@ -47,12 +48,7 @@ export function replicationSection(server: ServerContext): Field[] {
   const shared = host.sha256(Buffer.from(clusterId)).toString("hex", 0, 20);
   const checksReplicas = replicas.countMin > 0 && replicas.lagMax > 0;
   return [
-    ...(server.relays
-      ? followerFields(
-          server,
-          nodes.find(({ isMaster }) => isMaster),
-        )
-      : leaderFields(nodes)),
+    ...(isMaster(server) ? leaderFields(nodes) : followerFields(server)),
     ...(checksReplicas ? [["min_slaves_good_slaves", countFollowers(cluster)] as const] : []),
     ["master_failover_state", "no-failover"],
     ["master_replid", cluster === null ? runId : shared],

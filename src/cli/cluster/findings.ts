@@ -1,0 +1,109 @@
+/**
+ * Finds problems in etcd, in the positions and KEKs of the nodes, and in the comparison of their
+ * data. Each line names a problem and what to do.
+ * @module
+ */
+import type { Comparison } from "../../replica/api/doctor-api.ts";
+import type { ClusterMember, EtcdReport, ExaminedNode } from "../../servers/admin/client.ts";
+
+/** As in the alert `StrongroomEtcdAlmostFull`. */
+const usedShareMax = 0.4;
+const fileShareMax = 0.9;
+
+const percent = (share: number): string => `${Math.round(share * 100)} %`;
+
+export function hasQuorum({ endpoints }: EtcdReport): boolean {
+  return endpoints.length === 0 || endpoints.some(({ failure }) => failure === "");
+}
+
+function memberProblems(etcd: EtcdReport): string[] {
+  const { endpoints, members } = etcd;
+  const failing = endpoints.filter(({ failure }) => failure !== "");
+  if (!hasQuorum(etcd)) {
+    const errors = failing.map(({ endpoint, failure }) => `${endpoint}: ${failure}`).join("; ");
+    const todo = "start most of its members, and check the network and the access";
+    return [`etcd has no quorum, or the asked node cannot reach it (${errors}): ${todo}`];
+  }
+  const todo = etcd.alarms.length > 0 ? "a node may be defragmenting it" : "start or replace it";
+  const found = failing.map(
+    ({ endpoint, failure }) =>
+      `the member of etcd at ${endpoint} does not work (${failure}): ${todo}`,
+  );
+  const names = endpoints.map(({ name }) => name);
+  const unknown = members.filter((name) => !names.includes(name));
+  if (unknown.length > 0 && !names.includes(""))
+    found.push(
+      `etcd has members that the setting \`etcd\` lacks (${unknown.join(", ")}): add them, ` +
+        "or remove them from etcd",
+    );
+  return found;
+}
+
+export function etcdProblems(etcd: EtcdReport): string[] {
+  const found = memberProblems(etcd);
+  for (const { member, kind } of etcd.alarms)
+    found.push(
+      kind === "NOSPACE"
+        ? `etcd is full, and refuses all writes (alarm NOSPACE of member ${member}): ` +
+            "delete other keys or raise --quota-backend-bytes; the nodes then end the alarm"
+        : `member ${member} of etcd has damaged data (alarm ${kind}): replace it`,
+    );
+  const sized = etcd.endpoints.filter(({ quotaBytes }) => quotaBytes > 0);
+  const used = Math.max(0, ...sized.map((one) => one.usedBytes / one.quotaBytes));
+  const file = Math.max(0, ...sized.map((one) => one.fileBytes / one.quotaBytes));
+  if (used > usedShareMax)
+    found.push(
+      `etcd uses ${percent(used)} of its quota, and writes stop at 50 or 60 %: start the stopped ` +
+        "nodes of all groups, delete other keys, or raise --quota-backend-bytes",
+    );
+  else if (file > fileShareMax)
+    found.push(`a file of etcd takes ${percent(file)} of its quota: run \`etcdctl defrag\``);
+  return found;
+}
+
+/** @param members - The nodes of the same group. */
+export function nodeProblems(
+  nodes: readonly ExaminedNode[],
+  members: readonly ClusterMember[],
+): string[] {
+  const named = ({ nodeId, index }: ExaminedNode): string => `node ${nodeId} (entry ${index})`;
+  const lacks = (one: ExaminedNode, other: ExaminedNode) => one.lacks.includes(other.nodeId);
+  const found = nodes.flatMap((one, n) =>
+    nodes
+      .slice(n + 1)
+      .filter((other) => lacks(one, other) && lacks(other, one))
+      .map(
+        (other) =>
+          `the histories of ${named(one)} and ${named(other)} fork: each has writes that the ` +
+          "other lacks. Keep both data directories, and see docs/operations/recovery.md",
+      ),
+  );
+  const newest = nodes.find((one) => one.lacks.length === 0);
+  const waits = (id: string) => members.some((one) => one.nodeId === id && one.state === "waiting");
+  const behind = newest === undefined ? [] : nodes.filter((one) => lacks(one, newest));
+  if (newest !== undefined && waits(newest.nodeId) && behind.length > 0)
+    found.push(
+      `${named(newest)} has the newest data, which ${behind.map(named).join(" and ")} ` +
+        `${behind.length === 1 ? "lacks" : "lack"}: keep its data directory`,
+    );
+  for (const { nodeId, kekProblems } of nodes)
+    for (const problem of kekProblems) found.push(`node ${nodeId}: ${problem}`);
+  return found;
+}
+
+export function comparisonProblems({ index, replicas }: Comparison): string[] {
+  const found = replicas
+    .filter(({ failure }) => failure !== "")
+    .map(({ nodeId, failure }) => `node ${nodeId} could not be compared: ${failure}`);
+  const compared = replicas.filter(({ variant }) => variant !== 0);
+  const sets = [...Map.groupBy(compared, ({ variant }) => variant).values()].map(
+    (equal) => `${equal.map(({ nodeId }) => nodeId).join(" and ")} (${equal[0].keys} keys)`,
+  );
+  if (sets.length > 1)
+    found.push(
+      `the data of the nodes differs at log entry ${index}: ${sets.join(" against ")}. Keep ` +
+        "copies of their data directories, and report the bug. Start a node that differs from " +
+        "most others with an empty directory",
+    );
+  return found;
+}

@@ -1,0 +1,67 @@
+// Goal: a comparison finds each difference between replicas, and none where there is none, while
+// clients write and keys expire.
+// Method: three nodes in one process. The test changes one of them behind the log's back.
+import { expect, test } from "vitest";
+import type { TestNode } from "../../node/testing/harness.ts";
+import { until } from "../../platform/testing/wait.ts";
+import type { Comparison } from "../../replica/api/doctor-api.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
+
+async function compare({ node }: TestNode): Promise<Comparison> {
+  let comparison: Comparison | undefined;
+  await until(async () => {
+    comparison = await node.cluster?.compare();
+    return comparison?.isDone === true;
+  });
+  return comparison as Comparison;
+}
+
+const variantsOf = ({ replicas }: Comparison): number[] => replicas.map(({ variant }) => variant);
+
+async function filled(): Promise<{ nodes: TestNode[]; leader: TestNode }> {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b"), await cluster.open("c")];
+  const leader = await leaderOf(nodes);
+  await leader.run("mset", ...Array.from({ length: 1000 }, (_, n) => [`k${n}`, "v"]).flat());
+  await leader.run("rpush", "list", ...Array.from({ length: 2000 }, (_, n) => `element ${n}`));
+  await nodes[1].node.engine.evictAll();
+  return { nodes, leader };
+}
+
+test("comparison: replicas are equal while keys change, appear and expire", async () => {
+  const { nodes, leader } = await filled();
+  let writes = true;
+  const writing = (async () => {
+    for (let n = 0; writes; n++)
+      await Promise.all([
+        leader.run("append", `k${(n * 7) % 1000}`, "x"),
+        leader.run("del", `k${(n * 13) % 1000}`),
+        leader.run("set", `new${n}`, "v", "px", String(1 + (n % 300))),
+        leader.run("lset", "list", String(n % 2000), String(n)),
+      ]);
+  })();
+  for (const asked of nodes) expect(variantsOf(await compare(asked))).toEqual([1, 1, 1]);
+  writes = false;
+  await writing;
+  await leader.run("flushall");
+  await leader.run("set", "only", "one");
+  await inStep(nodes);
+  const { replicas } = await compare(leader);
+  expect(replicas.map(({ keys, variant }) => [keys, variant])).toEqual(nodes.map(() => [1, 1]));
+  await closeAll(nodes);
+});
+
+test("comparison: one other value at one node is found", async () => {
+  const { nodes, leader } = await filled();
+  await inStep(nodes);
+  const { databases } = (nodes[2].node as unknown as { replica: Replica }).replica;
+  (databases.database(0).getString(Buffer.from("k500")) as Buffer).write("w");
+  const { replicas } = await compare(leader);
+  const variantOf = (id: string) => replicas.find(({ nodeId }) => nodeId === id)?.variant;
+  expect([variantOf("a") === variantOf("b"), variantOf("a") === variantOf("c")]).toEqual([
+    true,
+    false,
+  ]);
+  await closeAll(nodes);
+});

@@ -1,0 +1,73 @@
+/**
+ * Compares the data of the nodes of a group at one log index. No node pauses for it, so the index
+ * must lie ahead of all of them. If a node has passed it before it hears of it, the next attempt
+ * chooses one that lies further ahead.
+ * @module
+ */
+import type { Scheduler } from "../../base/ports.ts";
+import type { Comparison, DigestReport } from "../../replica/api/doctor-api.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
+import { inTime } from "./examination.ts";
+
+export interface ComparisonDeps {
+  readonly members: readonly Member[];
+  readonly digest: (member: Member, index: number) => Promise<DigestReport>;
+  readonly scheduler: Scheduler;
+}
+
+/** Entries between the most advanced node and the chosen index, in each attempt. */
+const leads = [0, 8, 64, 512] as const;
+const pollMs = 50;
+const pollsMax = 200;
+/** A node may be busy with one large value. */
+const answerMsMax = 20_000;
+
+interface Answer {
+  readonly nodeId: string;
+  readonly report: DigestReport | Error;
+}
+
+function askAll({ members, digest, scheduler }: ComparisonDeps, index: number): Promise<Answer[]> {
+  const ask = async (member: Member): Promise<Answer> => {
+    const report = await inTime(() => digest(member, index), scheduler, answerMsMax);
+    return { nodeId: member.nodeId, report };
+  };
+  return Promise.all(members.map(ask));
+}
+
+const reportsIn = (answers: readonly Answer[]): DigestReport[] =>
+  answers.flatMap(({ report }) => (report instanceof Error ? [] : [report]));
+
+/** Takes one step. Call it until `isDone`: the nodes keep their work for some seconds. */
+export async function compareReplicas(deps: ComparisonDeps): Promise<Comparison> {
+  let answers = await askAll(deps, 0);
+  for (const lead of leads) {
+    const reports = reportsIn(answers);
+    if (reports.length === 0) return outcome(0, answers, true);
+    if (!reports.every(({ isReady }) => isReady)) break;
+    const index = Math.max(...reports.map(({ appliedIndex }) => appliedIndex)) + lead;
+    for (let polls = 0; ; polls++) {
+      answers = await askAll(deps, index);
+      const open = reportsIn(answers).filter(({ result }) => result === null);
+      if (open.length === 0 || polls === pollsMax) return outcome(index, answers, true);
+      if (open.some(({ appliedIndex }) => appliedIndex >= index)) break;
+      await deps.scheduler.delay(pollMs);
+    }
+  }
+  return outcome(0, answers, false);
+}
+
+/** The digests stay in the node: they would allow guesses about a small database. */
+function outcome(index: number, answers: readonly Answer[], isDone: boolean): Comparison {
+  const digests = [...new Set(reportsIn(answers).flatMap(({ result }) => result?.digest ?? []))];
+  const replicas = answers.map(({ nodeId, report }) => {
+    if (report instanceof Error)
+      return { nodeId, scanned: 0, keys: 0, variant: 0, failure: report.message };
+    const { scanned, result, appliedIndex } = report;
+    const variant = result === null ? 0 : digests.indexOf(result.digest) + 1;
+    const lags = isDone && result === null && appliedIndex < index;
+    const failure = lags ? `it has applied only entry ${appliedIndex} of ${index}` : "";
+    return { nodeId, scanned, keys: result?.keys ?? report.keys, variant, failure };
+  });
+  return { isDone, index, replicas };
+}

@@ -1,0 +1,54 @@
+/**
+ * Collects what `cluster doctor` needs beyond the status of the nodes: the health of etcd, the
+ * positions of the nodes, and their KEKs. Every question has a time limit, because this runs while
+ * parts of the cluster do not answer.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/ports.ts";
+import type { ExaminedNode } from "../../replica/api/doctor-api.ts";
+import type { KeyringInfo } from "../../replica/api/key-api.ts";
+import type { PeerCalls } from "../../replica/api/peer-api.ts";
+import type { Member } from "../../storage/log/cluster-log.ts";
+import { askPositions } from "../recovery/ask.ts";
+
+/** A KEK service may take seconds to fail. */
+const keksMsMax = 15_000;
+
+/** @returns the result of `ask`, or its error; PEER_UNREACHABLE if it takes too long. */
+export function inTime<T>(
+  ask: () => Promise<T>,
+  scheduler: Scheduler,
+  msMax: number,
+): Promise<T | Error> {
+  const late = scheduler.delay(msMax).then(() => new StrongroomError("PEER_UNREACHABLE"));
+  return Promise.race([(async () => ask())().catch((error: Error) => error), late]);
+}
+
+/** Leaves out the nodes that do not answer. */
+export async function examineNodes(
+  members: readonly Member[],
+  to: (member: Member) => PeerCalls,
+  scheduler: Scheduler,
+): Promise<ExaminedNode[]> {
+  const first = await askPositions(members, (member) => to(member).position([]), scheduler);
+  const found = first.flatMap(({ member, report }) => (report === null ? [] : { member, report }));
+  const positions = found.map(({ report }) => report.position);
+  const examine = async ({ member, report }: (typeof found)[number]): Promise<ExaminedNode> => {
+    const ask = <T>(call: (calls: PeerCalls) => Promise<T>): Promise<T | Error> =>
+      inTime(() => call(to(member)), scheduler, keksMsMax);
+    const compared = await ask((calls) => calls.position(positions));
+    const lacks = (n: number): boolean => !(compared instanceof Error || compared.contains[n]);
+    const keyring = await ask(async (calls) => {
+      await calls.keys("probeKeks", []);
+      return (await calls.keys("keyring", [])) as KeyringInfo;
+    });
+    return {
+      nodeId: member.nodeId,
+      index: report.position.index,
+      lacks: found.flatMap((other, n) => (lacks(n) ? other.member.nodeId : [])),
+      keyring: keyring instanceof Error ? null : keyring,
+    };
+  };
+  return Promise.all(found.map(examine));
+}

@@ -1,0 +1,79 @@
+/**
+ * A table with one hash for each key of a database, outside of the JavaScript heap. It has neither
+ * names nor values: 64 bits of a digest stand for each. A key takes 32 to 64 bytes.
+ * @module
+ */
+
+const loadMax = 0.75;
+/** Two words for the name, and two for the state. */
+const rowWords = 4;
+/** Values of `ends` for an unused row, and for a key that was deleted. */
+const unused = 0;
+const deleted = -1;
+
+export class KeyHashes {
+  private words: Int32Array;
+  /** For each row, the time at which the key expires. */
+  private ends: Float64Array;
+  private used = 0;
+
+  /** @param expected - Number of keys for which the table need not grow. */
+  constructor(expected: number) {
+    const rows = Math.ceil(expected / loadMax) + 1024;
+    this.words = new Int32Array(rows * rowWords);
+    this.ends = new Float64Array(rows);
+  }
+
+  /**
+   * @param name - Digest of database and key, at least 8 bytes, as `state`.
+   * @param state - Digest of everything that the key has; null if it does not exist.
+   * @param expireAt - Milliseconds since 1970; 0: never.
+   */
+  set(name: Buffer, state: Buffer | null, expireAt: number): void {
+    if (this.used >= loadMax * this.ends.length) this.grow();
+    const row = this.rowOf(name.readInt32BE(0), name.readInt32BE(4));
+    this.words[row * rowWords + 2] = state?.readInt32BE(0) ?? 0;
+    this.words[row * rowWords + 3] = state?.readInt32BE(4) ?? 0;
+    this.ends[row] = state === null ? deleted : expireAt || Number.POSITIVE_INFINITY;
+  }
+
+  /** The row of a name. The caller must set `ends` of a new one. */
+  private rowOf(high: number, low: number): number {
+    const { words, ends } = this;
+    let row = (high >>> 0) % ends.length;
+    for (; ends[row] !== unused; row = (row + 1) % ends.length)
+      if (words[row * rowWords] === high && words[row * rowWords + 1] === low) return row;
+    words[row * rowWords] = high;
+    words[row * rowWords + 1] = low;
+    this.used++;
+    return row;
+  }
+
+  private grow(): void {
+    const { words, ends } = this;
+    this.words = new Int32Array(2 * words.length);
+    this.ends = new Float64Array(2 * ends.length);
+    this.used = 0;
+    for (let from = 0; from < ends.length; from++) {
+      if (ends[from] <= 0) continue;
+      const at = from * rowWords;
+      const row = this.rowOf(words[at], words[at + 1]);
+      this.words[row * rowWords + 2] = words[at + 2];
+      this.words[row * rowWords + 3] = words[at + 3];
+      this.ends[row] = ends[from];
+    }
+  }
+
+  /** Combines the keys that have not expired at a time, independently of their order. */
+  sum(nowMs: number): { readonly keys: number; readonly digest: string } {
+    const { words, ends } = this;
+    let [keys, high, low] = [0, 0, 0];
+    for (let row = 0; row < ends.length; row++) {
+      if (ends[row] <= nowMs) continue;
+      keys++;
+      high ^= words[row * rowWords + 2];
+      low ^= words[row * rowWords + 3];
+    }
+    return { keys, digest: `${(high >>> 0).toString(16)}-${(low >>> 0).toString(16)}` };
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * Computes the digest of a node's data at one log index, while the node goes on applying entries.
+ * It hashes all keys in short steps, and notes the keys that change meanwhile. Right after the
+ * chosen entry it hashes those again. Hazard: the clocks of the nodes differ, so only the time of
+ * the log decides which keys have expired. docs/decisions/0106-healing-and-health.md.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+import type { DigestReport } from "../../replica/api/doctor-api.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { RespWriter } from "../../resp/writer.ts";
+import { Args } from "../../state/commands/args.ts";
+import { look } from "../../state/commands/look.ts";
+import { scriptKeys } from "../../state/commands/scripting/stored-scripts.ts";
+import type { Database } from "../../state/keyspace/api.ts";
+import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
+import { keyDigest } from "../../state/machine/key-state.ts";
+import { KeyHashes } from "./key-hashes.ts";
+
+/** The node works this long, and then leaves as much time to its clients. */
+const stepMs = 5;
+const stepPagesMax = 50;
+const pageKeys = 50;
+/** So many changed keys may wait for the chosen entry. Clients wait while they are hashed. */
+const changedKeysKept = 2000;
+/** Above this many, the keys change faster than the node can hash them. */
+const changedKeysMax = 1_000_000;
+/** The work ends this long after the last question. */
+const idleMsMax = 15_000;
+
+export class RunningDigest implements ChangeObserver {
+  /** True once the work has ended. Another question needs a new object. */
+  hasEnded = false;
+  private readonly replica: Replica;
+  private hashes: KeyHashes | null = null;
+  /** The place of the scan. It has ended once `database` is the number of databases. */
+  private next = { database: 0, cursor: 0n };
+  private scanned = 0;
+  /** The number of the database as one character, then one character per byte of the name. */
+  private readonly changedKeys = new Set<string>();
+  /** By index; null until the entry is applied. */
+  private readonly results = new Map<number, DigestReport["result"]>();
+  /** It stays until the work ends, so that the other nodes can be compared meanwhile. */
+  private failure: Error | null = null;
+  private askedMs: number;
+
+  constructor(replica: Replica) {
+    this.replica = replica;
+    this.askedMs = replica.node.clock.monotonicMs();
+    void this.run();
+  }
+
+  /**
+   * @param index - The entry after which the digest is wanted; 0 asks only for the progress.
+   * @throws the error that has ended the work, such as STORE_RECORD_DAMAGED.
+   */
+  report(index: number): DigestReport {
+    const { node, machine } = this.replica;
+    this.askedMs = node.clock.monotonicMs();
+    if (this.failure !== null) throw this.failure;
+    const { appliedIndex } = machine;
+    if (index >= appliedIndex && !this.results.has(index)) this.results.set(index, null);
+    this.finish();
+    const result = this.results.get(index) ?? null;
+    const isReady = this.isScanned && this.changedKeys.size <= 2 * changedKeysKept;
+    return { appliedIndex, scanned: this.scanned, keys: this.keyCount, isReady, result };
+  }
+
+  changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
+    const database = this.replica.databases.ids.indexOf(keyspace);
+    if (database < 0 || this.failure !== null) return;
+    this.changedKeys.add(String.fromCharCode(database) + buffer.toString("latin1", start, end));
+  }
+
+  allChanged(): void {
+    this.hashes = null;
+    this.next = { database: 0, cursor: 0n };
+    this.scanned = 0;
+    this.changedKeys.clear();
+  }
+
+  private get isScanned(): boolean {
+    return this.next.database === this.replica.databases.databaseCount;
+  }
+
+  private get keyCount(): number {
+    const { databaseCount, directory } = this.replica.databases;
+    let count = 0;
+    for (let n = 0; n < databaseCount; n++) count += directory.count(n);
+    return count;
+  }
+
+  private async run(): Promise<void> {
+    const { replica } = this;
+    const { clock, scheduler, observers } = replica.node;
+    const { changeObservers } = replica.databases.resident;
+    const finish = (): void => this.finish();
+    changeObservers.add(this);
+    replica.afterEntry.add(finish);
+    const detach = observers.attach({ slotsChanged: () => this.allChanged() });
+    while (replica.phase === "serving" && clock.monotonicMs() - this.askedMs < idleMsMax) {
+      if (this.failure === null) this.guarded(() => this.step());
+      await scheduler.delay(stepMs);
+    }
+    this.hasEnded = true;
+    this.allChanged();
+    changeObservers.delete(this);
+    replica.afterEntry.delete(finish);
+    detach();
+  }
+
+  /** An error here must not halt the node. */
+  private guarded(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.failure ??= error as Error;
+    }
+  }
+
+  private step(): void {
+    const { node, machine, proposer, following } = this.replica;
+    const endMs = node.clock.monotonicMs() + stepMs;
+    if (this.changedKeys.size > changedKeysMax)
+      throw new StrongroomError("CLUSTER_NOT_COMPARED", "the keys change too fast");
+    for (let page = 0; page < stepPagesMax && node.clock.monotonicMs() < endMs; page++) {
+      if (this.changedKeys.size > changedKeysKept) this.hashChanged();
+      else if (this.isScanned) break;
+      if (!this.isScanned) this.scanPage();
+    }
+    // An idle log would never reach the chosen entry.
+    const isAwaited = [...this.results.keys()].some((index) => index > machine.appliedIndex);
+    if (isAwaited && following === null && proposer.writes === 0) proposer.expire(0, []);
+  }
+
+  /** Runs reads at the time of the log. The node evicts what they have loaded afterwards. */
+  private read(work: () => void): void {
+    const { engine, databases, machine } = this.replica;
+    const spec = look(() => {
+      databases.counting = false;
+      databases.nowMs = machine.timeMs;
+      work();
+    });
+    engine.read(spec, 0, noArgs, noReply);
+  }
+
+  private hash(db: Database, key: Buffer): void {
+    const { primitives } = this.replica.node;
+    const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
+    const name = sha256(Buffer.concat([Buffer.of(db.number), key]));
+    this.hashes ??= new KeyHashes(this.keyCount);
+    if (db.typeOf(key) === null) this.hashes.set(name, null, 0);
+    else this.hashes.set(name, keyDigest(db, key, sha256), db.expireAt(key));
+  }
+
+  private scanPage(): void {
+    const { databases } = this.replica;
+    const { database, cursor } = this.next;
+    this.read(() => {
+      const page = databases.directory.scan(database, cursor, pageKeys, true);
+      for (const key of page.keys) this.hash(databases.database(database), key);
+      this.scanned += page.keys.length;
+      this.next = { database: page.cursor === 0n ? database + 1 : database, cursor: page.cursor };
+    });
+  }
+
+  private hashChanged(): void {
+    const { databases } = this.replica;
+    this.read(() => {
+      let left = 4 * pageKeys;
+      for (const text of this.changedKeys) {
+        if (left-- === 0) return;
+        this.changedKeys.delete(text);
+        this.hash(databases.database(text.charCodeAt(0)), Buffer.from(text.slice(1), "latin1"));
+      }
+    });
+  }
+
+  /** Computes the result if the last applied entry is a chosen one. */
+  private finish(): void {
+    const { machine, databases } = this.replica;
+    const { appliedIndex, midEntry, timeMs } = machine;
+    if (this.results.get(appliedIndex) !== null || midEntry || !this.isScanned) return;
+    this.guarded(() => {
+      while (this.changedKeys.size > 0) this.hashChanged();
+      this.read(() => {
+        for (const name of scriptKeys) this.hash(databases.internal, name);
+      });
+      this.results.set(appliedIndex, this.hashes?.sum(timeMs) ?? null);
+    });
+  }
+}
+
+const noArgs = new Args();
+const noReply = new RespWriter();

@@ -1,0 +1,51 @@
+/**
+ * The messages of `cluster doctor`: between nodes, and between a node and its operator. All of them
+ * fit into JSON.
+ * @module
+ */
+import type { StorageReport } from "../../storage/log/cluster-log.ts";
+import type { KeyringInfo } from "./key-api.ts";
+
+export interface ExaminedNode {
+  readonly nodeId: string;
+  /** The last entry that the node has applied. */
+  readonly index: number;
+  /** Ids of the nodes whose position this node does not contain. */
+  readonly lacks: readonly string[];
+  /** After a check of all KEKs; null if that has not ended in time. */
+  readonly keyring: KeyringInfo | null;
+}
+
+export interface Examination {
+  readonly storage: StorageReport;
+  readonly nodes: readonly ExaminedNode[];
+}
+
+/** A node's answer to the question for the digest of its data. */
+export interface DigestReport {
+  readonly appliedIndex: number;
+  /** Number of keys that the node has hashed, and of all its keys. */
+  readonly scanned: number;
+  readonly keys: number;
+  /** True if the node can compute the digest right after any later entry. */
+  readonly isReady: boolean;
+  /** Null until the node has applied the entry, and if it had passed it or was not ready. */
+  readonly result: { readonly keys: number; readonly digest: string } | null;
+}
+
+export interface ComparedReplica {
+  readonly nodeId: string;
+  readonly scanned: number;
+  readonly keys: number;
+  /** Nodes with equal data have the same number, from 1 on. 0: the node has no result. */
+  readonly variant: number;
+  /** The reason why the node has none; empty if it is not to blame. */
+  readonly failure: string;
+}
+
+export interface Comparison {
+  readonly isDone: boolean;
+  /** The entry after which the nodes were compared; 0 if none was chosen. */
+  readonly index: number;
+  readonly replicas: readonly ComparedReplica[];
+}

@@ -1,0 +1,92 @@
+/**
+ * Encodes everything that replicas must agree on about one key, to compare them.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { ByteWriter } from "../../base/bytes.ts";
+import type { Database, Modified } from "../keyspace/api.ts";
+
+/** SHA-256 (FIPS 180-4). */
+export type Sha256 = (data: Uint8Array) => Buffer;
+
+/** The digest of a collection takes about this much memory, whatever its size. */
+const pieceBytes = 1 << 20;
+
+/** A digest of `keyState`. */
+export function keyDigest(db: Database, key: Uint8Array, sha256: Sha256): Buffer {
+  const shorten = (writer: ByteWriter): void => {
+    if (writer.at < pieceBytes) return;
+    const digest = sha256(writer.view());
+    writer.at = 0;
+    writer.bytes(digest);
+  };
+  return sha256(keyState(db, key, shorten));
+}
+
+/**
+ * Encodes all properties of a key:
+ * `database u8 | type, encoding: (length u8, text) | expire_at u64 | modified (index u64, ordinal
+ * u32) | length u32, key | value`. The value of a collection is its elements in their order, never
+ * the bytes of its pages.
+ * @param beforeElement - May replace what was written so far.
+ */
+export function keyState(
+  db: Database,
+  key: Uint8Array,
+  beforeElement = (_: ByteWriter) => {},
+): Buffer {
+  const type = db.typeOf(key);
+  assert(type !== null, "no such key");
+  const writer = new ByteWriter(256).u8(db.number & 255);
+  for (const text of [type, db.encoding(key) as string])
+    writer.u8(text.length).bytes(Buffer.from(text, "latin1"));
+  const { index, ordinal } = db.modified(key) as Modified;
+  writer.safe64(db.expireAt(key)).safe64(index).u32(ordinal);
+  writer.u32(key.length).bytes(key);
+  writeValue(db, key, writer, () => beforeElement(writer));
+  return writer.finish();
+}
+
+/**
+ * Writes a string as it is. A collection becomes `elements u32 | elements`, each of them
+ * `length u32, bytes`. The value of a field follows in the same form, a score as an IEEE 754
+ * double.
+ */
+function writeValue(db: Database, key: Uint8Array, writer: ByteWriter, before: () => void): void {
+  const element = (buffer: Buffer, start: number, end: number): void => {
+    before();
+    writer.u32(end - start).bytes(buffer.subarray(start, end));
+  };
+  const type = db.typeOf(key);
+  if (type === "list") {
+    const list = db.list(key);
+    writer.u32(list.length);
+    list.visit(0, list.length, element);
+  } else if (type === "set") {
+    const set = db.set(key);
+    writer.u32(set.length);
+    set.visit(0, set.length, element);
+  } else if (type === "hash") {
+    const hash = db.hash(key);
+    writer.u32(hash.length);
+    hash.visit(0, hash.length, (field, start, end, value, valueStart, valueEnd) => {
+      element(field, start, end);
+      element(value, valueStart, valueEnd);
+    });
+  } else if (type === "zset") {
+    const sorted = db.sortedSet(key);
+    writer.u32(sorted.length);
+    sorted.visit(0, sorted.length, (buffer, start, end, score) => {
+      element(buffer, start, end);
+      const at = writer.reserve(8);
+      writer.buffer.writeDoubleBE(score, at);
+    });
+  } else if (type === "stream") {
+    const stream = db.stream(key);
+    writer.u32(stream.length);
+    stream.visit(0, stream.length, (name, start, end, value, valueStart, valueEnd) => {
+      element(name, start, end);
+      element(value, valueStart, valueEnd);
+    });
+  } else writer.bytes(db.getString(key) as Buffer);
+}

@@ -1,0 +1,67 @@
+/**
+ * Checks that the cluster heals without an operator once the faults have ended, and that it says
+ * so: each group has one master, which executes writes, and `cluster doctor --deep` finds nothing.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { Client, type Reply } from "../support/resp.ts";
+import { clientPort, type FaultCluster } from "./cluster.ts";
+import type { Network } from "./network.ts";
+import { groups, nodes } from "./options.ts";
+
+const answerMsMax = 5000;
+/** A busy machine needs a minute to start all processes. */
+const healedMsMax = 180_000;
+
+/** @returns null if the node does not answer. */
+async function ask(host: string, command: readonly string[]): Promise<Reply> {
+  const client = await Client.open({ host, port: clientPort }).catch(() => null);
+  if (client === null) return null;
+  const timer = setTimeout(() => client.close(), answerMsMax);
+  const reply = await client.send(...command).catch(() => null);
+  clearTimeout(timer);
+  client.close();
+  return reply;
+}
+
+/** @returns what the group lacks; null if it serves. */
+async function lackOf(hosts: readonly string[]): Promise<string | null> {
+  const roles = await Promise.all(hosts.map((host) => ask(host, ["ROLE"])));
+  const masters = hosts.filter((_, n) => (roles[n] as Reply[] | null)?.[0] === "master");
+  if (masters.length !== 1) return `the group of ${hosts[0]} has ${masters.length} masters`;
+  for (const host of hosts) {
+    const info = String(await ask(host, ["CLUSTER", "INFO"]));
+    if (!info.includes("cluster_state:ok")) return `${host} does not say cluster_state:ok`;
+  }
+  // This write has no key, so every group executes it. The clients store no functions.
+  const reply = await ask(masters[0], ["FUNCTION", "FLUSH"]);
+  return reply === "OK" ? null : `${masters[0]} answers a write with ${reply}`;
+}
+
+async function firstProblem(cluster: FaultCluster): Promise<string | undefined> {
+  let output = "";
+  await cluster.administer(nodes[0], ["cluster", "doctor", "--deep", "--json"], (part) => {
+    output += part;
+  });
+  if (!output.includes('"problems"')) return "`cluster doctor` fails: see operator.log";
+  // A node with a new disk has a new id, and nobody removes the old one.
+  return (JSON.parse(output).problems as string[]).find((text) => !text.includes("does not run"));
+}
+
+/** @returns a text if the cluster does not heal. */
+export async function checkHealing(
+  cluster: FaultCluster,
+  network: Network,
+  note: (text: string) => void,
+): Promise<string[]> {
+  const beginMs = performance.now();
+  const hosts = groups.map((names) => names.map((name) => network.address(name)));
+  for (; ; await delay(500)) {
+    const lacks = await Promise.all(hosts.map(lackOf));
+    const lack = lacks.find((one) => one !== null) ?? (await firstProblem(cluster));
+    const ms = Math.round(performance.now() - beginMs);
+    if (lack === undefined) note(`the cluster has healed within ${ms} ms`);
+    if (lack === undefined) return [];
+    if (ms > healedMsMax) return [`the cluster does not heal: ${lack}`];
+  }
+}
