@@ -19,10 +19,11 @@ intact() {
   (cd ".bundle/$sum" && cksum ./*.js | cmp -s - checksums) 2>/dev/null
 }
 
-# Removes the bundles that are older than an hour, unless a process runs them.
+# Removes the bundles that are older than an hour, unless a process runs them. Another copy of
+# the repository has bundles with the same names.
 prune() {
   find .bundle -mindepth 1 -maxdepth 1 -mmin +60 | while read -r old; do
-    echo "$old/" | grep -qsFf - /proc/[0-9]*/cmdline || rm -rf "$old"
+    echo "$root/$old/" | grep -qsFf - /proc/[0-9]*/cmdline || rm -rf "$old"
   done
 }
 
