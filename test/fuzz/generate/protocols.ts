@@ -101,7 +101,7 @@ export class Protocols {
       case serviceNumbers.position:
         return [this.json([position])];
       case serviceNumbers.digest:
-        return [this.json(edge(c))];
+        return [this.json(Number(edge(c)))];
       case serviceNumbers.adopt:
         return [this.json({ closure: "x", position, generation: 1 })];
       case serviceNumbers.users: {
