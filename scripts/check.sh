@@ -6,4 +6,5 @@ here=$(dirname -- "$0")
 sh "$here/install.sh" --tools
 sh "$here/run.sh" --tool biome check --error-on-warnings .
 sh "$here/run.sh" --tool tsc --noEmit
+sh "$here/run.sh" --tool tsc -p console
 sh "$here/run.sh" --tool vitest run --project house "$@"

@@ -21,6 +21,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildConsole } from "./console.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const manifestPath = join(root, "package.json");
@@ -66,8 +67,8 @@ function nameJavaScript(): void {
 }
 
 /**
- * Removes the bundler and the pinned Node from the dependencies. That `node` would come before the
- * one of the user in PATH.
+ * Removes the bundler, the libraries of the console and the pinned Node from the dependencies. That
+ * `node` would come before the one of the user in PATH.
  */
 function packedManifest(source: Record<string, unknown>): Record<string, unknown> {
   const { scripts, devDependencies, optionalDependencies, ...kept } = source;
@@ -82,16 +83,17 @@ function packedManifest(source: Record<string, unknown>): Record<string, unknown
   };
 }
 
-function prepack(): void {
+async function prepack(): Promise<void> {
   takeBack();
   compile();
   nameJavaScript();
+  await buildConsole(join(dist, "servers/admin/console/web"));
   const packed = packedManifest(readManifest());
   copyFileSync(manifestPath, sourcePath);
   writeFileSync(manifestPath, `${JSON.stringify(packed, null, 2)}\n`);
 }
 
-const steps: Readonly<Record<string, () => void>> = { prepack, postpack: takeBack };
+const steps: Readonly<Record<string, () => unknown>> = { prepack, postpack: takeBack };
 const step = steps[process.argv[2] ?? ""];
 if (step === undefined) throw new Error("package.ts prepack | postpack");
-step();
+await step();

@@ -10,13 +10,19 @@ set -eu
 cd "$root"
 
 checksum() {
-  find src package.json package-lock.json tsconfig.json scripts/bundle.ts -type f \
-    ! -name '*.test.ts' -exec cksum {} + | LC_ALL=C sort | cksum | tr ' ' -
+  find src console package.json package-lock.json tsconfig.json scripts/bundle.ts \
+    scripts/console.ts -type f ! -name '*.test.ts' -exec cksum {} + |
+    LC_ALL=C sort | cksum | tr ' ' -
+}
+
+checksums() {
+  cksum ./*.js
+  [ ! -d web ] || cksum web/*
 }
 
 # A power loss soon after a build can leave empty files, and an empty program ends without an error.
 intact() {
-  (cd ".bundle/$sum" && cksum ./*.js | cmp -s - checksums) 2>/dev/null
+  (cd ".bundle/$sum" && checksums | cmp -s - checksums) 2>/dev/null
 }
 
 # Removes the bundles that are older than an hour, unless a process runs them. Another copy of
@@ -33,8 +39,10 @@ build() {
   mkdir -p "$partial" || return 1
   [ ! -d /proc/self ] || prune
   [ ! -d ".bundle/$sum" ] || intact || rm -rf ".bundle/$sum"
+  sh scripts/run.sh scripts/console.ts "$partial/web" ||
+    echo "strongroom: the web console was not built. Run 'npm ci', and delete $root/.bundle"
   if sh scripts/run.sh scripts/bundle.ts "$partial" && [ "$(checksum)" = "$sum" ]; then
-    (cd "$partial" && cksum ./*.js >checksums)
+    (cd "$partial" && checksums >checksums)
     [ -d ".bundle/$sum" ] || mv "$partial" ".bundle/$sum"
   fi
   rm -rf "$partial" ".bundle/$sum/partial-$$"

@@ -2,7 +2,7 @@
  * Builds the folder of the tarball. The Debian package and the image contain the same folder.
  *
  *     bin/strongroom   the launcher
- *     lib/             Node.js, the bundled program, the addon
+ *     lib/             Node.js, the bundled program with the console, the addon
  *     node_modules/    the cloud SDKs and the Lua interpreter, which the program loads on demand
  *     share/           the manual page and the completion
  * @module
@@ -19,6 +19,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
+import { consolePackages } from "../console.ts";
 import { buildAddon } from "./addon.ts";
 import { closureOf, type Locked, locked } from "./dependencies.ts";
 import { bashCompletion, manualPage } from "./manual.ts";
@@ -30,7 +31,10 @@ const unused = /\.(map|[cm]?ts|md|markdown)$|\/dist-(types|es)$|\/\.[^/]*$/i;
 
 /** All npm packages whose code is in the folder. */
 export const containedPackages = (): Locked[] =>
-  closureOf(Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }));
+  closureOf([
+    ...Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }),
+    ...consolePackages,
+  ]);
 
 /** The folder of the pinned Node.js. npm installs only that of this machine's processor. */
 function nodeFolder(arch: Arch): string {
@@ -62,6 +66,7 @@ function commonTree({ work, version, timeS }: Release): string {
   const top = join(work, "common");
   if (existsSync(top)) return top;
   run(["sh", "scripts/run.sh", "scripts/bundle.ts", join(top, "lib/app")]);
+  run(["sh", "scripts/run.sh", "scripts/console.ts", join(top, "lib/app/web")]);
   for (const { path } of closureOf(Object.keys(manifest.peerDependencies))) {
     const from = join(root, path);
     const filter = (file: string) => file !== join(from, "node_modules") && !unused.test(file);

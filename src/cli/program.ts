@@ -16,6 +16,7 @@ import { addCluster } from "./cluster/commands.ts";
 import { addRecover } from "./cluster/recover.ts";
 import { addStoppedCommands, type StoppedParts } from "./cluster/stopped.ts";
 import { addJoinToken, settingsInToken } from "./cluster/token.ts";
+import { addConsole } from "./console.ts";
 import type { CliContext } from "./context.ts";
 import { addEncryption } from "./encryption/commands.ts";
 import { addErase } from "./erase/commands.ts";
@@ -215,6 +216,7 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   addServe(program, on, end);
   addKeygen(program, on.context);
   addStatus(program, on.context);
+  addConsole(program, on.context);
   addRotate(program, on.context);
   addVerify(program, on, end);
   addUpgrade(program, on.context);

@@ -23,6 +23,7 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
     "the native addon (a C compiler)",
     'test -f native/build/strongroom.node -a "$STRONGROOM_NATIVE" != off',
   ],
+  chromium: ["Chromium", "command -v chromium"],
   curl: ["curl", "command -v curl"],
   etcd: ["etcd (scripts/etcd.sh)", "test -x .etcd/etcd"],
   glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION"],

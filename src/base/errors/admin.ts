@@ -31,6 +31,42 @@ export const adminErrors = {
     kept: "nothing was changed or returned",
     todo: "use an IP address, localhost, the name in --admin-bind or one in --admin-tls-cert",
   },
+  ADMIN_ORIGIN_REFUSED: {
+    retryable: false,
+    what: "the request comes from a web page that this port did not serve",
+    kept: "nothing was changed or returned",
+    todo: "open the console at the address of the admin port; a proxy must keep host and scheme",
+  },
+  ADMIN_NOT_PERMITTED: {
+    retryable: false,
+    what: "this login does not permit the call",
+    kept: "nothing was changed or returned",
+    todo: "log in as another ACL user, or as an operator with `strongroom console`",
+  },
+  CONSOLE_TOKEN_INVALID: {
+    retryable: false,
+    what: "the address of the console was used before, or it has expired",
+    kept: "nobody was logged in by this request",
+    todo: "get a new address with `strongroom console`; the audit log shows each login",
+  },
+  CONSOLE_LOGIN_REFUSED: {
+    retryable: false,
+    what: "the name or the password is wrong, or the user is disabled or has no password",
+    kept: "nobody was logged in",
+    todo: "try again, or log in as an operator with `strongroom console`",
+  },
+  CONSOLE_LOGIN_LIMIT: {
+    retryable: true,
+    what: "too many logins have failed",
+    kept: "the password was not checked",
+    todo: "wait a minute, or log in as an operator with `strongroom console`",
+  },
+  CONSOLE_NOT_BUILT: {
+    retryable: false,
+    what: "the files of the web console are missing",
+    kept: "the node and the command line work without them",
+    todo: "install the package again; in a clone, run `npm run build` and restart the node",
+  },
   ADMIN_REQUEST_INVALID: {
     retryable: false,
     what: "the admin request is not valid",

@@ -73,7 +73,7 @@ function atUrl(context: CliContext, options: Options, url: string): AdminTarget 
 }
 
 /** @throws ADMIN_NOT_RUNNING, CONFIG_INVALID, CONFIG_UNREADABLE. */
-function targetOf(context: CliContext, options: Options): AdminTarget {
+export function targetOf(context: CliContext, options: Options): AdminTarget {
   const url = text(options, "url");
   if (url !== undefined) return atUrl(context, options, url);
   const settings = settingsOf(context, { ...options });

@@ -9,20 +9,20 @@ import { ConnectError, createContextKey, type Interceptor } from "@connectrpc/co
 import { type Audit, type AuditDetail, type AuditEvent, codeOf } from "../../audit/event.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
 import { groupHeader } from "./find.ts";
 import type { AdminRequest } from "./http-server.ts";
+import type { Principal } from "./rights.ts";
 
-export type Caller = Pick<AuditEvent, "who" | "from" | "port">;
-export type Credential = "certificate" | "token" | "read token";
+export type Caller = Pick<AuditEvent, "who" | "user" | "from" | "port">;
 
 export const callerKey = createContextKey<Caller>({});
 
 const subjectMax = 200;
 
-/** @param credential - Null if the client sent none. */
-export function callerOf({ socket }: AdminRequest, credential: Credential | null): Caller {
+export function callerOf({ socket }: AdminRequest, { credential, user }: Principal): Caller {
   const { remoteAddress = "", remotePort = 0 } = socket;
-  const from = { from: remoteAddress, port: remotePort };
+  const from = { from: remoteAddress, port: remotePort, ...(user && { user: user.name }) };
   if (credential === null) return from;
   if (credential !== "certificate") return { who: credential, ...from };
   const { subject } = (socket as TLSSocket).getPeerX509Certificate() ?? { subject: "" };
@@ -56,6 +56,8 @@ type Changed = { readonly applied?: { readonly requestId: string } };
 /** Records each change with its result, and read-only calls that fail. */
 export function auditInterceptor(audit: Audit): Interceptor {
   return (next) => async (request) => {
+    // A login writes its own record.
+    if (request.method === SessionService.method.logIn) return next(request);
     const caller = request.contextValues.get(callerKey);
     const group = request.header.get(groupHeader);
     const named = { ...request.message, group: group === null ? null : Number(group) };

@@ -5,6 +5,7 @@
 
 import type { VerifyProgress } from "../../key-management/verify-node.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
+import type { Engine } from "../../replica/api/engine-api.ts";
 import type { ErasureOperations } from "../../replica/api/erasure-api.ts";
 import type { KeyOperations } from "../../replica/api/key-api.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
@@ -25,5 +26,5 @@ export interface AdminBackend {
   metrics(): NodeMetrics;
   /** Null if the node is not a member of a cluster. */
   readonly cluster: ClusterMembership | null;
-  readonly engine: { shutdown(): Promise<void> };
+  readonly engine: Pick<Engine, "shutdown" | "users" | "attach">;
 }

@@ -12,6 +12,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { VerifyProgress } from "../../key-management/verify-node.ts";
 import type * as proto from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type {
@@ -160,6 +161,15 @@ function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
     ...(node.backup === undefined ? {} : { backup: node.backup as BackupStatus }),
   };
   return { node: status, keyring };
+}
+
+/** A token with which a browser logs in to the console, once. */
+export async function createLoginToken(target: AdminTarget) {
+  try {
+    return await createClient(SessionService, transportTo(target)).createLoginToken({});
+  } catch (error) {
+    throw errorFromWire(error);
+  }
 }
 
 /** A client of one node. It connects for each call and keeps no connection open. */

@@ -35,7 +35,8 @@ export interface HttpLimits {
 export const doorLimits: HttpLimits = {
   connectionsMax: 64,
   requestMsMax: 10_000,
-  headerBytesMax: 8 * 1024,
+  // A browser also sends the cookies of all other programs on this host.
+  headerBytesMax: 32 * 1024,
   idleMsMax: 600_000,
   streamsMax: 32,
 };
@@ -51,7 +52,7 @@ export interface HttpTls {
 
 export type AdminRequest = IncomingMessage | Http2ServerRequest;
 export type DoorResponse = ServerResponse | Http2ServerResponse;
-/** `stranger`: no valid credential. `reader`: the read token. `operator`: full access. */
+/** `stranger`: no valid credential. `reader`: read token or ACL user. `operator`: all calls. */
 export type Access = "stranger" | "reader" | "operator";
 /** @returns the access of the client. The connection of a stranger ends with the answer. */
 export type HttpListener = (request: AdminRequest, response: DoorResponse) => Access;
@@ -77,7 +78,7 @@ export interface HttpServer {
 function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server {
   const server = createHttp2({
     maxSessionMemory: 2,
-    maxHeaderListPairs: 64,
+    maxHeaderListPairs: 256,
     maxOutstandingPings: 2,
     maxSettings: 16,
     maxSessionRejectedStreams: 16,

@@ -10,6 +10,7 @@ export interface Page {
   readonly status: number;
   readonly type: string;
   readonly text: string;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** Path → renderer of the page. */
@@ -25,9 +26,10 @@ export function pageOf(pages: Pages, path: string): ((method: string) => Promise
   };
 }
 
-export function sendPage(response: DoorResponse, { status, type, text }: Page): void {
+export function sendPage(response: DoorResponse, page: Page): void {
+  const { status, type, text } = page;
   const length = Buffer.byteLength(text);
   const headers = { "content-type": type, "content-length": length, "cache-control": "no-store" };
-  (response as ServerResponse).writeHead(status, headers);
+  (response as ServerResponse).writeHead(status, { ...headers, ...page.headers });
   response.end(text);
 }

@@ -1,13 +1,13 @@
 /**
  * Serves the admin port. The host name and the credentials are checked from the headers alone,
- * before the body is read. The admin token or a client certificate permits all methods; the read
- * token permits those that change nothing.
+ * before the body is read. `services.ts` lists the right that each method needs.
  * @module
  */
 import type { TLSSocket } from "node:tls";
 import {
   Code,
   type ConnectRouter,
+  type ContextValues,
   createConnectRouter,
   createContextKey,
   createContextValues,
@@ -19,17 +19,14 @@ import {
 import { type Audit, noAudit } from "../../audit/event.ts";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
-import {
-  auditInterceptor,
-  type Caller,
-  type Credential,
-  callerKey,
-  callerOf,
-  noteRefusal,
-} from "./auditing.ts";
+import { systemRandom } from "../../platform/crypto/random.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import { auditInterceptor, callerKey, callerOf, noteRefusal } from "./auditing.ts";
+import { type Visit, visitKey, visitOf } from "./console/browser.ts";
+import { consoleFiles } from "./console/files.ts";
+import { Sessions } from "./console/sessions.ts";
 import { wireError } from "./errors.ts";
-import { adminHandlers, type HandlerDeps } from "./handlers.ts";
+import type { HandlerDeps } from "./handlers.ts";
 import { startingPages } from "./health.ts";
 import { hostCheck } from "./host.ts";
 import {
@@ -43,6 +40,15 @@ import {
   openHttpServer,
 } from "./http-server.ts";
 import { type Pages, pageOf, sendPage } from "./pages.ts";
+import {
+  type Credential,
+  isOperator,
+  type Principal,
+  principalKey,
+  refusalOf,
+  stranger,
+} from "./rights.ts";
+import { addServices, methodRights } from "./services.ts";
 import { tokenCheck } from "./token.ts";
 
 const requestBytesMax = 64 * 1024;
@@ -96,34 +102,16 @@ function hasCertificate({ socket }: AdminRequest): boolean {
   return getPeerX509Certificate.call(socket as TLSSocket) !== undefined;
 }
 
-function accessOf(credential: Credential | null): Access {
-  if (credential === null) return "stranger";
-  return credential === "read token" ? "reader" : "operator";
+function accessOf(who: Principal): Access {
+  if (isOperator(who)) return "operator";
+  return who.credential === null && who.user === null ? "stranger" : "reader";
 }
 
-/** Methods that the read token permits. They write nothing and call no other service. */
-const readMethods: readonly string[] = [
-  AdminService.method.getStatus,
-  AdminService.method.getKeyHistory,
-  AdminService.method.getProof,
-  AdminService.method.verify,
-  AdminService.method.watchRewrite,
-  AdminService.method.getErasures,
-  AdminService.method.getErasureStatement,
-].map(({ name }) => `/${AdminService.typeName}/${name}`);
-
-/** The reason to refuse a call; null if it is permitted. */
-function refusalOf(credential: Credential | null, path: string): StrongroomError | null {
-  if (credential === null) return new StrongroomError("ADMIN_UNAUTHENTICATED");
-  if (credential !== "read token" || readMethods.includes(path)) return null;
-  return new StrongroomError("ADMIN_READ_ONLY");
-}
-
-const refusalKey = createContextKey<StrongroomError | null>(refusalOf(null, ""));
+const refusalKey = createContextKey<StrongroomError | null>(refusalOf(stranger, "operator"));
 
 type Route = ConnectRouter["handlers"][number];
 
-function routesOf(deps: HandlerDeps | null, audit: Audit): Map<string, Route> {
+function routesOf(deps: HandlerDeps | null, sessions: Sessions, audit: Audit): Map<string, Route> {
   const router = createConnectRouter({
     acceptCompression: [],
     interceptors: [auditInterceptor(audit)],
@@ -135,7 +123,7 @@ function routesOf(deps: HandlerDeps | null, audit: Audit): Map<string, Route> {
       if (refusal !== null) throw wireError(refusal);
     },
   });
-  router.service(AdminService, deps === null ? {} : adminHandlers(deps));
+  addServices(router, deps, sessions, audit);
   return new Map(router.handlers.map((handler) => [handler.requestPath, handler]));
 }
 
@@ -143,10 +131,8 @@ async function callRoute(
   route: Route,
   request: AdminRequest,
   response: DoorResponse,
-  refusal: StrongroomError | null,
-  caller: Caller,
+  values: ContextValues,
 ): Promise<void> {
-  const values = createContextValues().set(refusalKey, refusal).set(callerKey, caller);
   // Connect's types require one of the two kinds, but it accepts either.
   const [req, res] = [request as never, response as never];
   const universal = universalRequestFromNodeRequest(req, res, undefined, values);
@@ -169,10 +155,11 @@ class Desk {
   /** Null once the node is open. */
   #progress: (() => string) | null;
   readonly #audit: Audit;
+  readonly #sessions = new Sessions(systemRandom, systemClock);
 
   constructor(options: AdminOptions) {
     this.#audit = options.audit ?? noAudit;
-    this.#routes = routesOf(null, this.#audit);
+    this.#routes = routesOf(null, this.#sessions, this.#audit);
     this.#isAdmin = tokenCheck(options.token);
     this.#isReader = tokenCheck(options.readToken);
     this.#isOwnName = hostCheck({ host: options.host, certificate: options.tls?.cert });
@@ -185,7 +172,10 @@ class Desk {
   }
 
   attach(services: AdminServices): void {
-    this.#routes = routesOf(services, this.#audit);
+    this.#routes = routesOf(services, this.#sessions, this.#audit);
+    const { engine } = services.backend;
+    this.#sessions.users = engine.users;
+    engine.attach({ userChanged: () => this.#sessions.review() });
     this.#pages = services.pages;
     this.#progress = null;
   }
@@ -195,8 +185,9 @@ class Desk {
     this.#isOwnName = own;
   }
 
-  #credentialOf(request: AdminRequest): Credential | null {
+  #credentialOf(request: AdminRequest, { session }: Visit): Credential | null {
     const { authorization } = request.headers;
+    if (session?.isOperator === true) return "console";
     if (hasCertificate(request)) return "certificate";
     if (this.#isAdmin(authorization)) return "token";
     return this.#isReader(authorization) ? "read token" : null;
@@ -206,41 +197,50 @@ class Desk {
   readonly answer = (request: AdminRequest, response: DoorResponse): Access => {
     response.on("error", () => {});
     const { host, ":authority": authority } = request.headers;
-    if (!this.#isOwnName(host) || !this.#isOwnName(authority as string | undefined)) {
-      noteRefusal(this.#audit, callerOf(request, null), null, "ADMIN_HOST_REFUSED");
-      sendError(response, 403, new StrongroomError("ADMIN_HOST_REFUSED"));
+    const visit = visitOf(request, this.#sessions);
+    const isOwn = this.#isOwnName(host) && this.#isOwnName(authority as string | undefined);
+    if (!isOwn || visit.isForeign) {
+      const code = isOwn ? "ADMIN_ORIGIN_REFUSED" : "ADMIN_HOST_REFUSED";
+      noteRefusal(this.#audit, callerOf(request, stranger), null, code);
+      sendError(response, 403, new StrongroomError(code));
       return "stranger";
     }
-    const credential = this.#credentialOf(request);
-    const admitted = credential !== null;
-    const path = (request.url ?? "").split("?", 1)[0];
-    const page = pageOf(this.#pages, path);
-    if (page !== null && (admitted || isLoopback(request.socket.remoteAddress ?? ""))) {
+    const user = visit.session && this.#sessions.userOf(visit.session);
+    const who = { credential: this.#credentialOf(request, visit), user };
+    const seesPages = who.credential !== null || isLoopback(request.socket.remoteAddress ?? "");
+    const page =
+      pageOf(consoleFiles, visit.path) ?? pageOf(seesPages ? this.#pages : {}, visit.path);
+    if (page === null) this.#call(request, response, visit, who);
+    else
       page(request.method ?? "").then(
         (answer) => sendPage(response, answer),
         () => sendError(response, 500, new StrongroomError("ADMIN_INTERNAL")),
       );
-      return accessOf(credential);
-    }
-    const route = this.#routes.get(path);
-    const caller = callerOf(request, credential);
-    const refusal = refusalOf(credential, path);
+    return accessOf(who);
+  };
+
+  #call(request: AdminRequest, response: DoorResponse, visit: Visit, who: Principal): void {
+    const route = this.#routes.get(visit.path);
+    const caller = callerOf(request, who);
+    const refusal = refusalOf(who, (route && methodRights.get(route.method)) ?? "operator");
     if (refusal !== null) {
-      const known = page === null ? route?.method.name : path;
+      const known = Object.hasOwn(this.#pages, visit.path) ? visit.path : route?.method.name;
       noteRefusal(this.#audit, caller, known ?? null, refusal.code);
     }
     if (route !== undefined) {
       const starting = this.#progress && new StrongroomError("NODE_STARTING", this.#progress());
-      callRoute(route, request, response, refusal ?? starting, caller).catch(() =>
-        request.destroy(),
-      );
-    } else if (admitted) {
-      sendError(response, 404, new StrongroomError("ADMIN_REQUEST_INVALID", "no such method"));
-    } else {
+      const values = createContextValues()
+        .set(refusalKey, refusal ?? starting)
+        .set(callerKey, caller)
+        .set(principalKey, who)
+        .set(visitKey, visit);
+      callRoute(route, request, response, values).catch(() => request.destroy());
+    } else if (accessOf(who) === "stranger") {
       sendError(response, 401, new StrongroomError("ADMIN_UNAUTHENTICATED"));
+    } else {
+      sendError(response, 404, new StrongroomError("ADMIN_REQUEST_INVALID", "no such method"));
     }
-    return accessOf(credential);
-  };
+  }
 }
 
 /** The address at which clients on this machine reach the server. */

@@ -3,6 +3,7 @@
  * and returns plausible results.
  * @module
  */
+import { createHash } from "node:crypto";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { VerifyProgress } from "../../../key-management/verify-node.ts";
 import type { NodeStatus } from "../../../replica/api/api.ts";
@@ -20,6 +21,7 @@ import type {
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import { Histogram } from "../../../replica/counters/histogram.ts";
 import type { NodeMetrics } from "../../../replica/metrics.ts";
+import { UserDirectory } from "../../../state/acl/directory.ts";
 import type { AdminBackend } from "../backend.ts";
 
 export const nodeStatus: NodeStatus = {
@@ -81,6 +83,11 @@ export class NodeDouble implements AdminBackend, KeyOperations {
   nodeState: NodeStatus = nodeStatus;
   cluster: ClusterMembership | null = null;
   readonly engine = {
+    users: new UserDirectory(
+      { all: new Map(), change: async () => true, onChange: () => {} },
+      { sha256: (data) => createHash("sha256").update(data).digest() },
+    ),
+    attach: () => () => {},
     shutdown: async () => {
       this.calls.push(["shutdown"]);
     },

@@ -1,0 +1,30 @@
+/**
+ * Clients of the services of the admin port. Calls go to the path of the page, which is that of the
+ * session.
+ * @module
+ */
+import type { DescService } from "@bufbuild/protobuf";
+import { type CallOptions, type Client, createClient } from "@connectrpc/connect";
+import { createConnectTransport } from "@connectrpc/connect-web";
+import { AdminService } from "../../src/proto/strongroom/admin/v1/admin_pb.ts";
+
+const transport = createConnectTransport({
+  baseUrl: "/",
+  useBinaryFormat: true,
+  fetch: (url, init) => fetch(`${location.pathname}${String(url).slice(1)}`, init),
+});
+
+export const clientOf = <Service extends DescService>(service: Service): Client<Service> =>
+  createClient(service, transport);
+
+export const admin = clientOf(AdminService);
+
+/** Options that pass a call of `admin` on to a group of the cluster. Null: the node's own one. */
+export const inGroup = (group: number | null, options: CallOptions = {}): CallOptions =>
+  group === null ? options : { ...options, headers: { "strongroom-group": String(group) } };
+
+/** A new id for a change. */
+export function drawRequestId(): string {
+  const bytes = crypto.getRandomValues(new Uint8Array(16));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

@@ -1,0 +1,66 @@
+/**
+ * Loads data for a page, again and again. A hidden tab makes no calls, and calls never overlap, so
+ * a slow node gets fewer of them.
+ * @module
+ */
+import type { CallOptions } from "@connectrpc/connect";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { type Problem, problemOf } from "./problem.ts";
+
+const answerMsMax = 15_000;
+/** Between attempts to reach the node, for data that is loaded only once. */
+const retryMs = 3000;
+
+export interface Poll<T> {
+  /** The last answer; undefined before the first one, and after a refusal. */
+  readonly data: T | undefined;
+  /** Of the last call. */
+  readonly problem: Problem | null;
+  /** Loads at once, and keeps the data meanwhile. */
+  reload(): void;
+}
+
+/**
+ * @param load - Passes the options to its calls.
+ * @param inputs - A change of one of them discards the data.
+ * @param everyMs - The pause between two loads; null: loads once.
+ */
+export function usePoll<T>(
+  load: (options: CallOptions) => Promise<T>,
+  inputs: readonly unknown[],
+  everyMs: number | null = 3000,
+): Poll<T> {
+  const key = useMemo(() => ({}), inputs);
+  const [state, setState] = useState<{ key?: object; data?: T; problem?: Problem }>({});
+  const [round, setRound] = useState(0);
+  useEffect(() => {
+    const stop = new AbortController();
+    const { signal } = stop;
+    let timer: number | undefined;
+    const step = async (): Promise<void> => {
+      if (document.hidden)
+        return document.addEventListener("visibilitychange", step, { once: true, signal });
+      let pauseMs = everyMs;
+      try {
+        const data = await load({ signal, timeoutMs: answerMsMax });
+        if (!signal.aborted) setState({ key, data });
+      } catch (error) {
+        if (signal.aborted) return;
+        const problem = problemOf(error);
+        const keeps = problem.kind !== "refused";
+        setState((old) => ({ ...(keeps && old.key === key && old), key, problem }));
+        if (problem.kind === "unreachable") pauseMs ??= retryMs;
+        // The audit log records each refusal.
+        if (!keeps) return;
+      }
+      if (pauseMs !== null && !signal.aborted) timer = setTimeout(step, pauseMs);
+    };
+    void step();
+    return () => {
+      stop.abort();
+      clearTimeout(timer);
+    };
+  }, [key, round, everyMs]);
+  const { data, problem = null } = state.key === key ? state : {};
+  return { data, problem, reload: () => setRound((last) => last + 1) };
+}

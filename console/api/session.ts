@@ -1,0 +1,41 @@
+/**
+ * The session of this page: its rights, and the ways to log in and out. The browser holds only the
+ * cookie, which scripts cannot read.
+ * @module
+ */
+import { createContext } from "preact";
+import { useContext } from "preact/hooks";
+import { SessionService } from "../../src/proto/strongroom/admin/v1/session_pb.ts";
+import { clientOf } from "./client.ts";
+import { sessionEvents } from "./problem.ts";
+
+/** As in `GetSessionResponse`. */
+export type Right = "user" | "status" | "admin" | "operator";
+
+export interface Session {
+  /** Name of the ACL user; empty if there is none. */
+  readonly user: string;
+  readonly defaultIsOpen: boolean;
+  may(right: Right): boolean;
+}
+
+export const sessions = clientOf(SessionService);
+export const SessionContext = createContext<Session>({
+  user: "",
+  defaultIsOpen: false,
+  may: () => false,
+});
+
+export const useSession = (): Session => useContext(SessionContext);
+
+export async function logIn(proof: { token: string } | { user: string; password: string }) {
+  const { path } = await sessions.logIn(proof);
+  history.replaceState(null, "", `${path}${location.search}${location.hash}`);
+  sessionEvents.dispatchEvent(new Event("doubt"));
+}
+
+export async function logOut(onlyUser: boolean): Promise<void> {
+  await sessions.logOut({ onlyUser });
+  if (onlyUser) sessionEvents.dispatchEvent(new Event("doubt"));
+  else location.replace(`/${location.search}`);
+}

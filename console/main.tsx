@@ -1,0 +1,8 @@
+/**
+ * Starts the console. docs/operations/console.md.
+ * @module
+ */
+import { render } from "preact";
+import { App } from "./shell/app.tsx";
+
+render(<App />, document.getElementById("app") as HTMLElement);

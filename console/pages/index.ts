@@ -1,0 +1,21 @@
+/**
+ * The pages, in the order of the navigation.
+ * @module
+ */
+import type { ComponentType } from "preact";
+import type { IconName } from "../ui/icon.tsx";
+import { Overview } from "./overview/overview.tsx";
+
+export interface PageEntry {
+  /** The page has the address `#/NAME`. */
+  readonly name: string;
+  readonly title: string;
+  readonly icon: IconName;
+  /** Without this right, the shell shows the reason, or the login of an ACL user. */
+  readonly needs: "status" | "user" | null;
+  readonly view: ComponentType;
+}
+
+export const pages: readonly PageEntry[] = [
+  { name: "overview", title: "Overview", icon: "overview", needs: "status", view: Overview },
+];

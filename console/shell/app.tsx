@@ -1,0 +1,60 @@
+/**
+ * Logs in with the token in the address, and shows the login or the pages. The token stands after
+ * `#`, so the browser sends it to nobody, and it leaves the address at once.
+ * @module
+ */
+import { useEffect, useState } from "preact/hooks";
+import { usePoll } from "../api/poll.ts";
+import { type Problem, problemOf, sessionEvents } from "../api/problem.ts";
+import { logIn, SessionContext, sessions } from "../api/session.ts";
+import { Loaded, Loading } from "../ui/states.tsx";
+import { Toasts } from "../ui/toast.tsx";
+import { applyTheme, Frame } from "./frame.tsx";
+import { LoginPage } from "./login.tsx";
+
+const sessionEveryMs = 10_000;
+
+function Gate({ problem }: { problem: Problem | null }) {
+  const poll = usePoll((options) => sessions.getSession({}, options), [], sessionEveryMs);
+  useEffect(() => {
+    sessionEvents.addEventListener("doubt", poll.reload);
+    return () => sessionEvents.removeEventListener("doubt", poll.reload);
+  }, []);
+  if (poll.data === undefined)
+    return (
+      <main class="login">
+        <Loaded poll={poll}>{() => null}</Loaded>
+      </main>
+    );
+  const { user, defaultIsOpen, rights } = poll.data;
+  return (
+    <SessionContext.Provider value={{ user, defaultIsOpen, may: (one) => rights.includes(one) }}>
+      {rights.length === 0 ? <LoginPage problem={problem} /> : <Frame />}
+    </SessionContext.Provider>
+  );
+}
+
+export function App() {
+  // Undefined while the token is checked.
+  const [problem, setProblem] = useState<Problem | null>();
+  useEffect(() => {
+    const takeToken = (): boolean => {
+      const token = /^#token=(.+)/.exec(location.hash)?.[1];
+      if (token === undefined) return false;
+      history.replaceState(null, "", `${location.pathname}${location.search}`);
+      logIn({ token })
+        .then(() => null, problemOf)
+        .then(setProblem, reportError);
+      return true;
+    };
+    applyTheme();
+    if (!takeToken()) setProblem(null);
+    addEventListener("hashchange", takeToken);
+  }, []);
+  return (
+    <>
+      {problem === undefined ? <Loading /> : <Gate problem={problem} />}
+      <Toasts />
+    </>
+  );
+}

@@ -1,0 +1,112 @@
+/**
+ * The navigation around a page. The address names the page and the theme, and nothing else: the
+ * browser keeps addresses in its history.
+ * @module
+ */
+import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
+import { logOut, useSession } from "../api/session.ts";
+import { type PageEntry, pages } from "../pages/index.ts";
+import { Button } from "../ui/controls.tsx";
+import { attempt } from "../ui/dialog.tsx";
+import { Icon } from "../ui/icon.tsx";
+import { Banner, Page } from "../ui/layout.tsx";
+import { UserLogin } from "./login.tsx";
+
+export function applyTheme(): void {
+  const theme = new URLSearchParams(location.search).get("theme");
+  document.documentElement.style.colorScheme = theme === "dark" || theme === "light" ? theme : "";
+}
+
+function switchTheme(): void {
+  const chosen = document.documentElement.style.colorScheme;
+  const isDark = chosen ? chosen === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  history.replaceState(null, "", `?theme=${isDark ? "light" : "dark"}${location.hash}`);
+  applyTheme();
+}
+
+function Account() {
+  const { user, may } = useSession();
+  const leave = (onlyUser: boolean) => attempt(() => logOut(onlyUser).then(() => "Logged out."));
+  return (
+    <div class="account">
+      <Icon name="user" />
+      <div>
+        <strong>{may("operator") ? "Operator" : user}</strong>
+        <small class="muted">
+          {!may("operator") ? "ACL user" : user === "" ? "sees no data" : `as ${user}`}
+        </small>
+      </div>
+      {may("operator") && user !== "" && (
+        <Button small kind="quiet" icon="close" label="Leave user" onClick={() => leave(true)} />
+      )}
+      <Button small kind="quiet" icon="theme" label="Switch theme" onClick={switchTheme} />
+      <Button small kind="quiet" icon="exit" label="Log out" onClick={() => leave(false)} />
+    </div>
+  );
+}
+
+function Content({ page }: { page: PageEntry }) {
+  const { may } = useSession();
+  const [error] = useErrorBoundary(reportError);
+  if (!error && (page.needs === null || may(page.needs))) return <page.view />;
+  return (
+    <Page title={page.title}>
+      {error ? (
+        <Banner tone="bad" title="This page has failed because of a bug.">
+          The node is not affected. Load the page again.
+        </Banner>
+      ) : page.needs === "user" ? (
+        <UserLogin />
+      ) : (
+        <Banner tone="warn" title="Your user may not see this page.">
+          It needs an operator, or a user who may run <code>INFO</code>.
+        </Banner>
+      )}
+    </Page>
+  );
+}
+
+export function Frame() {
+  const { user, may } = useSession();
+  const [hash, setHash] = useState(location.hash);
+  const main = useRef<HTMLElement>(null);
+  const first = pages.find(({ needs }) => needs === null || may(needs)) ?? pages[0];
+  const page = pages.find(({ name }) => hash.split("/")[1] === name) ?? first;
+  useEffect(() => {
+    const follow = () => {
+      setHash(location.hash);
+      main.current?.focus({ preventScroll: true });
+      scrollTo(0, 0);
+    };
+    setHash(location.hash);
+    addEventListener("hashchange", follow);
+    return () => removeEventListener("hashchange", follow);
+  }, []);
+  useEffect(() => {
+    document.title = `${page.title} · Strongroom`;
+  }, [page]);
+  return (
+    <div class="frame">
+      <header class="side">
+        <button type="button" class="button skip" onClick={() => main.current?.focus()}>
+          Skip to the page
+        </button>
+        <div class="brand">
+          <img src="/icon.svg" alt="" /> Strongroom
+        </div>
+        <nav aria-label="Pages">
+          {pages.map(({ name, title, icon }) => (
+            <a key={name} href={`#/${name}`} aria-current={name === page.name ? "page" : undefined}>
+              <Icon name={icon} /> {title}
+            </a>
+          ))}
+        </nav>
+        <Account />
+      </header>
+      <main ref={main} tabIndex={-1}>
+        {/* A page keeps nothing of another user. */}
+        <Content key={`${page.name} ${user}`} page={page} />
+      </main>
+    </div>
+  );
+}

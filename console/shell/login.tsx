@@ -1,0 +1,75 @@
+/**
+ * The login of an ACL user: for a stranger, and for an operator who wants to see data.
+ * @module
+ */
+import { useState } from "preact/hooks";
+import { type Problem, problemOf } from "../api/problem.ts";
+import { logIn, useSession } from "../api/session.ts";
+import { Button, Copyable, Field } from "../ui/controls.tsx";
+import { Banner, Card } from "../ui/layout.tsx";
+import { ProblemBanner } from "../ui/states.tsx";
+
+function LoginForm() {
+  const { defaultIsOpen } = useSession();
+  const [user, setUser] = useState("");
+  const [password, setPassword] = useState("");
+  const [problem, setProblem] = useState<Problem | null>(null);
+  const send = (name: string) => {
+    setPassword("");
+    logIn({ user: name || "default", password }).catch((error) => setProblem(problemOf(error)));
+  };
+  const submit = (event: Event) => {
+    event.preventDefault();
+    send(user);
+  };
+  return (
+    <form class="stack" onSubmit={submit}>
+      <Field label="User" placeholder="default" value={user} onValue={setUser} />
+      <Field label="Password" type="password" value={password} onValue={setPassword} />
+      {problem !== null && <ProblemBanner problem={problem} />}
+      <Button submit kind="primary">
+        Log in
+      </Button>
+      {defaultIsOpen && (
+        <Button onClick={() => send("default")}>Continue as default, which has no password</Button>
+      )}
+    </form>
+  );
+}
+
+/** In place of a page, or a part of one, that shows data. */
+export function UserLogin() {
+  return (
+    <div class="login">
+      <Card
+        title="Log in as an ACL user"
+        note="An operator sees no key names or values. The rules of the user decide what you see."
+      >
+        <LoginForm />
+      </Card>
+    </div>
+  );
+}
+
+/** @param props.problem - Of the token in the address. */
+export function LoginPage({ problem }: { problem: Problem | null }) {
+  return (
+    <main class="login stack">
+      <h1 class="brand">
+        <img src="/icon.svg" alt="" /> Strongroom
+      </h1>
+      {problem !== null && <ProblemBanner problem={problem} />}
+      {problem === null && location.pathname !== "/" && (
+        <Banner tone="info" title="Your session has ended.">
+          It has expired, its user was changed, or the node has restarted.
+        </Banner>
+      )}
+      <Card title="Log in as an ACL user" note="You see what the rules of the user permit.">
+        <LoginForm />
+      </Card>
+      <Card title="Log in as an operator" note="Run this on the node's machine, as its user.">
+        <Copyable label="the command" text="strongroom console" />
+      </Card>
+    </main>
+  );
+}

@@ -1,0 +1,148 @@
+/**
+ * Buttons and fields. Each one has a label.
+ * @module
+ */
+import type { ComponentChildren, ComponentProps } from "preact";
+import { useId } from "preact/hooks";
+import { type Right, useSession } from "../api/session.ts";
+import { Icon, type IconName } from "./icon.tsx";
+import { toast } from "./toast.tsx";
+
+export interface ButtonProps {
+  children?: ComponentChildren;
+  onClick?: () => void;
+  kind?: "primary" | "danger" | "quiet";
+  icon?: IconName;
+  /** For screen readers, if the text is missing or needs its row to be understood. */
+  label?: string;
+  small?: boolean;
+  submit?: boolean;
+  disabled?: boolean;
+  /** The button is disabled if the session lacks this right. */
+  needs?: Right;
+}
+
+const holders: Record<Right, string> = {
+  user: "This needs the login of an ACL user",
+  status: "This needs a user who may run INFO",
+  admin: "This needs an operator, or a user with all of @admin",
+  operator: "This needs an operator: run strongroom console",
+};
+
+export function Button(props: ButtonProps) {
+  const { kind = "", icon, label, needs } = props;
+  const session = useSession();
+  const lacks = needs !== undefined && !session.may(needs);
+  return (
+    <button
+      type={props.submit ? "submit" : "button"}
+      class={`button ${kind} ${props.small ? "small" : ""}`}
+      aria-label={label}
+      title={lacks ? holders[needs] : label}
+      disabled={lacks || props.disabled}
+      onClick={() => props.onClick?.()}
+    >
+      {icon && <Icon name={icon} />}
+      {props.children}
+    </button>
+  );
+}
+
+interface FieldProps<Value> {
+  label: string;
+  value: Value;
+  onValue: (value: Value) => void;
+  hint?: ComponentChildren;
+}
+
+/** A line of text; with `rows`, several. The browser neither remembers nor checks the text. */
+export function Field(
+  props: FieldProps<string> &
+    Pick<ComponentProps<"textarea">, "placeholder" | "required" | "rows" | "readOnly"> & {
+      type?: "password" | "number" | "search" | "datetime-local";
+      mono?: boolean;
+    },
+) {
+  const { label, onValue, hint, mono, type = "text", ...rest } = props;
+  const id = useId();
+  const shared = {
+    ...rest,
+    id,
+    class: mono ? "mono" : "",
+    autocomplete: "off",
+    spellcheck: false,
+    "aria-describedby": hint ? `${id}-hint` : undefined,
+    onInput: (event: Event) => onValue((event.currentTarget as HTMLInputElement).value),
+  };
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      {rest.rows ? <textarea {...shared} /> : <input {...shared} type={type as "text"} step={1} />}
+      {hint && (
+        <small id={`${id}-hint`} class="muted">
+          {hint}
+        </small>
+      )}
+    </div>
+  );
+}
+
+type Choice<Value> = FieldProps<Value> & { options: readonly (readonly [Value, string])[] };
+
+export function Select<Value>({ label, value, onValue, options, hint }: Choice<Value>) {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      <select
+        id={id}
+        value={options.findIndex(([one]) => one === value)}
+        onChange={(event) => onValue(options[event.currentTarget.selectedIndex][0])}
+      >
+        {options.map(([, text], n) => (
+          <option key={text} value={n}>
+            {text}
+          </option>
+        ))}
+      </select>
+      {hint && <small class="muted">{hint}</small>}
+    </div>
+  );
+}
+
+/** A few views of which one is shown. */
+export function Tabs<Value>({ label, value, onValue, options }: Choice<Value>) {
+  return (
+    <fieldset class="tabs" aria-label={label}>
+      {options.map(([one, text]) => (
+        <button key={text} type="button" aria-pressed={one === value} onClick={() => onValue(one)}>
+          {text}
+        </button>
+      ))}
+    </fieldset>
+  );
+}
+
+/** A command or a token, with a button that copies it. */
+export function Copyable({ label, text }: { label: string; text: string }) {
+  const copy = () =>
+    navigator.clipboard.writeText(text).then(
+      () => toast("Copied."),
+      () => toast("The browser refused to copy. Select the text instead.", "warn"),
+    );
+  return (
+    <figure class="copyable" aria-label={label}>
+      <code>{text}</code>
+      <Button small icon="copy" label={`Copy: ${label}`} onClick={copy} />
+    </figure>
+  );
+}
+
+/** Lets the browser save a file. */
+export function download(name: string, content: BlobPart): void {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
+}

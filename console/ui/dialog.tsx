@@ -1,0 +1,114 @@
+/**
+ * Modal dialogs. The browser keeps the focus inside, and Escape closes them.
+ * @module
+ */
+import type { ComponentChildren } from "preact";
+import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { drawRequestId } from "../api/client.ts";
+import { type Problem, problemOf } from "../api/problem.ts";
+import { Button, type ButtonProps, Field } from "./controls.tsx";
+import { ProblemBanner } from "./states.tsx";
+import { toast } from "./toast.tsx";
+
+interface DialogProps {
+  title: string;
+  onClose: () => void;
+  children?: ComponentChildren;
+}
+
+/** It is open while it is rendered. */
+export function Dialog({ title, onClose, children }: DialogProps) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const id = useId();
+  useLayoutEffect(() => {
+    const [element, opener] = [dialog.current, document.activeElement as HTMLElement | null];
+    element?.showModal();
+    element?.querySelector<HTMLElement>("input, select, textarea")?.focus();
+    return () => {
+      element?.close();
+      opener?.focus();
+    };
+  }, []);
+  return (
+    <dialog ref={dialog} aria-labelledby={id} onClose={onClose}>
+      <div class="stack">
+        <header class="row between">
+          <h2 id={id}>{title}</h2>
+          <Button small kind="quiet" icon="close" label="Close" onClick={onClose} />
+        </header>
+        {children}
+      </div>
+    </dialog>
+  );
+}
+
+export interface ChangeProps extends DialogProps {
+  /** Text of the button that makes the change. */
+  verb: string;
+  /** For a change that destroys something: the name that the user must type. */
+  typed?: string | undefined;
+  /** Makes the change. @returns the sentence for a toast. The dialog shows what it throws. */
+  run: (requestId: string) => Promise<string>;
+}
+
+/** Asks before a change. After a lost response, the next attempt has the same request id. */
+export function ChangeDialog({ title, onClose, children, verb, typed, run }: ChangeProps) {
+  const requestId = useRef(drawRequestId());
+  const [text, setText] = useState("");
+  const [isBusy, setBusy] = useState(false);
+  const [problem, setProblem] = useState<Problem | null>(null);
+  const isReady = !isBusy && (typed === undefined || text === typed);
+  const submit = async (event: Event) => {
+    event.preventDefault();
+    if (!isReady) return;
+    setBusy(true);
+    setProblem(null);
+    try {
+      toast(await run(requestId.current));
+      onClose();
+    } catch (error) {
+      const found = problemOf(error);
+      if (found.kind !== "unreachable" && found.code !== "ADMIN_OUTCOME_UNKNOWN")
+        requestId.current = drawRequestId();
+      setProblem(found);
+      setBusy(false);
+    }
+  };
+  return (
+    <Dialog title={title} onClose={onClose}>
+      <form class="stack" onSubmit={submit}>
+        {children}
+        {typed !== undefined && (
+          <Field mono label={`Type “${typed}” to confirm`} value={text} onValue={setText} />
+        )}
+        {problem !== null && <ProblemBanner problem={problem} />}
+        <footer class="row end">
+          <Button onClick={onClose}>{isBusy ? "Close" : "Cancel"}</Button>
+          <Button submit kind={typed === undefined ? "primary" : "danger"} disabled={!isReady}>
+            {isBusy && <span class="spinner" />}
+            {verb}
+          </Button>
+        </footer>
+      </form>
+    </Dialog>
+  );
+}
+
+/** A button that opens a dialog. */
+export function Opener(props: ButtonProps & { dialog: (close: () => void) => ComponentChildren }) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button {...props} onClick={() => setOpen(true)} />
+      {isOpen && props.dialog(() => setOpen(false))}
+    </>
+  );
+}
+
+/** Runs an action that needs no question. A toast shows its sentence, or its error. */
+export function attempt(run: (requestId: string) => Promise<string>): Promise<void> {
+  return run(drawRequestId()).then(toast, (error) => {
+    const { what, todo } = problemOf(error);
+    toast(`${what} ${todo}`, "bad");
+  });
+}

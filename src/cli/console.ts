@@ -1,0 +1,57 @@
+/**
+ * `console` prints the address of the web console, with a token that works once, and opens it.
+ * Every local user can read the arguments of a process. So the browser does not get the address,
+ * but the path of a private file that leads to it.
+ * @module
+ */
+import { spawn } from "node:child_process";
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { whereStateUsable } from "../node/state-directory.ts";
+import { print } from "./admin/print.ts";
+import { addTarget, type Options, targetOf } from "./admin/target.ts";
+import type { CliContext } from "./context.ts";
+import { settingsOf } from "./settings/read.ts";
+
+/** The program that opens a file in the browser; null without a desktop. */
+function opener({ BROWSER, DISPLAY, WAYLAND_DISPLAY }: CliContext["environment"]): string | null {
+  if (BROWSER) return BROWSER;
+  if (process.platform === "darwin") return "open";
+  return DISPLAY || WAYLAND_DISPLAY ? "xdg-open" : null;
+}
+
+function openBrowser(context: CliContext, options: Options, url: string): void {
+  const program = opener(context.environment);
+  if (program === null) return;
+  const folder = settingsOf(context, { ...options })["state-dir"];
+  const path = resolve(folder, "console.html");
+  const page = `<!doctype html><meta http-equiv="refresh" content="0;url=${url}">\n`;
+  whereStateUsable(folder, () => {
+    context.disk.makeDirectory(folder);
+    context.disk.replaceFile(path, Buffer.from(page));
+  });
+  spawn(program, [path], { stdio: "ignore", detached: true })
+    .on("error", () => context.err(`${program} did not start; open the address yourself`))
+    .unref();
+}
+
+export function addConsole(program: Command, context: CliContext): void {
+  addTarget(program.command("console"))
+    .summary("open the web console")
+    .description(
+      "Prints the address of the node's web console, and opens it in the browser. The address " +
+        "logs you in as an operator, once. To see keys and values, also log in as an ACL user.",
+    )
+    .option("--no-open", "only print the address")
+    .addHelpText("after", "\nExample:\n  $ strongroom console --data-dir rooms --no-open")
+    .action(async (options: Options) => {
+      const target = targetOf(context, options);
+      const { createLoginToken } = await import("../servers/admin/client.ts");
+      const { token, validMs } = await createLoginToken(target);
+      const url = `${new URL(target.url).origin}/#token=${token}`;
+      print(context, options, { url, validMs }, () => [url]);
+      if (options.json !== true)
+        context.err(`This address works once, within ${validMs / 60_000} minutes.`);
+      if (options.open === true) openBrowser(context, options, url);
+    });
+}

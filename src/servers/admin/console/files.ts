@@ -1,0 +1,42 @@
+/**
+ * Serves the files of the console, which the build puts into the folder `web` beside this code.
+ * They contain no data, so they need no credentials. Their policy lets the page run only its own
+ * script, reach only this port, and never parse a string as HTML (Content Security Policy Level 3).
+ * @module
+ */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { StrongroomError } from "../../../base/errors.ts";
+import type { Page, Pages } from "../pages.ts";
+
+const policy = [
+  "default-src 'none'",
+  ...["script", "style", "img", "connect"].map((kind) => `${kind}-src 'self'`),
+  ...["base-uri", "form-action", "frame-ancestors", "trusted-types"].map((one) => `${one} 'none'`),
+  "require-trusted-types-for 'script'",
+];
+
+const headers = {
+  "content-security-policy": policy.join("; "),
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "same-origin",
+  "x-content-type-options": "nosniff",
+};
+
+const file = (name: string, type: string) => async (): Promise<Page> => {
+  try {
+    const text = await readFile(join(import.meta.dirname, "web", name), "utf8");
+    return { status: 200, type: `${type}; charset=utf-8`, text, headers };
+  } catch {
+    const text = `${new StrongroomError("CONSOLE_NOT_BUILT").explain()}\n`;
+    return { status: 404, type: "text/plain; charset=utf-8", text, headers };
+  }
+};
+
+export const consoleFiles: Pages = {
+  "/": file("index.html", "text/html"),
+  "/console.js": file("console.js", "text/javascript"),
+  "/console.css": file("console.css", "text/css"),
+  "/icon.svg": file("icon.svg", "image/svg+xml"),
+};

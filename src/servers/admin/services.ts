@@ -1,0 +1,43 @@
+/**
+ * The services of the admin port, with the right that each of their methods needs.
+ * @module
+ */
+import type { DescMethod } from "@bufbuild/protobuf";
+import type { ConnectRouter } from "@connectrpc/connect";
+import type { Audit } from "../../audit/event.ts";
+import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
+import { loginHandlers } from "./console/login.ts";
+import type { Sessions } from "./console/sessions.ts";
+import { adminHandlers, type HandlerDeps } from "./handlers.ts";
+import { type Right, rightsOf } from "./rights.ts";
+
+export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
+  ...rightsOf(AdminService, {
+    // The read token permits these. They write nothing and call no other service.
+    getStatus: "monitor",
+    getKeyHistory: "monitor",
+    getProof: "monitor",
+    verify: "monitor",
+    watchRewrite: "monitor",
+    getErasures: "monitor",
+    getErasureStatement: "monitor",
+    getCluster: "status",
+    getSlots: "status",
+    examineGroup: "admin",
+    checkpoint: "admin",
+    moveSlots: "admin",
+  }),
+  ...rightsOf(SessionService, { logIn: "anyone", logOut: "anyone", getSession: "anyone" }),
+]);
+
+/** @param deps - Null while the node starts: then no handler is called. */
+export function addServices(
+  router: ConnectRouter,
+  deps: HandlerDeps | null,
+  sessions: Sessions,
+  audit: Audit,
+): void {
+  router.service(AdminService, deps === null ? {} : adminHandlers(deps));
+  router.service(SessionService, loginHandlers(sessions, audit));
+}
