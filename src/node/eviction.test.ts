@@ -4,7 +4,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { until } from "../platform/testing/wait.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { defaultPolicy } from "../state/keyspace/resident/access.ts";
 import { SegmentStore } from "../storage/store/segments/store.ts";
 import { openTestNode } from "./testing/harness.ts";
@@ -117,6 +117,27 @@ test.for(["allkeys-lru", "allkeys-lfu"])("eviction: %s keeps the keys in use", a
   expect(await left("hot", 20)).toBe(20);
   expect(engine.dataSize().bytes).toBeGreaterThan(limit * 0.9);
   expect(`:${620 - engine.counters().evictedKeys}\r\n`).toBe(await run("dbsize"));
+});
+
+test("eviction: a slow flush does not cost the keys in use", async () => {
+  const { run, fill, each, left, settled, engine } = await start("allkeys-lfu");
+  await fill("hot", 20);
+  await each(20, (n) => run("get", `hot${n}`));
+  await engine.checkpoint();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const { flush } = SegmentStore.prototype;
+  const slow = vi.spyOn(SegmentStore.prototype, "flush");
+  onTestFinished(() => slow.mockRestore());
+  slow.mockImplementation(function (this: SegmentStore, ...args) {
+    return promise.then(() => flush.apply(this, args));
+  });
+  const filled = fill("cold", 250);
+  await until(() => engine.dataSize().bytes > limit || engine.counters().evictedKeys > 0);
+  await pause(50);
+  resolve();
+  await filled;
+  await settled();
+  expect(await left("hot", 20)).toBe(20);
 });
 
 test("eviction: allkeys-lrm ignores reads", async () => {

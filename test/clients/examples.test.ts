@@ -52,7 +52,7 @@ test("examples: the worker completes all jobs, one after a failure", async () =>
 
 test("examples: the cache answers repeated requests, and evicts pages", async () => {
   const [home, counts] = await linesOf(start("cache"));
-  expect(Number(/rendered (\d+)/.exec(home)?.[1])).toBeLessThan(20);
+  expect(Number(/rendered (\d+)/.exec(home)?.[1])).toBeLessThan(3);
   const [cached, evicted] = (counts.match(/\d+/g) ?? []).map(Number);
   expect(cached).toBeLessThan(150);
   expect(evicted).toBeGreaterThan(250);

@@ -29,8 +29,8 @@ export interface DataSizeDeps {
 export class DataSize {
   /** The greatest result of `measure`. */
   peakBytes = 0;
-  /** The unflushed keys and pages at the last `measure`: all, and those with an expiry. */
-  unflushed = { all: 0, volatile: 0 };
+  /** The unflushed keys and pages at the last `measure`: all, those with an expiry, their size. */
+  unflushed = { all: 0, volatile: 0, bytes: 0 };
   /** The last result of `measure`, less the evictions since then. */
   measuredBytes = 0;
   /** True if the sizes may be too low, because of estimates for victims or deleted collections. */
@@ -84,8 +84,8 @@ export class DataSize {
   private sum(share: number): { bytes: number; unflushed: DataSize["unflushed"] } {
     const { databases, store, flusher } = this.deps;
     const { entries, dirty, dropped } = databases.resident;
-    const unflushed = { all: 0, volatile: 0 };
-    let [stored, added, replaced, place] = [0, 0, 0, 0];
+    const unflushed = { all: 0, volatile: 0, bytes: 0 };
+    let [stored, replaced, place] = [0, 0, 0];
     const add = (id: number): void => {
       if (!isAmong(databases.ids, keyspaceOf(entries.keyspace(id)))) return;
       if (entries.expireAt(id) !== 0) unflushed.volatile++;
@@ -94,7 +94,7 @@ export class DataSize {
       if (share === 1 || place < share) replaced += this.storedBytesOf(id);
       if ((entries.flags(id) & flag.deleted) !== 0) return;
       unflushed.all++;
-      added += recordBytes + entries.keyLength(id) + entries.valueLength(id);
+      unflushed.bytes += recordBytes + entries.keyLength(id) + entries.valueLength(id);
     };
     for (const keyspace of databases.ids) stored += store.bytesOf(keyspace);
     for (const id of dirty.view) add(id);
@@ -103,7 +103,7 @@ export class DataSize {
       if ((flags & flag.dirty) === 0 && (flags & (flag.frozen | flag.flushing)) !== 0) add(id);
     }
     const kept = stored - Math.min(stored, Math.round(replaced / share));
-    return { bytes: Math.max(0, kept + added - dropped.bytes), unflushed };
+    return { bytes: Math.max(0, kept + unflushed.bytes - dropped.bytes), unflushed };
   }
 
   /** The size of an entry's record in the store; 0 without one. */

@@ -13,6 +13,8 @@ import { type Victim, Victims, type VictimsDeps } from "./victims.ts";
 
 /** Shares of the limit: eviction begins, eviction ends, writers wait, and a flush begins. */
 const share = { begin: 255 / 256, end: 253 / 256, wait: 33 / 32, flush: 1 / 16 } as const;
+/** Eviction waits for the flush while more than this share of the data is not in the store. */
+const unflushedShareMax = 1 / 2;
 /** One round of eviction ends after this time, or with so many bytes of names. */
 const roundMsMax = { usual: 5, whileWritersWait: 25 } as const;
 const namesBytesMax = 1 << 20;
@@ -94,6 +96,15 @@ export class MemoryLimit {
     return (this.settings.name.startsWith("volatile") ? volatile : all) > 0;
   }
 
+  /**
+   * True if the store has too few of the keys for a choice, as of the last measurement. During a
+   * slow flush, eviction would otherwise take all older keys, also the most used ones.
+   */
+  private get awaitsFlush(): boolean {
+    const { unflushed, measuredBytes } = this.size;
+    return this.shortage === null && unflushed.bytes > measuredBytes * unflushedShareMax;
+  }
+
   /** True if a command that may add data must be refused. */
   get isExceeded(): boolean {
     const { bytesMax } = this.settings;
@@ -128,7 +139,8 @@ export class MemoryLimit {
     if (!this.evicts) return false;
     const { bytesMax } = this.settings;
     if (this.deps.databases.resident.dirtyBytes > bytesMax * share.flush) return true;
-    return this.size.bytesMax > bytesMax && this.awaitsVictims && !this.hasVictims;
+    if (this.size.bytesMax <= bytesMax) return false;
+    return this.awaitsFlush || (this.awaitsVictims && !this.hasVictims);
   }
 
   /** Call it after each entry and flush, and a few times per second. */
@@ -155,8 +167,9 @@ export class MemoryLimit {
   /** A measurement can take much longer than a round, so one serves for many rounds. */
   private evictDownTo(bytes: number): void {
     const { size, excess } = this;
-    if (size.measuredBytes <= bytes && this.holdsWriters) size.measure();
+    if ((size.measuredBytes <= bytes || this.awaitsFlush) && this.holdsWriters) size.measure();
     else this.measureAgain();
+    if (this.awaitsFlush) return;
     const before = size.measuredBytes;
     this.evict(before - bytes);
     const left = excess.bytes - (before - size.measuredBytes) * (1 - refillShare);
