@@ -1,21 +1,21 @@
-// Goal: a project may have its own version of a cloud's SDK, and the advice for a missing SDK
-// names the version that the tests use.
+// Goal: a project may have any version of a cloud's SDK, and the advice for a missing SDK names
+// the version that the tests use.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { isTestFile, root, sourceFiles } from "./sources.ts";
+import { sdkVersions } from "../../src/platform/process/sdks.ts";
+import { root } from "./sources.ts";
 
-const read = (name: string) => JSON.parse(readFileSync(join(root, name), "utf8"));
-const { peerDependencies, devDependencies } = read("package.json");
-const sources = sourceFiles("src", [".ts"]).filter(({ path }) => !isTestFile(path));
+const read = (name: string) => readFileSync(join(root, name), "utf8");
+const { peerDependencies, devDependencies } = JSON.parse(read("package.json"));
 
-test.each(Object.entries<string>(peerDependencies))("peers: %s has the range %s", (name, range) => {
-  const tested: string = devDependencies[name];
-  expect(range.split(".")[0]).toBe(`^${tested.split(".")[0]}`);
-  expect(range.slice(1).localeCompare(tested, "en", { numeric: true })).toBeLessThanOrEqual(0);
-  expect(read("package-lock.json").packages[""].peerDependencies[name]).toBe(range);
-  const advice = new RegExp(`(?<=${name}(@|", version: "))[\\d.]+`, "g");
-  expect(new Set(sources.flatMap(({ text }) => text.match(advice) ?? []))).toEqual(
-    new Set([tested]),
-  );
+test("peers: npm accepts every version of each SDK", () => {
+  const all = Object.fromEntries(Object.keys(sdkVersions).map((name) => [name, "*"]));
+  expect(peerDependencies).toEqual(all);
+  expect(JSON.parse(read("package-lock.json")).packages[""].peerDependencies).toEqual(all);
+});
+
+test.each(Object.entries(sdkVersions))("peers: the versions of %s", (name, { oldest, tested }) => {
+  expect(devDependencies[name]).toBe(tested);
+  expect(read("docs/library.md")).toContain(`| \`${name}\` | ${oldest} |`);
 });

@@ -187,7 +187,7 @@ export const keyErrors = {
   },
   KEK_DRIVER_MISSING: {
     retryable: false,
-    what: "the package or library for this kind of KEK is not installed",
+    what: "the package or library for this kind of KEK is not installed, or too old",
     kept: "no key was requested, and the data directory was not changed",
     todo: "install the package or library that the message names, or use another KEK",
   },

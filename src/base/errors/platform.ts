@@ -13,7 +13,7 @@ export const platformErrors = {
   },
   DESTINATION_DRIVER_MISSING: {
     retryable: false,
-    what: "the client for S3 is not installed",
+    what: "the client for S3 is not installed, or too old",
     kept: "nothing was read or written",
     todo: "install the package next to Strongroom, with the command in the message",
   },

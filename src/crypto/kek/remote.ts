@@ -94,26 +94,6 @@ export class RemoteKek implements KekProvider {
 }
 
 /**
- * Loads the client library of a service, which is an optional peer dependency.
- * @param load - `() => import("name")`, so that the import keeps its types.
- * @throws KEK_DRIVER_MISSING with the command that installs it.
- */
-export async function loadSdk<T>(
-  name: string,
-  version: string,
-  load: () => Promise<T>,
-): Promise<T> {
-  try {
-    return await load();
-  } catch (error) {
-    const { code } = Object(error) as { code?: unknown };
-    if (code !== "ERR_MODULE_NOT_FOUND" && code !== "MODULE_NOT_FOUND") throw error;
-    const detail = `npm install --save-exact ${name}@${version}`;
-    throw new StrongroomError("KEK_DRIVER_MISSING", detail, { cause: error });
-  }
-}
-
-/**
  * Creates a value when it is first needed, and only once. After a failure, the next call tries
  * again.
  */

@@ -9,6 +9,7 @@ import { hash } from "node:crypto";
 import type { Readable } from "node:stream";
 import type { S3Client } from "@aws-sdk/client-s3";
 import { StrongroomError } from "../../base/errors.ts";
+import { loadSdk } from "../process/sdks.ts";
 import {
   assertName,
   type CallOptions,
@@ -20,7 +21,6 @@ import {
   within,
 } from "./objects.ts";
 
-const install = "npm install --save-exact @aws-sdk/client-s3@3.1162.0";
 const attemptsMax = 8;
 const pageObjectsMax = 1000;
 
@@ -47,10 +47,8 @@ interface Loaded {
 }
 
 async function load({ region, endpoint, credentials }: S3Destination): Promise<Loaded> {
-  const sdk = await import("@aws-sdk/client-s3").catch((error: NodeJS.ErrnoException) => {
-    if (!String(error.code).endsWith("MODULE_NOT_FOUND")) throw error;
-    throw new StrongroomError("DESTINATION_DRIVER_MISSING", install, { cause: error });
-  });
+  const missing = "DESTINATION_DRIVER_MISSING";
+  const sdk = await loadSdk("@aws-sdk/client-s3", missing, () => import("@aws-sdk/client-s3"));
   const client = new sdk.S3Client({
     region,
     maxAttempts: 1,

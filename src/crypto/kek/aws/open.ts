@@ -7,15 +7,15 @@
  */
 import type { KMSClient } from "@aws-sdk/client-kms";
 import { StrongroomError } from "../../../base/errors.ts";
+import { loadSdk } from "../../../platform/process/sdks.ts";
 import { takeVariable } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
 import { connectionFailure, safeErrorText, statusFailure, unknownFailure } from "../failures.ts";
 import type { KekProvider } from "../provider.ts";
-import { type KmsOperation, Lazy, loadSdk, RemoteKek, type RemoteKms } from "../remote.ts";
+import { type KmsOperation, Lazy, RemoteKek, type RemoteKms } from "../remote.ts";
 import type { Attempt, Failure } from "../retry.ts";
 import { type AwsSpec, parseAwsSpec } from "./spec.ts";
 
-const peer = { name: "@aws-sdk/client-kms", version: "3.1162.0" } as const;
 const contextName = "strongroom";
 
 type Sdk = typeof import("@aws-sdk/client-kms");
@@ -99,7 +99,11 @@ class AwsKms implements RemoteKms {
   }
 
   async #load(): Promise<Loaded> {
-    const sdk = await loadSdk(peer.name, peer.version, () => import("@aws-sdk/client-kms"));
+    const sdk = await loadSdk(
+      "@aws-sdk/client-kms",
+      "KEK_DRIVER_MISSING",
+      () => import("@aws-sdk/client-kms"),
+    );
     const { region, endpoint, profile } = this.#spec;
     const credentials = this.#credentials();
     const client = new sdk.KMSClient({

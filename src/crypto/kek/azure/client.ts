@@ -8,16 +8,11 @@
 import type { DefaultAzureCredential } from "@azure/identity";
 import type { CryptographyClient, KeyClient, KeyClientOptions } from "@azure/keyvault-keys";
 import { StrongroomError } from "../../../base/errors.ts";
+import { loadSdk } from "../../../platform/process/sdks.ts";
 import { readVariable, takeVariable } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
-import { loadSdk } from "../remote.ts";
 import { readSecretText } from "../secrets.ts";
 import type { AzureSpec } from "./spec.ts";
-
-const peers = {
-  keys: { name: "@azure/keyvault-keys", version: "4.10.2" },
-  identity: { name: "@azure/identity", version: "4.14.1" },
-} as const;
 
 /**
  * Maximum number of cached clients, one for each key version. A damaged wrap may contain any
@@ -38,9 +33,9 @@ export interface AzureClients {
 
 /** @throws KEK_DRIVER_MISSING; KEK_CREDENTIALS if `ca` cannot be read. */
 export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureClients> {
-  const { keys, identity } = peers;
-  const sdk = await loadSdk(keys.name, keys.version, () => import("@azure/keyvault-keys"));
-  const ids = await loadSdk(identity.name, identity.version, () => import("@azure/identity"));
+  const missing = "KEK_DRIVER_MISSING";
+  const sdk = await loadSdk("@azure/keyvault-keys", missing, () => import("@azure/keyvault-keys"));
+  const ids = await loadSdk("@azure/identity", missing, () => import("@azure/identity"));
   const ca = spec.caFile === null ? null : readSecretText(spec.caFile, { shared: true });
   const transport = {
     retryOptions: { maxRetries: 0 },

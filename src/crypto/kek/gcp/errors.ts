@@ -36,9 +36,34 @@ const codes: Readonly<Record<number, ErrorCode>> = {
 
 const invalidArgument = 3;
 
+/** The statuses in the body of an HTTP error that have a code of their own above. */
+const statusNumbers = new Map([
+  ["INVALID_ARGUMENT", invalidArgument],
+  ["FAILED_PRECONDITION", 9],
+  ["ABORTED", 10],
+]);
+
+function bodyOf(text: unknown): { status?: string; message?: unknown } {
+  try {
+    return Object(JSON.parse(String(text)).error);
+  } catch {
+    return {};
+  }
+}
+
+/** Version 5 of the client passes on the HTTP error of its transport, with the body as message. */
+function decoded(error: unknown): GoogleError {
+  const { response, message } = Object(error) as { response?: unknown; message?: unknown };
+  const { status: httpStatusCode } = Object(response) as { status?: unknown };
+  if (typeof httpStatusCode !== "number") return Object(error);
+  const body = bodyOf(message);
+  if (body.status === undefined) return { httpStatusCode, cause: error };
+  return { code: statusNumbers.get(body.status), message: body.message, httpStatusCode };
+}
+
 /** @returns A failure without a cause: the client's errors hold requests with their tokens. */
 export function gcpFailure(error: unknown, operation: KmsOperation): Failure {
-  const { code, message, httpStatusCode: status, cause } = Object(error) as GoogleError;
+  const { code, message, httpStatusCode: status, cause } = decoded(error);
   const words = safeErrorText(typeof message === "string" ? message : "");
   if (typeof status !== "number") {
     const connection = connectionFailure(error);

@@ -145,6 +145,15 @@ test("gcp: missing credentials and a rejected token have their own errors", asyn
   expect(gcpFailure(damaged, "unwrap").error).toMatchObject({ code: "KEK_UNAVAILABLE" });
 });
 
+test("gcp: the undecoded errors of version 5 of the client have the same codes", () => {
+  const codeOf = (status: number, error: unknown) =>
+    gcpFailure({ response: { status }, message: JSON.stringify({ error }) }, "unwrap").error.code;
+  expect(codeOf(400, { status: "INVALID_ARGUMENT" })).toBe("KEK_WRONG");
+  expect(codeOf(400, { status: "FAILED_PRECONDITION" })).toBe("KEK_DISABLED");
+  expect(codeOf(503, { status: "UNAVAILABLE" })).toBe("KEK_UNAVAILABLE");
+  expect(codeOf(400, "invalid_grant")).toBe("KEK_DENIED");
+});
+
 test("gcp: the id is the key's resource name, independent of the endpoint", async () => {
   const kek = await open(specOf(shared, sharedKeys[0].name));
   expect(kek.id).toBe(`gcp:${sharedKeys[0].name}`);

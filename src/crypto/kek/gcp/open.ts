@@ -9,16 +9,16 @@
  */
 import type { KeyManagementServiceClient } from "@google-cloud/kms";
 import { StrongroomError } from "../../../base/errors.ts";
+import { loadSdk } from "../../../platform/process/sdks.ts";
 import type { KekDeps } from "../deps.ts";
 import { connectionFailure, withoutCause } from "../failures.ts";
 import type { KekProvider } from "../provider.ts";
-import { type KmsOperation, Lazy, loadSdk, RemoteKek, type RemoteKms } from "../remote.ts";
+import { type KmsOperation, Lazy, RemoteKek, type RemoteKms } from "../remote.ts";
 import type { Attempt, Failure } from "../retry.ts";
 import { crc32c } from "./crc32c.ts";
 import { gcpFailure } from "./errors.ts";
 import { type GcpSpec, parseGcpSpec } from "./spec.ts";
 
-const peer = { name: "@google-cloud/kms", version: "6.3.0" } as const;
 const service = "google.cloud.kms.v1.KeyManagementService";
 /** SDK methods without automatic retries. */
 const unrepeated = { GetCryptoKey: null, Encrypt: null, Decrypt: null };
@@ -101,7 +101,11 @@ class GcpKms implements RemoteKms {
   }
 
   async #load(): Promise<KeyManagementServiceClient> {
-    const sdk = await loadSdk(peer.name, peer.version, () => import("@google-cloud/kms"));
+    const sdk = await loadSdk(
+      "@google-cloud/kms",
+      "KEK_DRIVER_MISSING",
+      () => import("@google-cloud/kms"),
+    );
     const { endpoint } = this.#spec;
     const address =
       endpoint === null
