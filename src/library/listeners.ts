@@ -78,7 +78,7 @@ function socketsOf({ path, port = 0, host = "127.0.0.1", tls }: ListenOptions): 
 
 export class Listeners {
   private readonly server: EmbeddedServer;
-  private readonly open = new Set<Listener>();
+  private readonly open = new Set<UnixListener | TcpListener>();
   private readonly turns = new TurnQueue();
   private passwordDigest: Buffer | null = null;
   private isClosed = false;
@@ -101,7 +101,10 @@ export class Listeners {
       } = await listenOn(this.server.redis, socketsOf(options));
       let closing: Promise<void> | null = null;
       const close = (): Promise<void> => {
-        closing ??= stop().then(() => void this.open.delete(listener));
+        closing ??= stop().then(() => {
+          this.open.delete(listener);
+          this.show();
+        });
         return closing;
       };
       const [address] = addresses;
@@ -110,8 +113,20 @@ export class Listeners {
       const place = options.path === undefined ? { host, port, url } : { path: address };
       const listener = { ...place, close, [Symbol.asyncDispose]: close };
       this.open.add(listener);
+      this.show();
       return listener;
     });
+  }
+
+  /** CONFIG GET and INFO name the oldest open listener of each kind. */
+  private show(): void {
+    const { settings } = this.server.redis;
+    const tcp = [...this.open].filter((one) => "url" in one);
+    const portOf = (scheme: string) => tcp.find(({ url }) => url.startsWith(scheme))?.port ?? 0;
+    settings.showSocket("port", String(portOf("redis:")));
+    settings.showSocket("tls-port", String(portOf("rediss:")));
+    settings.showSocket("bind", [...new Set(tcp.map(({ host }) => host))].join(" "));
+    settings.showSocket("unixsocket", [...this.open].find((one) => "path" in one)?.path ?? "");
   }
 
   private require(password: string): void {

@@ -45,6 +45,8 @@ test("listen: several listeners share the data, and each closes alone", async ()
     .connect();
   await first.set("k", "v");
   expect([await second.get("k"), await db.execute("GET", "k")]).toEqual(["v", "v"]);
+  const shown = (name: string) => second.configGet(name).then((all) => all[name]);
+  expect([await shown("port"), await shown("unixsocket")]).toEqual([`${tcp.port}`, path]);
   await expect(first.shutdown()).rejects.toThrow(/part of an application/);
   await expect(first.call("DEBUG", "SLEEP", 0)).rejects.toThrow(/not allowed/);
   for (const taken of [{ path }, { port: tcp.port }])
@@ -53,7 +55,7 @@ test("listen: several listeners share the data, and each closes alone", async ()
   const blocked = expect(first.blpop("q", 0)).rejects.toThrow(/closed/);
   await until(async () => (await db.execute("INFO", "clients")).includes("blocked_clients:1"));
   await Promise.all([unix.close(), unix.close(), blocked]);
-  expect(existsSync(path)).toBe(false);
+  expect([existsSync(path), await shown("unixsocket")]).toEqual([false, ""]);
   await second.rPush("q", "stays");
   expect(await db.execute("LPOP", "q")).toBe("stays");
   await db.listen({ path });

@@ -70,7 +70,8 @@ const bindDefault = ["127.0.0.1"];
 async function listen(server: Server, where: SocketAddress): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ ...where, backlog }, resolve);
+    // In a worker of `node:cluster`, Node would share the socket with the other workers.
+    server.listen({ ...where, backlog, exclusive: true }, resolve);
   }).catch((error: Error) => {
     throw new StrongroomError("SERVER_LISTEN_FAILED", error.message, { cause: error });
   });

@@ -260,6 +260,8 @@ export interface SettingChange {
 export interface ConfigParameters {
   readonly names: readonly string[];
   get(name: string): string | null;
+  /** For a server whose sockets change while it runs. It opens and closes nothing. */
+  showSocket(name: "port" | "tls-port" | "bind" | "unixsocket", value: string): void;
   /** True if a change of the parameter is a write in the log. */
   isReplicated(name: string): boolean;
   /** @returns null, or the error text. */

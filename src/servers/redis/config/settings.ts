@@ -73,6 +73,10 @@ class Parameters implements ConfigParameters {
     return this.own.get(canonical(name))?.value ?? null;
   }
 
+  showSocket(name: "port" | "tls-port" | "bind" | "unixsocket", value: string): void {
+    (this.own.get(name) as Parameter).value = value;
+  }
+
   isReplicated(name: string): boolean {
     return sharedKind(name) !== undefined || isOfGroup(this.server, name);
   }
