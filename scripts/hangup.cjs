@@ -4,3 +4,7 @@
 const [, , command, subcommand] = process.argv;
 if (command === "serve" || (command === "cluster" && subcommand === "join"))
   process.on("SIGHUP", () => {});
+// The first process of a container ignores a signal for which it has no listener.
+if (process.pid === 1)
+  for (const name of ["SIGTERM", "SIGINT"])
+    process.on(name, () => process.listenerCount(name) === 1 && process.exit(1));

@@ -25,6 +25,7 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
+import { exitNow } from "../platform/process/exit.ts";
 import { isService, notifyReady } from "../platform/process/systemd.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
@@ -191,7 +192,7 @@ function crash(error: unknown): never {
     { crash: loggableFields(error) },
     "the process crashed because of a bug",
   );
-  process.exit(exitStatus.crash);
+  exitNow(exitStatus.crash);
 }
 
 function version(): string {
@@ -217,4 +218,4 @@ process.on("unhandledRejection", crash);
 for (const name of ["SIGTERM", "SIGINT"] as const)
   process.on(name, () => stop.request({ kind: "signal", name }));
 
-process.exit(await run(process.argv.slice(2), { context, parts, stop, version: version() }));
+exitNow(await run(process.argv.slice(2), { context, parts, stop, version: version() }));

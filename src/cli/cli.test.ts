@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { stateFolderOf } from "../node/state-directory.ts";
 import type { VerifyResult } from "../node/verify/findings.ts";
@@ -136,6 +136,19 @@ test("serve: a stop during the start works", async () => {
   signal();
   expect(await strongroom(...serveArguments(), "--kek", "file:/k")).toBe(0);
   expect(events.at(-1)).toBe("close node");
+});
+
+test("serve: a stop also ends a start that waits for ever", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const opening = Promise.withResolvers<void>();
+  const openNode = (): Promise<never> => new Promise(() => opening.resolve());
+  const argv = [...serveArguments(), "--kek", "file:/k"];
+  const ended = run(argv, { context, parts: { ...parts, openNode }, stop, version: "1.2.3" });
+  await opening.promise;
+  signal();
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(await ended).toBe(1);
 });
 
 test("serve: a fatal error stops the node with its code and status 1", async () => {

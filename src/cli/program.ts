@@ -59,6 +59,9 @@ export const exitStatus = {
   misconfigured: 78,
 } as const;
 
+/** The errors of a start that only a change of the settings, or of the files they name, repairs. */
+const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|DATA_DIR_OF)_|_TLS_|^NODE_ID_CHANGED$/;
+
 type Options = Record<string, unknown>;
 type Run = (status: number) => void;
 
@@ -260,7 +263,7 @@ export async function run<Node extends ServedNode>(
     if (error instanceof StrongroomError) {
       on.context.err(error.explain());
       // The unit of the Debian package does not restart after this status.
-      const isFinal = isService(on.context.environment) && /^(KEK|CONFIG)_/.test(error.code);
+      const isFinal = isService(on.context.environment) && ofSettings.test(error.code);
       return isFinal && !error.retryable ? exitStatus.misconfigured : exitStatus.refused;
     }
     on.context.err(JSON.stringify({ crash: loggableFields(error) }));

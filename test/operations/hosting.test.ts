@@ -49,7 +49,11 @@ test("systemd: a node reports that it is ready, and ends with 78 after a wrong K
   const server = await new Server({ environment, password: "secret" }).start();
   await expect.poll(() => readFileSync(told, "utf8")).toBe("@test --ready \n");
   await server.stop();
+  const refusal = (code: string) => ({ status: 78, output: expect.stringContaining(code) });
+  server.flags = ["--admin-tls-cert", told, "--admin-tls-key", told];
+  expect(await server.refused()).toMatchObject(refusal("ADMIN_TLS_INVALID"));
+  server.flags = [];
   writeKek(join(folder, "other"));
   server.spec = `file:${join(folder, "other")}`;
-  expect(await server.refused()).toMatchObject({ status: 78, output: /KEK_WRONG/ });
+  expect(await server.refused()).toMatchObject(refusal("KEK_WRONG"));
 });

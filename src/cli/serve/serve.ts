@@ -241,18 +241,23 @@ async function closeAll(closers: Close[]): Promise<Error | null> {
   return failure;
 }
 
-async function closeInTime(closers: Close[], logger: Logger): Promise<number> {
+/** Resolves like `work`, or with "late" if that has not ended `closeMsMax` after a stop request. */
+async function unlessLate<T>(work: Promise<T>, stop: StopRequest, logger: Logger) {
+  await Promise.race([work, stop.requested]);
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<"late">((resolve) => {
     timer = setTimeout(() => resolve("late"), closeMsMax);
   });
-  const failure = await Promise.race([closeAll(closers), late]);
-  clearTimeout(timer);
-  if (failure === null) return 0;
-  if (failure === "late")
+  const result = await Promise.race([work, late]).finally(() => clearTimeout(timer));
+  if (result === "late")
     logger.error({ closeMsMax }, "the shutdown timed out; the next start recovers from the log");
-  else logger.error(loggableFields(failure), "the shutdown failed");
-  return 1;
+  return result;
+}
+
+async function closeInTime(closers: Close[], stop: StopRequest, logger: Logger): Promise<number> {
+  const failure = await unlessLate(closeAll(closers), stop, logger);
+  if (failure instanceof Error) logger.error(loggableFields(failure), "the shutdown failed");
+  return failure === null ? 0 : 1;
 }
 
 function logStop(reason: StopReason, logger: Logger): void {
@@ -283,10 +288,13 @@ export async function serve<Node extends ServedNode>(
   const closers: Close[] = [() => auditLog?.close()];
   try {
     const all = { ...request, settings, stop, logger, auditLog };
-    for (const line of await start(context, parts, all, closers)) context.out(line);
+    // A start may wait for etcd or for another node, which are being stopped as well.
+    const lines = await unlessLate(start(context, parts, all, closers), stop, logger);
+    if (lines === "late") return 1;
+    for (const line of lines) context.out(line);
   } catch (error) {
     noteFailedStart(audit, request.version, error);
-    await closeAll(closers);
+    await unlessLate(closeAll(closers), stop, logger);
     if (stop.reason === null || !isStrongroomError(error, "NODE_STOPPING")) throw error;
     logStop(stop.reason, logger);
     return stop.reason.kind === "fatal" ? 1 : 0;
@@ -294,7 +302,7 @@ export async function serve<Node extends ServedNode>(
   const reason = await stop.requested;
   logStop(reason, logger);
   noteStop(audit, reason);
-  const status = await closeInTime(closers, logger);
+  const status = await closeInTime(closers, stop, logger);
   if (reason.kind === "fatal") {
     context.err(reason.error.explain());
     return status === 0 ? 1 : status;
