@@ -4,6 +4,8 @@
  */
 import type { ComponentType } from "preact";
 import type { IconName } from "../ui/icon.tsx";
+import { Activity } from "./activity/activity.tsx";
+import { Data } from "./data/data.tsx";
 import { Overview } from "./overview/overview.tsx";
 
 export interface PageEntry {
@@ -18,4 +20,6 @@ export interface PageEntry {
 
 export const pages: readonly PageEntry[] = [
   { name: "overview", title: "Overview", icon: "overview", needs: "status", view: Overview },
+  { name: "data", title: "Data", icon: "data", needs: "user", view: Data },
+  { name: "activity", title: "Activity", icon: "list", needs: null, view: Activity },
 ];

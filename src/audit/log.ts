@@ -6,6 +6,7 @@
 import type { Clock, Disk, Scheduler } from "../base/ports.ts";
 import type { Audit, AuditEvent } from "./event.ts";
 import { AuditFile } from "./file.ts";
+import { type AuditPage, readAuditPage } from "./pages.ts";
 import { type Repeated, Repeats, windowMs } from "./repeats.ts";
 
 export interface AuditLogOptions {
@@ -28,6 +29,8 @@ const iso = (ms: number): string => new Date(ms).toISOString();
 export class AuditLog implements Audit {
   /** Id of the node, which is in every line as soon as it is known. */
   nodeId = "";
+  /** See `readAuditPage`. */
+  readonly page: (name: string) => AuditPage;
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
   private readonly file: AuditFile;
@@ -36,6 +39,7 @@ export class AuditLog implements Audit {
   private awaited = false;
 
   constructor(options: AuditLogOptions) {
+    this.page = (name) => readAuditPage(options.disk, options.path, name);
     this.clock = options.clock;
     this.scheduler = options.scheduler;
     this.file = new AuditFile(options);

@@ -7,6 +7,7 @@
 import { adminErrors } from "./errors/admin.ts";
 import { backupErrors } from "./errors/backup.ts";
 import { controlErrors } from "./errors/control.ts";
+import { dataErrors } from "./errors/data.ts";
 import { erasureErrors } from "./errors/erasure.ts";
 import { fileErrors } from "./errors/files.ts";
 import { importErrors } from "./errors/import.ts";
@@ -29,6 +30,7 @@ export const errorTable = {
   ...platformErrors,
   ...toolErrors,
   ...adminErrors,
+  ...dataErrors,
   ...backupErrors,
   ...importErrors,
   ...erasureErrors,

@@ -117,6 +117,7 @@ export async function listen(
   }
   return {
     port: settings.port === 0 ? 0 : listening.port,
+    redis: listening.redis,
     measures: () => commandMetrics(listening.redis),
     prepareTls: (next) =>
       settings["tls-port"] === 0 ? () => {} : listening.prepareTls(pems(next)),

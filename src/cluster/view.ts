@@ -146,10 +146,12 @@ export class MemberView implements ClusterMembership {
     return this.recovery.step(request);
   }
 
-  async administer(group: number, request: Buffer): Promise<Buffer> {
+  async administer(group: number, request: Buffer, nodeId?: string): Promise<Buffer> {
     const found = this.groups?.all.find((one) => one.group === group);
     if (found === undefined) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
-    const member = found.leader ?? found.members.find(({ alive }) => alive);
+    const alive = found.members.filter((one) => one.alive);
+    const named = alive.find((one) => one.nodeId === nodeId);
+    const member = nodeId === undefined ? (found.leader ?? alive.at(0)) : named;
     if (member === undefined) throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
     return this.parts.peers.to(member, group).admin(request);
   }

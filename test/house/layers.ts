@@ -67,7 +67,8 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/backup": [[""], ["read"], ["write"]],
   "src/servers": [
-    ["redis", "admin"],
+    ["redis"],
+    ["admin"],
     ["net", "peers"],
   ],
   "src/servers/redis": [[""], ["connection", "monitor", "config"], ["commands"], ["server"]],

@@ -32,6 +32,7 @@ import {
   serveAdmin,
 } from "../../servers/admin/serve.ts";
 import { drawToken, keepToken } from "../../servers/admin/token.ts";
+import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { Logger } from "./logger.ts";
@@ -100,6 +101,8 @@ export interface AttachedNode {
   readonly listens: () => boolean;
   /** Metrics of the Redis server; null before it listens. */
   readonly commands: () => CommandMetrics | null;
+  /** The Redis server; null before it listens. */
+  readonly redis?: () => RedisServer | null;
 }
 
 export interface AdminPortInput {
@@ -113,11 +116,12 @@ function servicesOf(
   { disk, random }: CliContext,
   settings: Settings,
   auditLog: AuditLog | null,
-  { backend, listens, commands }: AttachedNode,
+  { backend, listens, commands, redis = () => null }: AttachedNode,
 ): AdminServices {
   return {
     backend,
     random,
+    data: { redis, auditPage: auditLog?.page ?? null },
     etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
     probe: keyringFileProbe(disk, resolve(settings["data-dir"], keyringFileFolder)),
     pages: {

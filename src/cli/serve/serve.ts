@@ -14,6 +14,7 @@ import { memoryBytes } from "../../platform/process/memory.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
+import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
 import { defaultKeyFile, isInside } from "../key-file.ts";
 import { checkMemory, checkSettings, warningsOf } from "../settings/check.ts";
@@ -37,6 +38,7 @@ export interface ServedNode extends AdminBackend {
 export interface Listening {
   /** Port without TLS; 0: none. */
   readonly port: number;
+  readonly redis?: RedisServer;
   /** Counters for metrics. */
   measures?(): CommandMetrics;
   /**
@@ -192,7 +194,7 @@ async function start<Node extends ServedNode>(
   let listening: Listening | null = null;
   const commands = () => listening?.measures?.() ?? null;
   const listens = () => listening !== null;
-  admin.attach({ backend: node, listens, commands });
+  admin.attach({ backend: node, listens, commands, redis: () => listening?.redis ?? null });
   if (status.state === "waiting")
     for (const line of waitingLines(request.version, status)) context.out(line);
   await node.joined;

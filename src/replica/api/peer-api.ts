@@ -181,9 +181,10 @@ export interface ClusterMembership extends ClusterView {
   recover(request: RecoveryRequest): Promise<RecoveryProgress>;
   /**
    * Sends a call of the admin service to a node of another group, whose `onAdmin` answers it.
+   * @param nodeId - Default: the leader. With it, the group may be that of this node.
    * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the error of that node.
    */
-  administer(group: number, request: Buffer): Promise<Buffer>;
+  administer(group: number, request: Buffer, nodeId?: string): Promise<Buffer>;
   onAdmin: (request: Buffer) => Promise<Buffer>;
   /** The nodes that do not run, but may still have data on their disks. */
   stopped(): Promise<readonly KnownNode[]>;

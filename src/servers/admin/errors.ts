@@ -17,6 +17,7 @@ const words: Partial<Record<ErrorCode, Code>> = {
   CONSOLE_TOKEN_INVALID: Code.PermissionDenied,
   CONSOLE_LOGIN_REFUSED: Code.PermissionDenied,
   CONSOLE_LOGIN_LIMIT: Code.ResourceExhausted,
+  DATA_FORBIDDEN: Code.PermissionDenied,
   ADMIN_REQUEST_INVALID: Code.InvalidArgument,
   ADMIN_REQUEST_ID_REUSED: Code.InvalidArgument,
   ADMIN_INTERNAL: Code.Internal,

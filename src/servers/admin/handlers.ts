@@ -32,6 +32,7 @@ import {
   removeNode,
 } from "./cluster.ts";
 import { toMessage } from "./convert.ts";
+import type { DataDeps } from "./data/service.ts";
 import { wireError } from "./errors.ts";
 import { OtherGroups } from "./groups.ts";
 import { type MutationLimits, Mutations } from "./mutations.ts";
@@ -44,6 +45,7 @@ export interface HandlerDeps {
   readonly random: Random;
   readonly probe: KeyringFileProbe;
   readonly limits?: MutationLimits;
+  readonly data?: DataDeps;
   /** Where the log of the cluster is. */
   readonly etcd?: { readonly etcdEndpoints: string[]; readonly etcdRoot: string };
 }

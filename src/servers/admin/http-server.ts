@@ -77,7 +77,8 @@ export interface HttpServer {
 /** An HTTP/2 server for sockets that were accepted elsewhere. All its queues are bounded. */
 function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server {
   const server = createHttp2({
-    maxSessionMemory: 2,
+    // In MB. It includes the responses that wait to be sent.
+    maxSessionMemory: 16,
     maxHeaderListPairs: 256,
     maxOutstandingPings: 2,
     maxSettings: 16,

@@ -27,7 +27,7 @@ export const isOperator = ({ credential }: Principal): boolean =>
   credential !== null && credential !== "read token";
 
 /** True if the rules permit a command, by its id, with some keys. */
-function permits(user: User, id: number | undefined): boolean {
+export function permits(user: User, id: number | undefined): boolean {
   return [user.root, ...user.selectors].some(({ commands }) => commands[id ?? -1] === 1);
 }
 
@@ -44,6 +44,7 @@ function hasAdmin(who: Principal): boolean {
 const holders = {
   anyone: [() => true, ""],
   user: [(who) => who.user !== null, "an ACL user"],
+  login: [(who) => who.user !== null || isOperator(who), "an operator, or an ACL user"],
   monitor: [
     (who) => who.credential === "read token" || hasStatus(who),
     "an operator, or a user who may run INFO",

@@ -6,9 +6,11 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import type { ConnectRouter } from "@connectrpc/connect";
 import type { Audit } from "../../audit/event.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { DataService } from "../../proto/strongroom/admin/v1/data_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
 import { loginHandlers } from "./console/login.ts";
 import type { Sessions } from "./console/sessions.ts";
+import { dataHandlers } from "./data/service.ts";
 import { adminHandlers, type HandlerDeps } from "./handlers.ts";
 import { type Right, rightsOf } from "./rights.ts";
 
@@ -28,8 +30,21 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     checkpoint: "admin",
     moveSlots: "admin",
   }),
+  // The handlers also check the rules of the user.
+  ...rightsOf(DataService, {
+    runCommands: "user",
+    getDataInfo: "login",
+    listClients: "login",
+    endClient: "login",
+    getSlowLog: "login",
+    getAuditLog: "login",
+    listUsers: "login",
+  }),
   ...rightsOf(SessionService, { logIn: "anyone", logOut: "anyone", getSession: "anyone" }),
 ]);
+
+/** Room for a value of 1 MiB, and for the one that it replaces. */
+const dataRequestBytesMax = 3 * 2 ** 20;
 
 /** @param deps - Null while the node starts: then no handler is called. */
 export function addServices(
@@ -39,5 +54,7 @@ export function addServices(
   audit: Audit,
 ): void {
   router.service(AdminService, deps === null ? {} : adminHandlers(deps));
+  const data = deps?.data ? dataHandlers(deps.data, deps.backend.cluster, audit) : {};
+  router.service(DataService, data, { readMaxBytes: dataRequestBytesMax });
   router.service(SessionService, loginHandlers(sessions, audit));
 }

@@ -25,6 +25,8 @@ export interface Transport {
   readonly fd: number;
   /** The client is connected to another node, which sends its commands here. */
   readonly relayed?: true;
+  /** The client cannot reach other nodes, so a follower relays its commands instead of MOVED. */
+  readonly followsNoRedirection?: true;
   /** Bytes passed to the socket that the client has not received yet. */
   readonly unsentBytes: number;
   /** Changes whenever the client received bytes or new bytes were passed to the socket. */

@@ -98,6 +98,7 @@ export interface ClientConnection {
     readonly localAddress: string;
     readonly unix: boolean;
     readonly fd: number;
+    readonly followsNoRedirection?: true;
   };
   /** The client is connected to another node, which sends its commands here. */
   readonly relayed: boolean;

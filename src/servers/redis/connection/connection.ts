@@ -536,6 +536,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     else if (!arityFits(entry.arity, args.count)) this.refuse(entry, arityText(entry.name));
     else if (this.guarded || server.guardsAll || !isPlainData(entry)) this.guard(entry, args);
     else {
+      this.lastCommand = entry.name;
       const isChecked = this.restricted || server.isDivided;
       const text = isChecked ? plainRefusal(server, this, entry, args) : null;
       if (text === null) this.performData(entry, args, this.session.db);

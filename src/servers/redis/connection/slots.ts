@@ -50,10 +50,10 @@ function slotOfTransaction(
  */
 function isServed(
   { relays, cluster }: ConnectionServer,
-  { session }: ClientConnection,
+  { session, transport }: ClientConnection,
   entry: TableEntry,
 ): boolean {
-  if (!relays) return true;
+  if (!relays || transport.followsNoRedirection === true) return true;
   const { leader = null, self } = cluster?.view ?? {};
   if (leader?.alive !== true || leader.incarnation === self?.incarnation) return true;
   if (entry.access.keySpecs[0]?.flags === "not_key") return true;

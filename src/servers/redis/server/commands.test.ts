@@ -297,3 +297,9 @@ test("sentinel: no client can announce another leader", () => {
   server.host.settle();
   expect(listener.transport.sent()).not.toContain("forged");
 });
+
+test("commands: CLIENT LIST names the last command of a client, also a plain read", () => {
+  const server = new FakeServer();
+  server.connect().call("get k");
+  expect(server.connect().call("client list id 1")).toContain(" cmd=get ");
+});

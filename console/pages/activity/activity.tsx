@@ -1,0 +1,56 @@
+/**
+ * The page Activity: the clients, slow commands, audit log and ACL users of one node.
+ * @module
+ */
+import { useMemo, useState } from "preact/hooks";
+import { usePoll } from "../../api/poll.ts";
+import { Select, Tabs } from "../../ui/controls.tsx";
+import { Page } from "../../ui/layout.tsx";
+import { Loaded } from "../../ui/states.tsx";
+import { dataService, Redis } from "../data/redis.ts";
+import { AuditLog } from "./audit-log.tsx";
+import { Clients } from "./clients.tsx";
+import { SlowLog } from "./slow-log.tsx";
+import { Users } from "./users.tsx";
+
+const views = { Clients, "Slow log": SlowLog, "Audit log": AuditLog, Users };
+type View = keyof typeof views;
+const titles = Object.keys(views).map((title) => [title as View, title] as const);
+
+function nodeOptions({ nodes, groups }: Redis["info"]) {
+  return nodes.map(({ nodeId, address, group, leads }, n) => {
+    const facts = [
+      groups.length > 1 && `group ${group}`,
+      leads && "leader",
+      n === 0 && "this node",
+    ];
+    return [n === 0 ? "" : nodeId, [address, ...facts.filter(Boolean)].join(", ")] as const;
+  });
+}
+
+export function Activity() {
+  const [title, setTitle] = useState<View>("Clients");
+  const [chosen, setChosen] = useState("");
+  const poll = usePoll((options) => dataService.getDataInfo({}, options), [], 30_000);
+  const redis = useMemo(() => poll.data && new Redis(poll.data, 0), [poll.data]);
+  const nodes = redis === undefined ? [] : nodeOptions(redis.info);
+  const nodeId = nodes.some(([id]) => id === chosen) ? chosen : "";
+  const View = views[title];
+  const actions = (
+    <div class="toolbar">
+      {nodes.length > 1 && (
+        <Select label="Node" value={nodeId} onValue={setChosen} options={nodes} />
+      )}
+      <Tabs label="View" value={title} onValue={setTitle} options={titles} />
+    </div>
+  );
+  return (
+    <Page title="Activity" actions={actions}>
+      {redis === undefined ? (
+        <Loaded poll={poll}>{() => null}</Loaded>
+      ) : (
+        <View key={`${title} ${nodeId}`} redis={redis} nodeId={nodeId} />
+      )}
+    </Page>
+  );
+}

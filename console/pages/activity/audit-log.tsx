@@ -1,0 +1,98 @@
+/**
+ * The audit log of a node, newest first. docs/operations/audit.md describes its lines.
+ * @module
+ */
+import { useState } from "preact/hooks";
+import { usePoll } from "../../api/poll.ts";
+import { Field } from "../../ui/controls.tsx";
+import { Badge, Card } from "../../ui/layout.tsx";
+import { Loaded } from "../../ui/states.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
+import { shortened, utf8 } from "../data/bytes.ts";
+import { Pager } from "../data/parts.tsx";
+import { dataService } from "../data/redis.ts";
+
+/** The fields of a line as text. */
+type Line = Readonly<Record<string, string | undefined>>;
+
+/** Anybody who can write the file can put anything into a line. */
+function lineOf(json: string, n: number): Line {
+  const shown = (value: unknown): string =>
+    typeof value === "object" && value !== null && !Array.isArray(value)
+      ? Object.entries(value)
+          .filter(([, inner]) => inner !== "")
+          .map(([name, inner]) => `${name} ${shown(inner)}`)
+          .join(", ")
+      : shortened(utf8(String(value)), 80);
+  try {
+    const fields = Object.entries(JSON.parse(json)).map(([name, value]) => [name, shown(value)]);
+    return { ...Object.fromEntries(fields), key: String(n) };
+  } catch {
+    return { what: "A damaged line", code: "unreadable", key: String(n) };
+  }
+}
+
+const twoLines = (first?: string, second?: string) => (
+  <div class="two-lines">
+    <bdi>{first ?? "–"}</bdi>
+    <small class="muted">{second}</small>
+  </div>
+);
+
+const columns: Column<Line>[] = [
+  {
+    title: "Time",
+    cell: ({ time = "" }) => <span class="whole">{time.slice(0, 19).replace("T", " ")} UTC</span>,
+  },
+  { title: "Kind", cell: ({ event }) => event },
+  {
+    title: "Event",
+    cell: ({ what, detail, count }) => twoLines(count ? `${what}, ${count} times` : what, detail),
+  },
+  {
+    title: "Caller",
+    cell: ({ user, who, from }) =>
+      twoLines(user ?? who, [user && who, from].filter(Boolean).join(", ")),
+  },
+  {
+    title: "Result",
+    cell: ({ code }) => <Badge tone={code ? "bad" : "good"}>{code ?? "ok"}</Badge>,
+  },
+];
+
+const searched = ["event", "what", "detail", "user", "who", "from", "code"];
+
+export function AuditLog({ nodeId }: { nodeId: string }) {
+  const [path, setPath] = useState<string[]>([]);
+  const [filter, setFilter] = useState("");
+  const page = path.at(-1) ?? "";
+  const poll = usePoll(
+    (options) => dataService.getAuditLog({ nodeId, page }, options),
+    [page],
+    page === "" ? 10_000 : null,
+  );
+  const fits = (line: Line) =>
+    searched.some((name) => line[name]?.toLowerCase().includes(filter.toLowerCase()));
+  const label = "Filter this page";
+  const search = (
+    <div class="toolbar">
+      <Field type="search" label={label} placeholder={label} value={filter} onValue={setFilter} />
+    </div>
+  );
+  return (
+    <Card title="Audit log" note="It has no key names, values or passwords." actions={search}>
+      <Loaded poll={poll}>
+        {({ enabled, lines }) => (
+          <Table
+            label="Audit log"
+            rowKey={({ key = "" }) => key}
+            columns={columns}
+            rows={lines.map(lineOf).filter(fits)}
+            empty={enabled ? "No event found on this page." : "The audit log is off."}
+          />
+        )}
+      </Loaded>
+      {poll.data && <Pager path={path} setPath={setPath} next={poll.data.older || null} />}
+    </Card>
+  );
+}

@@ -1,0 +1,119 @@
+/**
+ * The connections of a node.
+ * @module
+ */
+import { useState } from "preact/hooks";
+import type { ClientInfo } from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
+import { usePoll } from "../../api/poll.ts";
+import { useSession } from "../../api/session.ts";
+import { Button, Field } from "../../ui/controls.tsx";
+import { ChangeDialog } from "../../ui/dialog.tsx";
+import { bytes, count, duration, plural } from "../../ui/format.ts";
+import { Badge, Card } from "../../ui/layout.tsx";
+import { Loaded } from "../../ui/states.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
+import { fromArray, shortened } from "../data/bytes.ts";
+import { dataService, type Redis } from "../data/redis.ts";
+
+const shownMax = 200;
+const states = { b: "blocked", P: "subscribed", O: "monitor", x: "in MULTI", t: "tracking" };
+
+const textOf = (array: Uint8Array): string => shortened(fromArray(array), 40);
+const seconds = (value: number): string => (value === 0 ? "0 s" : duration(value * 1000));
+const labelOf = ({ name, library }: ClientInfo): string =>
+  [name.length > 0 && textOf(name), library.slice(0, 40)].filter(Boolean).join(" · ");
+
+const columns: Column<ClientInfo>[] = [
+  { title: "ID", cell: ({ id }) => String(id) },
+  {
+    title: "Client",
+    cell: (client) => (
+      <div class="two-lines">
+        <span class="mono whole">{client.address}</span>
+        <small class="muted">{labelOf(client)}</small>
+      </div>
+    ),
+  },
+  { title: "User", cell: ({ user }) => <bdi>{textOf(user)}</bdi> },
+  {
+    title: "Last command",
+    cell: ({ lastCommand, flags, relayed, database }) => (
+      <div class="row">
+        <span class="mono">{lastCommand || "–"}</span>
+        {Object.entries(states).map(
+          ([flag, state]) => flags.includes(flag) && <Badge key={flag}>{state}</Badge>,
+        )}
+        {database !== 0 && <Badge>database {database}</Badge>}
+        {relayed && <Badge>via another node</Badge>}
+      </div>
+    ),
+  },
+  { title: "Commands", kind: "number", cell: ({ commands }) => count(commands) },
+  { title: "Memory", kind: "number", cell: ({ memoryBytes }) => bytes(memoryBytes) },
+  { title: "Idle", kind: "number", cell: ({ idleSeconds }) => seconds(idleSeconds) },
+  { title: "Age", kind: "number", cell: ({ ageSeconds }) => seconds(ageSeconds) },
+];
+
+export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
+  const poll = usePoll((options) => dataService.listClients({ nodeId }, options), [], 5000);
+  const [filter, setFilter] = useState("");
+  const [ending, setEnding] = useState<ClientInfo | null>(null);
+  const mayEnd = useSession().may("operator") || redis.permits("CLIENT KILL");
+  const { clients = [], total = 0 } = poll.data ?? {};
+  const fits = (client: ClientInfo) =>
+    [client.address, labelOf(client), textOf(client.user), client.lastCommand].some((text) =>
+      text.toLowerCase().includes(filter.toLowerCase()),
+    );
+  const rows = clients.filter(fits).slice(0, shownMax);
+  const button = (client: ClientInfo) => (
+    <Button
+      small
+      label={`End client ${client.id}`}
+      disabled={!mayEnd}
+      onClick={() => setEnding(client)}
+    >
+      End
+    </Button>
+  );
+  const end = async ({ id, address }: ClientInfo) => {
+    const { ended } = await dataService.endClient({ nodeId, id, address });
+    poll.reload();
+    return ended ? `Client ${id} was disconnected.` : `Client ${id} was gone already.`;
+  };
+  const part = rows.length < total ? `${count(rows.length)} of ` : "";
+  const search = (
+    <div class="toolbar">
+      <Field type="search" label="Filter" placeholder="Filter" value={filter} onValue={setFilter} />
+    </div>
+  );
+  return (
+    <Card
+      title="Clients"
+      note={poll.data && `${part}${plural(total, "connection")}.`}
+      actions={search}
+    >
+      <Loaded poll={poll}>
+        {() => (
+          <Table
+            label="Clients"
+            rowKey={({ id }) => String(id)}
+            rows={rows}
+            columns={[...columns, { title: "Actions", kind: "actions", cell: button }]}
+            empty={total === 0 ? "No client is connected." : "No client fits the filter."}
+          />
+        )}
+      </Loaded>
+      {ending !== null && (
+        <ChangeDialog
+          title={`End client ${ending.id}`}
+          verb="End client"
+          typed={String(ending.id)}
+          run={() => end(ending)}
+          onClose={() => setEnding(null)}
+        >
+          <p>The node closes the connection from {ending.address}. The client may connect again.</p>
+        </ChangeDialog>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,189 @@
+/**
+ * The ACL users. A change goes to every group, as the logged-in user: an operator alone could
+ * otherwise create a user for himself, and read all data.
+ * @module
+ */
+import { useState } from "preact/hooks";
+import type { UserInfo } from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
+import { usePoll } from "../../api/poll.ts";
+import { problemOf } from "../../api/problem.ts";
+import { useSession } from "../../api/session.ts";
+import { UserLogin } from "../../shell/login.tsx";
+import { Button, Field, Select } from "../../ui/controls.tsx";
+import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
+import { count, plural } from "../../ui/format.ts";
+import { Badge, Card } from "../../ui/layout.tsx";
+import { Loaded } from "../../ui/states.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
+import { escaped, fromArray, shortened, unescaped, utf8 } from "../data/bytes.ts";
+import { typedFor } from "../data/forms.tsx";
+import { Pager } from "../data/parts.tsx";
+import { dataService, type Redis, type Words } from "../data/redis.ts";
+
+const usersPerPage = 100;
+const states = [true, false].map((isOn) => [isOn, isOn ? "Enabled" : "Disabled"] as const);
+const resets = ["resetkeys", "resetchannels", "clearselectors", "-@all"];
+
+const nameOf = ({ name }: UserInfo): string => shortened(fromArray(name), 60);
+
+/** This node's group comes last, because a change of one's own user may end the session. */
+async function inAllGroups(redis: Redis, words: Words): Promise<void> {
+  const done: number[] = [];
+  for (const group of redis.info.groups.toReversed()) {
+    await redis.one(words, { group, confirmed: true }).catch((error) => {
+      if (done.length === 0) throw error;
+      throw new Error(`Only these groups have the change: ${done}. ${problemOf(error).what}`);
+    });
+    done.push(group);
+  }
+}
+
+interface EditProps {
+  redis: Redis;
+  /** Null: a new one. */
+  user: UserInfo | null;
+  all: readonly UserInfo[];
+  onDone: () => void;
+  onClose: () => void;
+}
+
+function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
+  const [name, setName] = useState("");
+  const [password, setPassword] = useState("");
+  const [isOn, setOn] = useState(user?.enabled ?? true);
+  const [rules, setRules] = useState(user === null ? "" : escaped(fromArray(user.rules)));
+  const run = async () => {
+    const named = user === null ? unescaped(name) : fromArray(user.name);
+    if (user === null && all.some((one) => fromArray(one.name) === named))
+      throw new Error("A user with this name exists already");
+    const secret = password === "" ? [] : ["resetpass", `>${utf8(password)}`];
+    const words = rules.split(/\s+/).filter(Boolean).map(unescaped);
+    const changes = [isOn ? "on" : "off", ...resets, ...words, ...secret];
+    await inAllGroups(redis, ["ACL", "SETUSER", named, ...changes]).finally(onDone);
+    return "The user was saved.";
+  };
+  const title = user === null ? "New user" : `Edit ${nameOf(user)}`;
+  return (
+    <ChangeDialog verb="Save" {...{ title, run, onClose }}>
+      {user === null && <Field mono required label="Name" value={name} onValue={setName} />}
+      <Field
+        label="New password"
+        type="password"
+        value={password}
+        onValue={setPassword}
+        required={user === null}
+        hint={user !== null && "It replaces all passwords of the user. Empty: they stay."}
+      />
+      <Field
+        mono
+        label="Rules"
+        rows={4}
+        value={rules}
+        onValue={setRules}
+        placeholder="~app:* +@read +@write"
+        hint="As for ACL SETUSER: ~pattern for keys, &pattern for channels, +get or -@admin."
+      />
+      <Select label="State" value={isOn} onValue={setOn} options={states} />
+    </ChangeDialog>
+  );
+}
+
+function UserActions(props: Omit<EditProps, "onClose"> & { user: UserInfo; mayEdit: boolean }) {
+  const { redis, user, onDone } = props;
+  const name = fromArray(user.name);
+  const run = async () => {
+    await inAllGroups(redis, ["ACL", "DELUSER", name]).finally(onDone);
+    return "The user was deleted.";
+  };
+  const title = `Delete ${nameOf(user)}`;
+  return (
+    <>
+      <Opener
+        small
+        label={`Edit ${nameOf(user)}`}
+        disabled={!props.mayEdit}
+        dialog={(close) => <EditUser {...props} onClose={close} />}
+      >
+        Edit
+      </Opener>
+      <Opener
+        small
+        label={title}
+        disabled={name === "default" || !redis.permits("ACL DELUSER")}
+        dialog={(onClose) => (
+          <ChangeDialog verb="Delete" typed={typedFor(name)} {...{ title, run, onClose }}>
+            <p>All connections of the user are closed. This cannot be undone.</p>
+          </ChangeDialog>
+        )}
+      >
+        Delete
+      </Opener>
+    </>
+  );
+}
+
+const columns: Column<UserInfo>[] = [
+  { title: "User", cell: (user) => <bdi class="mono">{nameOf(user)}</bdi> },
+  {
+    title: "Login",
+    cell: ({ enabled, noPassword, passwords }) => {
+      if (!enabled) return <Badge>disabled</Badge>;
+      if (noPassword) return <Badge tone="warn">needs no password</Badge>;
+      return (
+        <Badge tone={passwords > 0 ? "good" : "neutral"}>{plural(passwords, "password")}</Badge>
+      );
+    },
+  },
+  {
+    title: "Rules",
+    cell: ({ rules }) => <bdi class="datum mono">{shortened(fromArray(rules), 400)}</bdi>,
+  },
+  { title: "Clients", kind: "number", cell: ({ clients }) => count(clients) },
+];
+
+export function Users({ redis, nodeId }: { redis: Redis; nodeId: string }) {
+  const poll = usePoll((options) => dataService.listUsers({ nodeId }, options), [], 30_000);
+  const [path, setPath] = useState<string[]>([]);
+  const [logsIn, setLogsIn] = useState(false);
+  const hasUser = useSession().user !== "";
+  const { users: all = [], hasPatterns = false } = poll.data ?? {};
+  // Rules with hidden patterns must not be saved.
+  const mayEdit = hasPatterns && redis.permits("ACL SETUSER");
+  const shared = { redis, all, onDone: poll.reload };
+  const end = (path.length + 1) * usersPerPage;
+  const actions = hasUser ? (
+    <Opener
+      kind="primary"
+      icon="plus"
+      disabled={!mayEdit}
+      dialog={(close) => <EditUser {...shared} user={null} onClose={close} />}
+    >
+      New user
+    </Opener>
+  ) : (
+    <Button onClick={() => setLogsIn(true)}>Log in to edit</Button>
+  );
+  const note = mayEdit
+    ? redis.info.groups.length > 1 && "Each group has its own users. A change goes to all groups."
+    : "Only an ACL user with the permission can change users, or see patterns in place of ?.";
+  const cell = (user: UserInfo) => <UserActions {...shared} user={user} mayEdit={mayEdit} />;
+  if (logsIn) return <UserLogin />;
+  return (
+    <Card title="Users" note={poll.data && note} actions={actions}>
+      <Loaded poll={poll}>
+        {() => (
+          <Table
+            label="Users"
+            rows={all.slice(end - usersPerPage, end)}
+            empty="No users."
+            rowKey={({ name }) => fromArray(name)}
+            columns={hasUser ? [...columns, { title: "Actions", kind: "actions", cell }] : columns}
+          />
+        )}
+      </Loaded>
+      {all.length > usersPerPage && (
+        <Pager path={path} setPath={setPath} next={end < all.length ? "" : null} />
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,160 @@
+/**
+ * Shows bytes as text, and reads them back. Hazard: an editor that decodes or normalizes would
+ * change bytes that nobody has touched. Each format gives back the same bytes, or refuses them.
+ * @module
+ */
+
+/** Bytes as a string with one character per byte. Never show it without `escaped`. */
+export type Bytes = string;
+
+export function toArray(bytes: Bytes): Uint8Array {
+  const array = new Uint8Array(bytes.length);
+  for (let n = 0; n < bytes.length; n++) array[n] = bytes.charCodeAt(n);
+  return array;
+}
+
+export function fromArray(array: Uint8Array): Bytes {
+  let bytes = "";
+  for (let at = 0; at < array.length; at += 8192)
+    bytes += String.fromCharCode(...array.subarray(at, at + 8192));
+  return bytes;
+}
+
+export const utf8 = (text: string): Bytes => fromArray(new TextEncoder().encode(text));
+
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** Null if the bytes are no UTF-8. */
+function decoded(bytes: Bytes): string | null {
+  try {
+    return decoder.decode(toArray(bytes));
+  } catch {
+    return null;
+  }
+}
+
+const hexOf = (byte: string): string => byte.charCodeAt(0).toString(16).padStart(2, "0");
+const byteOf = (hex: string): string => String.fromCharCode(Number.parseInt(hex, 16));
+const shortEscapes: Record<string, string> = { "\n": "n", "\r": "r", "\t": "t", "\\": "\\" };
+const shortBytes: Record<string, string> = { n: "\n", r: "\r", t: "\t", "\\": "\\" };
+/** Characters that are invisible, or that reorder the text around them. */
+const hidden = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
+const notPlain =
+  /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -[\]-~]/g;
+
+/** One line of visible characters. Other bytes become `\n` or `\xff`, and a backslash `\\`. */
+export function escaped(bytes: Bytes): string {
+  return bytes.replace(notPlain, (found) => {
+    if (found in shortEscapes) return `\\${shortEscapes[found]}`;
+    const text = found.length > 1 ? decoded(found) : null;
+    if (text !== null && !hidden.test(text)) return text;
+    return [...found].map((byte) => `\\x${hexOf(byte)}`).join("");
+  });
+}
+
+/** The reverse of `escaped`. A backslash before any other character stays. */
+export function unescaped(text: string): Bytes {
+  return utf8(text).replace(/\\(x[0-9a-fA-F]{2}|[nrt\\])/g, (_, code: string) =>
+    code.length > 1 ? byteOf(code.slice(1)) : shortBytes[code],
+  );
+}
+
+/** As `escaped`, with at most so many bytes. */
+export function shortened(bytes: Bytes, bytesMax = 200): string {
+  if (bytes.length <= bytesMax) return bytes === "" ? '""' : escaped(bytes);
+  return `${escaped(bytes.slice(0, bytesMax).replace(/[\xc2-\xf4][\x80-\xbf]{0,3}$/, ""))}…`;
+}
+
+/** The words of a command line, quoted as for redis-cli. @throws if a quote stays open. */
+export function wordsOf(line: string): Bytes[] {
+  const word = /\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\'|[^'])*)'|([^\s"']\S*))(?=\s|$)/y;
+  const words: Bytes[] = [];
+  while (line.slice(word.lastIndex).trim() !== "") {
+    const [, double, single, plain] = word.exec(line) ?? [];
+    const text = single?.replaceAll("\\'", "'") ?? plain;
+    if (double !== undefined)
+      words.push(unescaped(double.replace(/\\./g, (pair) => (pair === '\\"' ? '"' : pair))));
+    else if (text !== undefined) words.push(utf8(text));
+    else throw new Error("A quote is not closed, or no space follows it.");
+  }
+  return words;
+}
+
+/** A word as `wordsOf` reads it. */
+export const quoted = (bytes: Bytes): string => `"${escaped(bytes).replaceAll('"', '\\"')}"`;
+
+const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:]|[^\s"{}[\],:]+/g;
+const indentMax = 32;
+
+/** Removes the white space between the tokens. Numbers keep all their digits. */
+const compact = (json: string): string => json.match(jsonToken)?.join("") ?? "";
+const isCompact = (bytes: Bytes): boolean => compact(plain.show(bytes)) === plain.show(bytes);
+
+function indented(json: string): string {
+  let depth = 0;
+  const line = (): string => `\n${"  ".repeat(Math.min(depth, indentMax))}`;
+  return json.replace(jsonToken, (token) => {
+    depth += Number(token === "{" || token === "[") - Number(token === "}" || token === "]");
+    if (token === "{" || token === "[" || token === ",") return token + line();
+    if (token === "}" || token === "]") return line() + token;
+    return token === ":" ? ": " : token;
+  });
+}
+
+export interface Format {
+  readonly name: string;
+  shows(bytes: Bytes): boolean;
+  /** Only for bytes that it `shows`. */
+  show(bytes: Bytes): string;
+  /** @param before - The bytes that were shown. @throws with a text for the user. */
+  read(text: string, before: Bytes): Bytes;
+}
+
+/** Compact JSON is shown indented, and stored compact again. Other JSON keeps its white space. */
+const json: Format = {
+  name: "JSON",
+  shows(bytes) {
+    try {
+      return /^\s*[[{]/.test(bytes) && plain.shows(bytes) && JSON.parse(plain.show(bytes)) !== null;
+    } catch {
+      return false;
+    }
+  },
+  show: (bytes) => (isCompact(bytes) ? indented(plain.show(bytes)) : plain.show(bytes)),
+  read(text, before) {
+    JSON.parse(text);
+    return utf8(isCompact(before) ? compact(text) : text);
+  },
+};
+
+/** A browser changes the line ends in a text field, so a text with CR is none. */
+const plain: Format = {
+  name: "Text",
+  shows: (bytes) => !/[^\P{Cc}\n\t]|\p{Bidi_Control}|\ufeff/u.test(decoded(bytes) ?? "\0"),
+  show: (bytes) => decoded(bytes) ?? "",
+  read: utf8,
+};
+
+const escapes: Format = { name: "Escaped", shows: () => true, show: escaped, read: unescaped };
+
+const hex: Format = {
+  name: "Hex",
+  shows: () => true,
+  show: (bytes) =>
+    bytes.replace(/./gs, (byte, n: number) => hexOf(byte) + (n % 16 === 15 ? "\n" : " ")).trim(),
+  read(text) {
+    const digits = text.replace(/\s+/g, "");
+    if (/[^0-9a-f]/i.test(digits) || digits.length % 2 === 1)
+      throw new Error("Write each byte as two of the digits 0 to 9 and a to f.");
+    return digits.replace(/../g, byteOf);
+  },
+};
+
+export const formats: readonly Format[] = [json, plain, escapes, hex];
+
+/** The format in which a person most likely wants to see these bytes. */
+export function formatOf(bytes: Bytes): Format {
+  const sample = bytes.slice(0, 512);
+  const isBinary = escaped(sample).length > sample.length * 1.5;
+  return [json, plain].find((format) => format.shows(bytes)) ?? (isBinary ? hex : escapes);
+}

@@ -1,0 +1,101 @@
+/**
+ * Describes a key with many elements as a table in pages.
+ * @module
+ */
+import type { Bytes } from "./bytes.ts";
+import type { Action, Form, Input } from "./forms.tsx";
+import { isCut, type Redis, type Reply, valueBytesMax, type Words } from "./redis.ts";
+import { literally } from "./tree.ts";
+
+export interface Row {
+  readonly id: string;
+  /** A reply is data of the user; a string is a text of the page, in one or two lines. */
+  readonly cells: readonly (Reply | string)[];
+  readonly actions: readonly Action[];
+  /** The elements of this one, such as the consumers of a group. */
+  readonly inner?: readonly Collection[];
+}
+
+export interface PageRequest {
+  /** `next` of the page before; null for the first page. */
+  readonly from: Bytes | null;
+  /** The text of the field `Collection.search`. */
+  readonly search: Bytes;
+  readonly size: number;
+  readonly isReversed: boolean;
+}
+
+export interface Rows {
+  readonly rows: readonly Row[];
+  /** Null on the last page. */
+  readonly next: Bytes | null;
+}
+
+export interface Collection {
+  readonly title: string;
+  /** A title that ends with `#` is that of numbers. */
+  readonly columns: readonly string[];
+  /** The label of the search field. */
+  readonly search?: string;
+  /** The names of the two directions. */
+  readonly orders?: readonly [string, string];
+  page(request: PageRequest): Promise<Rows>;
+  readonly add?: Action;
+}
+
+/** A type of key. */
+export interface KeyType {
+  readonly title: string;
+  /** The command that counts the elements, and the word for one of them. */
+  readonly length: readonly [command: string, noun: string];
+  /** The inputs for a new key, and its commands. */
+  readonly inputs: readonly Input[];
+  create(key: Bytes, values: readonly Bytes[]): Words[];
+  /** None for a string. */
+  collections(redis: Redis, key: Bytes): readonly Collection[];
+}
+
+/** Lets all strings of a page fit into one response. */
+export const limitsOf = ({ size }: PageRequest) => ({
+  stringBytesMax: Math.floor(valueBytesMax / size),
+});
+
+const scanCallsMax = 20;
+
+/**
+ * The next elements of HSCAN, SSCAN or ZSCAN. A search without a wildcard finds any part of a name.
+ * After a bounded search the page may be empty, and have a next one.
+ */
+export async function scanPage(redis: Redis, head: Words, request: PageRequest, tail: Words = []) {
+  const { search, size } = request;
+  const pattern = /[*?[]/.test(search) ? search : `*${literally(search)}*`;
+  const options = search === "" ? ["COUNT", size] : ["COUNT", size * 20, "MATCH", pattern];
+  const items: Reply[] = [];
+  let cursor = request.from ?? "0";
+  for (let calls = 0; calls < scanCallsMax && items.length < size / 2; calls++) {
+    const reply = await redis.one([...head, cursor, ...options, ...tail], limitsOf(request));
+    const [next, found] = reply.items;
+    items.push(...found.items);
+    cursor = next.text;
+    if (cursor === "0") break;
+  }
+  return { items, next: cursor === "0" ? null : cursor };
+}
+
+/** Shows an element. It can be changed if the user may, and if the page has all its bytes. */
+export function opening(redis: Redis, needs: string[], load: () => Promise<[Form, ...Reply[]]>) {
+  const form = async (): Promise<Form> => {
+    const [editable, ...shown] = await load();
+    if (shown.some(({ kind }) => kind === "nil")) throw new Error("The element is gone");
+    const cut = shown.some(isCut);
+    if (!cut && editable.change !== undefined && redis.permits(...needs)) return editable;
+    const inputs = editable.inputs.map((input) => ({ ...input, readOnly: true }));
+    const note = "This is only the beginning. Smaller pages show up to 1 MiB of an element.";
+    return { title: editable.title, inputs, ...(cut && { note }) };
+  };
+  return { title: "Open", needs: [], form } satisfies Action;
+}
+
+/** The actions that need the whole name of an element. */
+export const ifWhole = (name: Reply, ...actions: Action[]): Action[] =>
+  isCut(name) ? [] : actions;

@@ -1,0 +1,107 @@
+/**
+ * The page Data: the keys of a database, the selected key, and a command line.
+ * @module
+ */
+import { useMemo, useState } from "preact/hooks";
+import { usePoll } from "../../api/poll.ts";
+import { Select } from "../../ui/controls.tsx";
+import { Opener } from "../../ui/dialog.tsx";
+import { plural } from "../../ui/format.ts";
+import { Page } from "../../ui/layout.tsx";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import type { Bytes } from "./bytes.ts";
+import { CommandLine } from "./command-line.tsx";
+import { KeyView, NewKey } from "./key.tsx";
+import { Keys } from "./keys.tsx";
+import { useReload } from "./parts.tsx";
+import { dataService, Redis } from "./redis.ts";
+
+/** The number of keys in all groups, as a sentence. */
+async function countKeys(redis: Redis): Promise<string> {
+  if (!redis.permits("DBSIZE")) return "";
+  const asked = redis.info.groups.map((group) => redis.one(["DBSIZE"], { group }));
+  const sum = (await Promise.all(asked)).reduce((all, { text }) => all + Number(text), 0);
+  return `The database has ${plural(sum, "key")}.`;
+}
+
+const note = "You see the keys that the rules of your user permit.";
+const noEdits: ReadonlyMap<Bytes, boolean> = new Map();
+
+function Browser({ info }: Pick<Redis, "info">) {
+  const [view, setView] = useState({ database: 0, selected: null as Bytes | null, edits: noEdits });
+  const { database, selected, edits } = view;
+  const [version, setVersion] = useState(0);
+  const [round, setRound] = useState(0);
+  const redis = useMemo(() => new Redis(info, database), [database]);
+  const total = usePoll(() => countKeys(redis), [redis], null);
+  useReload(total, version);
+  const onChange = () => setVersion((last) => last + 1);
+  const moved = (from: Bytes | null, to: Bytes | null) => {
+    const next = new Map(edits);
+    if (from !== null) next.set(from, false);
+    setView({ database, selected: to, edits: to === null ? next : next.set(to, true) });
+    onChange();
+  };
+  const onRefresh = () => {
+    setView((last) => ({ ...last, edits: noEdits }));
+    setRound((last) => last + 1);
+    total.reload();
+  };
+  const onWrite = () => {
+    onRefresh();
+    onChange();
+  };
+  const databases = Array.from({ length: info.databases }, (_, n) => [n, `Database ${n}`] as const);
+  const choose = (next: number) => setView({ database: next, selected: null, edits: noEdits });
+  const actions = (
+    <div class="toolbar">
+      {databases.length > 1 && (
+        <Select label="Database" value={database} onValue={choose} options={databases} />
+      )}
+      <Opener
+        kind="primary"
+        icon="plus"
+        dialog={(close) => (
+          <NewKey redis={redis} onDone={(to) => moved(null, to)} onClose={close} />
+        )}
+      >
+        New key
+      </Opener>
+    </div>
+  );
+  return (
+    <Page title="Data" note={`${total.data ?? ""} ${note}`} actions={actions}>
+      <div key={database} class="browser">
+        <Keys
+          {...{ redis, selected, edits, version, round, onRefresh }}
+          onSelect={(name) => setView({ ...view, selected: name })}
+        />
+        {selected === null ? (
+          <div class="card unselected">
+            <Empty icon="data" title="No key is selected">
+              <p>Choose a key to see and edit its value.</p>
+            </Empty>
+          </div>
+        ) : (
+          <KeyView
+            key={selected}
+            name={selected}
+            {...{ redis, version, onChange }}
+            onMoved={(to) => moved(selected, to)}
+          />
+        )}
+      </div>
+      <CommandLine redis={redis} onWrite={onWrite} />
+    </Page>
+  );
+}
+
+export function Data() {
+  const poll = usePoll((options) => dataService.getDataInfo({}, options), [], null);
+  if (poll.data !== undefined) return <Browser info={poll.data} />;
+  return (
+    <Page title="Data" note={note}>
+      <Loaded poll={poll}>{() => null}</Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,158 @@
+/**
+ * The dialogs that change data. A `Form` names its inputs, and turns their values into commands.
+ * @module
+ */
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { problemOf } from "../../api/problem.ts";
+import { Button, type ButtonProps, Field, Select } from "../../ui/controls.tsx";
+import { ChangeDialog, Dialog } from "../../ui/dialog.tsx";
+import { Facts } from "../../ui/layout.tsx";
+import { toast } from "../../ui/toast.tsx";
+import { type Bytes, escaped, shortened, unescaped } from "./bytes.ts";
+import type { Change, Redis } from "./redis.ts";
+import { ValueField } from "./value.tsx";
+
+export interface Input {
+  readonly label: string;
+  /** `line`: one line with escapes. `value`: any bytes. `words`: the text as it is typed. */
+  readonly kind: "line" | "value" | "words" | readonly string[];
+  readonly initial?: Bytes;
+  readonly hint?: string;
+  readonly readOnly?: boolean;
+}
+
+export interface Form {
+  readonly title: string;
+  readonly note?: string;
+  readonly inputs: readonly Input[];
+  /** The name of the thing that the change destroys. */
+  readonly destroys?: Bytes;
+  readonly verb?: string;
+  /** Gets one value for each input. Without it, the dialog only shows them. */
+  readonly change?: ((values: readonly Bytes[]) => Change | Promise<Change>) | undefined;
+}
+
+export interface Action {
+  readonly title: string;
+  /** The commands that the user must be able to run. */
+  readonly needs: readonly string[];
+  form(): Form | Promise<Form>;
+}
+
+/** Seconds from an input; null if it is empty. @throws for any other text. */
+export function secondsOf(text: Bytes): Bytes | null {
+  if (/^([1-9]\d{0,11})?$/.test(text.trim())) return text.trim() || null;
+  throw new Error("The time to live must be a whole number of seconds, at least 1");
+}
+
+export const timeToLive = (ms = -1): Input => ({
+  label: "Time to live in seconds",
+  kind: "line",
+  initial: ms < 0 ? "" : String(Math.ceil(ms / 1000)),
+  hint: "Empty: it does not expire.",
+});
+
+/** The text that confirms a deletion. Nobody can type a long or binary name. */
+export const typedFor = (name: Bytes): string =>
+  /^[!-[\]-~]([ -[\]-~]{0,58}[!-[\]-~])?$/.test(name) ? name : "delete";
+
+/** An action that destroys something, after its name was typed. */
+export function removal(
+  what: string,
+  name: Bytes,
+  needs: string[],
+  change: Form["change"],
+): Action {
+  const note = `“${shortened(name, 80)}” will be deleted. This cannot be undone.`;
+  const form = {
+    title: `Delete ${what}`,
+    verb: "Delete",
+    note,
+    inputs: [],
+    destroys: name,
+    change,
+  };
+  return { title: "Delete", needs, form: () => form };
+}
+
+function InputField({ input, onValue }: { input: Input; onValue: (v: Bytes | Error) => void }) {
+  const { label, kind, initial = "", hint, readOnly = false } = input;
+  const [text, setText] = useState(() => (kind === "line" ? escaped(initial) : initial));
+  const edit = (edited: string) => {
+    setText(edited);
+    onValue(kind === "line" ? unescaped(edited) : edited);
+  };
+  if (kind === "value")
+    return <ValueField label={label} initial={initial} onValue={readOnly ? undefined : onValue} />;
+  if (readOnly) return <Facts rows={[[label, <bdi class="mono">{text}</bdi>]]} />;
+  const shared = { label, hint, value: text, onValue: edit };
+  if (typeof kind === "string") return <Field mono {...shared} />;
+  return <Select {...shared} options={kind.map((one) => [one, one] as const)} />;
+}
+
+interface FormProps {
+  redis: Redis;
+  form: Form;
+  onDone: (values: readonly Bytes[]) => void;
+  onClose: () => void;
+  children?: ComponentChildren;
+}
+
+export function FormDialog({ redis, form, onDone, onClose, children }: FormProps) {
+  const { title, note, inputs, destroys, verb = "Save", change } = form;
+  // By label, so that an input keeps its value when others come and go.
+  const [edited] = useState(() => new Map<string, Bytes | Error>());
+  const fields = [
+    note && <p key="note">{note}</p>,
+    ...inputs.map((input) => (
+      <InputField key={input.label} input={input} onValue={(v) => edited.set(input.label, v)} />
+    )),
+  ];
+  if (change === undefined)
+    return (
+      <Dialog title={title} onClose={onClose}>
+        {fields}
+      </Dialog>
+    );
+  const run = async () => {
+    const values = inputs.map(({ label, initial = "" }) => {
+      const value = edited.get(label) ?? initial;
+      if (value instanceof Error) throw value;
+      return value;
+    });
+    await redis.change(await change(values));
+    onDone(values);
+    return destroys === undefined ? "Saved." : "Deleted.";
+  };
+  const typed = destroys === undefined ? undefined : typedFor(destroys);
+  return (
+    <ChangeDialog {...{ title, verb, typed, run, onClose }}>
+      {children}
+      {fields}
+    </ChangeDialog>
+  );
+}
+
+/** The button of an action, with its dialog. */
+export function ActionButton(
+  props: ButtonProps & Pick<FormProps, "redis" | "onDone"> & { action: Action },
+) {
+  const { redis, action, onDone, ...button } = props;
+  const [form, setForm] = useState<Form | null>(null);
+  const open = async () => {
+    try {
+      setForm(await action.form());
+    } catch (error) {
+      toast(problemOf(error).what, "bad");
+    }
+  };
+  return (
+    <>
+      <Button small disabled={!redis.permits(...action.needs)} onClick={open} {...button}>
+        {action.title}
+      </Button>
+      {form !== null && <FormDialog {...{ redis, form, onDone }} onClose={() => setForm(null)} />}
+    </>
+  );
+}

@@ -1,0 +1,180 @@
+/**
+ * One key: its type, size and time to live, its value, and the changes of the whole key.
+ * @module
+ */
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { usePoll } from "../../api/poll.ts";
+import { Button, Select } from "../../ui/controls.tsx";
+import { bytes, count, duration, plural } from "../../ui/format.ts";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { type Bytes, shortened } from "./bytes.ts";
+import type { KeyType } from "./collection.ts";
+import { Elements } from "./elements.tsx";
+import {
+  type Action,
+  ActionButton,
+  type Form,
+  FormDialog,
+  type Input,
+  removal,
+  secondsOf,
+  timeToLive,
+} from "./forms.tsx";
+import { useReload } from "./parts.tsx";
+import { type Change, checked, isCut, type Redis } from "./redis.ts";
+import { StringValue } from "./string.tsx";
+import { keyTypes } from "./types.ts";
+
+const nameInput: Input = { label: "Name", kind: "line", hint: "Write any byte as \\xff." };
+const taken = "A key with this name exists already";
+
+export const typeOptions = Object.entries(keyTypes).map(
+  ([name, type]) => [name, (type as KeyType).title] as const,
+);
+
+export function TypeBadge({ type }: { type: string }) {
+  return <span class={`badge type ${type}`}>{keyTypes[type]?.title ?? type}</span>;
+}
+
+async function describe(redis: Redis, name: Bytes) {
+  const reads = [["TYPE"], ["PTTL"], ["MEMORY", "USAGE"]].map((words) => [...words, name]);
+  const [found, ttl, memory] = await redis.all(reads);
+  const type = checked(found).text;
+  const counter = keyTypes[type]?.length[0];
+  const length = counter === undefined ? 0 : Number((await redis.one([counter, name])).text);
+  return { type, length, ttlMs: Number(ttl.text), memoryBytes: Number(memory.text) };
+}
+
+/** Between slots, the new key is written first. The old one goes only if it is still the same. */
+async function rename(redis: Redis, from: Bytes, to: Bytes): Promise<Change> {
+  const [both] = await redis.all([["EXISTS", from, to]]);
+  const free = { expect: [["EXISTS", to], "0"], otherwise: taken } as const;
+  if (!both.text.startsWith("CROSSSLOT")) return { commands: [["RENAME", from, to]], ...free };
+  const [dump, ttl] = (await redis.all([["DUMP"], ["PTTL"]].map(([c]) => [c, from]))).map(checked);
+  if (dump.kind === "nil" || ttl.text === "-2") throw new Error("The key is gone");
+  if (isCut(dump) || !redis.permits("DEL", "RESTORE"))
+    throw new Error(
+      "The new name has another slot. That needs RESTORE and DEL, and a key of at most 1 MiB. " +
+        "Two names with the same {hash tag} have the same slot",
+    );
+  const ttlMs = ttl.text === "-1" ? 0 : Math.max(1, Number(ttl.text));
+  await redis.change({ commands: [["RESTORE", to, ttlMs, dump.text]], ...free });
+  const otherwise = "The key has changed meanwhile. It was kept, and the new key is an older copy";
+  return { commands: [["DEL", from]], expect: [["DUMP", from], dump.text], otherwise };
+}
+
+function actionsOf(redis: Redis, name: Bytes): Record<"expire" | "move" | "remove", Action> {
+  const expiry = async (): Promise<Form> => ({
+    title: "Time to live",
+    inputs: [timeToLive(Number((await redis.one(["PTTL", name])).text))],
+    change: ([text]) => {
+      const seconds = secondsOf(text);
+      return { commands: [seconds === null ? ["PERSIST", name] : ["EXPIRE", name, seconds]] };
+    },
+  });
+  const renaming = (): Form => ({
+    ...{ title: "Rename key", verb: "Rename", inputs: [{ ...nameInput, initial: name }] },
+    change: ([to]) => rename(redis, name, to),
+  });
+  return {
+    expire: { title: "Set TTL", needs: ["EXPIRE"], form: expiry },
+    move: { title: "Rename", needs: ["RENAME"], form: renaming },
+    remove: removal("key", name, ["DEL"], () => ({ commands: [["DEL", name]] })),
+  };
+}
+
+function factsOf({ type, length, ttlMs, memoryBytes }: Awaited<ReturnType<typeof describe>>) {
+  const noun = keyTypes[type]?.length[1] ?? "element";
+  const elements = noun === "entry" && length !== 1 ? `${count(length)} entries` : "";
+  return [
+    type === "string" ? bytes(length) : elements || plural(length, noun),
+    type !== "string" && memoryBytes > 0 && `about ${bytes(memoryBytes)}`,
+    ttlMs === -1 ? "does not expire" : ttlMs >= 0 && `expires in ${duration(ttlMs)}`,
+  ].filter((fact) => fact !== false);
+}
+
+interface KeyProps {
+  redis: Redis;
+  name: Bytes;
+  /** Grows when something may have changed the key. */
+  version: number;
+  onChange: () => void;
+  /** The key has another name now; null: it is deleted. */
+  onMoved: (to: Bytes | null) => void;
+}
+
+export function KeyView({ redis, name, version, onChange: onDone, onMoved }: KeyProps) {
+  const poll = usePoll(() => describe(redis, name), [], null);
+  useReload(poll, version);
+  const { expire, move, remove } = actionsOf(redis, name);
+  const { data } = poll;
+  const type = data?.type ?? "none";
+  const collections = useMemo(() => keyTypes[type]?.collections(redis, name) ?? [], [type]);
+  const card = useRef<HTMLElement>(null);
+  // In a narrow window, the key stands below the list.
+  useEffect(() => void card.current?.scrollIntoView({ block: "nearest" }), [type]);
+  const editing = { redis, version, onDone };
+  return (
+    <section ref={card} class="card key" aria-label="Key">
+      <header class="heading">
+        <div>
+          <h2 class="mono">
+            <bdi>{shortened(name, 400)}</bdi>
+          </h2>
+          {data && type !== "none" && (
+            <p class="muted">
+              <TypeBadge type={type} /> {factsOf(data).join(" · ")}
+            </p>
+          )}
+        </div>
+        <div class="row">
+          <Button small icon="refresh" label="Refresh key" onClick={onDone} />
+          {type !== "none" && (
+            <>
+              <ActionButton redis={redis} action={expire} onDone={onDone} />
+              <ActionButton redis={redis} action={move} onDone={([to]) => onMoved(to)} />
+              <ActionButton
+                action={remove}
+                icon="trash"
+                label="Delete key"
+                redis={redis}
+                onDone={() => onMoved(null)}
+              />
+            </>
+          )}
+        </div>
+      </header>
+      <Loaded poll={poll}>
+        {({ length }) => {
+          if (type === "string") return <StringValue {...editing} name={name} length={length} />;
+          if (collections.length > 0)
+            return <Elements key={type} {...editing} collections={collections} />;
+          return <Empty title="This key does not exist any more." />;
+        }}
+      </Loaded>
+    </section>
+  );
+}
+
+export function NewKey(props: {
+  redis: Redis;
+  onDone: (name: Bytes) => void;
+  onClose: () => void;
+}) {
+  const [type, setType] = useState("string");
+  const { inputs, create } = keyTypes[type] as KeyType;
+  const form: Form = {
+    ...{ title: "New key", verb: "Create", inputs: [nameInput, ...inputs, timeToLive()] },
+    change: ([name, ...values]) => {
+      const seconds = secondsOf(values.at(-1) as Bytes);
+      const expiry = seconds === null ? [] : [["EXPIRE", name, seconds]];
+      const commands = [...create(name, values), ...expiry];
+      return { commands, expect: [["EXISTS", name], "0"], otherwise: taken };
+    },
+  };
+  return (
+    <FormDialog {...props} form={form} onDone={([name]) => props.onDone(name)}>
+      <Select label="Type" value={type} onValue={setType} options={typeOptions} />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,66 @@
+/**
+ * Small parts that the pages about data share.
+ * @module
+ */
+import type { ComponentChildren } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { Button, Field } from "../../ui/controls.tsx";
+import { type Bytes, unescaped } from "./bytes.ts";
+
+/** Loads again when `version` changes, and keeps the data meanwhile. */
+export function useReload(poll: { reload(): void }, version: number): void {
+  const loaded = useRef(version);
+  useEffect(() => {
+    if (loaded.current !== version) poll.reload();
+    loaded.current = version;
+  }, [version]);
+}
+
+interface SearchProps {
+  label: string;
+  initial?: string;
+  onSearch: (text: Bytes) => void;
+}
+
+/** Searches at Enter, and when the field is emptied. */
+export function SearchField({ label, initial = "", onSearch }: SearchProps) {
+  const [text, setText] = useState(initial);
+  useEffect(() => setText(initial), [initial]);
+  const submit = (event: Event) => {
+    event.preventDefault();
+    onSearch(unescaped(text));
+  };
+  const edit = (edited: string) => {
+    setText(edited);
+    if (edited === "") onSearch("");
+  };
+  return (
+    <form class="search" onSubmit={submit}>
+      <Field type="search" label={label} placeholder={label} value={text} onValue={edit} />
+      <Button submit icon="search" label="Search" />
+    </form>
+  );
+}
+
+interface PagerProps {
+  /** The positions of the pages after the first, up to the shown one. */
+  path: readonly string[];
+  setPath: (path: string[]) => void;
+  next: string | null;
+  children?: ComponentChildren;
+}
+
+export function Pager({ path, setPath, next, children }: PagerProps) {
+  return (
+    <div class="toolbar pager">
+      {children}
+      <span class="muted">Page {path.length + 1}</span>
+      <Button small disabled={path.length === 0} onClick={() => setPath(path.slice(0, -1))}>
+        Previous
+      </Button>
+      <Button small disabled={next === null} onClick={() => setPath([...path, next ?? ""])}>
+        Next
+      </Button>
+    </div>
+  );
+}

@@ -1,0 +1,111 @@
+/**
+ * Runs Redis commands through the data service, as the user of the session.
+ * @module
+ */
+import * as proto from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
+import { clientOf } from "../../api/client.ts";
+import { type Bytes, escaped, fromArray, toArray } from "./bytes.ts";
+
+export const dataService = clientOf(proto.DataService);
+
+/** The node answers within 16 s, also while it waits for a leader. */
+const patience = { timeoutMs: 30_000 };
+
+export type Words = readonly (Bytes | number)[];
+
+/** See `Reply` in data.proto. */
+export interface Reply {
+  readonly kind: string;
+  readonly text: Bytes;
+  readonly items: readonly Reply[];
+  readonly length: number;
+}
+
+/** Commands that belong together. */
+export interface Change {
+  readonly commands: readonly Words[];
+  /** A read, and the reply that it must still have. */
+  readonly expect?: readonly [Words, Bytes];
+  /** The error for the user if it has another one. */
+  readonly otherwise?: string;
+}
+
+export interface RunOptions {
+  readonly group?: number;
+  readonly stringBytesMax?: number;
+  readonly confirmed?: boolean;
+}
+
+/** The longest string that the node returns whole. */
+export const valueBytesMax = 2 ** 20;
+
+export const isCut = ({ kind, text, length }: Reply): boolean =>
+  kind === "string" && text.length < length;
+
+function replyOf({ kind, text, items, length }: proto.Reply): Reply {
+  return { kind, text: fromArray(text), items: items.map(replyOf), length };
+}
+
+const commandOf = (words: Words) => ({ words: words.map((word) => toArray(String(word))) });
+
+/** @throws the error reply. */
+export function checked(reply: Reply): Reply {
+  if (reply.kind === "error") throw new Error(escaped(reply.text));
+  return reply;
+}
+
+export class Redis {
+  readonly info: proto.GetDataInfoResponse;
+  readonly database: number;
+
+  constructor(info: Redis["info"], database: number) {
+    this.info = info;
+    this.database = database;
+  }
+
+  /** True if the rules of the user contain all of these commands, such as "XGROUP CREATE". */
+  permits(...names: string[]): boolean {
+    return names.every((name) => this.info.commands.some((c) => c.permitted && c.name === name));
+  }
+
+  /** Runs independent commands. Errors are replies. */
+  async all(commands: readonly Words[], options: RunOptions = {}): Promise<Reply[]> {
+    const replies: Reply[] = [];
+    for (let at = 0; at < commands.length; at += 1000) {
+      const part = commands.slice(at, at + 1000).map(commandOf);
+      const request = { database: this.database, commands: part, ...options };
+      replies.push(...(await dataService.runCommands(request, patience)).replies.map(replyOf));
+    }
+    return replies;
+  }
+
+  /** @throws the error reply. */
+  async one(words: Words, options: RunOptions = {}): Promise<Reply> {
+    return checked((await this.all([words], options))[0]);
+  }
+
+  /** Runs a change that the user has confirmed. @throws the error reply. */
+  async change({ commands, expect, otherwise }: Change): Promise<Reply[]> {
+    const request = {
+      ...{ database: this.database, commands: commands.map(commandOf) },
+      ...{ atomic: commands.length > 1 || expect !== undefined, confirmed: true },
+      ...(expect && { expect: { command: commandOf(expect[0]), reply: toArray(expect[1]) } }),
+    };
+    try {
+      return (await dataService.runCommands(request, patience)).replies.map(replyOf).map(checked);
+    } catch (error) {
+      const isOther = otherwise !== undefined && String(error).includes("[DATA_CHANGED]");
+      throw isOther ? new Error(otherwise) : error;
+    }
+  }
+}
+
+/** A reply of names and values in turn, by name. */
+export function fieldsOf({ items }: Reply): Map<Bytes, Reply> {
+  return new Map(pairsOf(items).map(([name, value]) => [name.text, value]));
+}
+
+/** Leaves out a last item without its partner, as in an array that was cut. */
+export function pairsOf(items: readonly Reply[]): [Reply, Reply][] {
+  return items.flatMap((item, n) => (n % 2 === 1 ? [[items[n - 1], item] as [Reply, Reply]] : []));
+}

@@ -1,0 +1,106 @@
+/**
+ * Describes the clients, the slow commands and the users of this node. Hazard: an operator must
+ * not learn names of keys from arguments, from names of clients or from the patterns of users.
+ * @module
+ */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type * as proto from "../../../proto/strongroom/admin/v1/data_pb.ts";
+import { selectorRules } from "../../../state/acl/describe.ts";
+import type { Selector } from "../../../state/acl/selector.ts";
+import { flagsOf, memoryOf, secondsSince } from "../../redis/client-info.ts";
+import type { ClientConnection, SlowEntry } from "../../redis/context.ts";
+import type { RedisServer } from "../../redis/server/server.ts";
+import { type Actor, admit, readsAllKeys, titleOf } from "./actor.ts";
+
+const clientsMax = 1000;
+const slowCommandsMax = 200;
+const textBytesMax = 256;
+
+const bytesOf = (text: string): Buffer => Buffer.from(text, "latin1");
+
+export function listClients(
+  server: RedisServer,
+  actor: Actor,
+): MessageInitShape<typeof proto.ListClientsResponseSchema> {
+  const showsNames = admit(server.users, actor, "client|list") !== null;
+  server.refreshClock();
+  const describe = (client: ClientConnection) => {
+    const { user, name, libName, libVersion, db } = client.session;
+    // Libraries add the names of their users in parentheses.
+    const library = `${showsNames ? libName : libName.split("(", 1)[0]} ${libVersion}`.trim();
+    return {
+      id: BigInt(client.id),
+      address: client.address,
+      user: bytesOf(user.name.slice(0, textBytesMax)),
+      name: bytesOf(showsNames ? name.slice(0, textBytesMax) : ""),
+      library: library.slice(0, textBytesMax),
+      database: db,
+      flags: flagsOf(server, client),
+      lastCommand: client.lastCommand === "NULL" ? "" : titleOf(client.lastCommand),
+      ageSeconds: secondsSince(server, client.sinceMs),
+      idleSeconds: secondsSince(server, client.activeMs),
+      commands: BigInt(client.totals.commands),
+      memoryBytes: BigInt(memoryOf(client)),
+      relayed: client.relayed,
+    };
+  };
+  const all = [...server.clients.values()];
+  const active = all.sort((one, other) => other.activeMs - one.activeMs).slice(0, clientsMax);
+  return { clients: active.sort((a, b) => a.id - b.id).map(describe), total: all.length };
+}
+
+export function endClient(server: RedisServer, actor: Actor, request: proto.EndClientRequest) {
+  admit(server.users, actor, "client|kill");
+  const client = server.clients.get(Number(request.id));
+  if (client?.address !== request.address) return { ended: false };
+  client.kill();
+  return { ended: true };
+}
+
+export function slowLog(
+  server: RedisServer,
+  actor: Actor,
+): MessageInitShape<typeof proto.GetSlowLogResponseSchema> {
+  const hasArguments = readsAllKeys(admit(server.users, actor, "slowlog|get"));
+  const describe = ({ id, unixSeconds, usec, args, address }: SlowEntry) => {
+    // Only a name from the table is shown to everybody.
+    const container = server.table.byName(args[0].toLowerCase());
+    const name = (container?.subcommands?.get(args[1]?.toLowerCase()) ?? container)?.name ?? "";
+    return {
+      id: BigInt(id),
+      timeMs: BigInt(unixSeconds * 1000),
+      microseconds: BigInt(usec),
+      name: titleOf(name),
+      arguments: hasArguments ? args.slice(name.split("|").length).map(bytesOf) : [],
+      address,
+    };
+  };
+  return {
+    commands: server.slowLog.slice(0, slowCommandsMax).map(describe),
+    thresholdMicroseconds: BigInt(server.latency.slowUsec),
+    hasArguments,
+  };
+}
+
+export function listUsers(
+  server: RedisServer,
+  actor: Actor,
+): MessageInitShape<typeof proto.ListUsersResponseSchema> {
+  const hasPatterns = admit(server.users, actor, "acl|list") !== null;
+  const rulesOf = (selector: Selector): string => {
+    const rules = selectorRules(selector);
+    return hasPatterns ? rules : rules.replace(/(?<=^| )((?:%[RW]+)?~|&)(?!\*( |$))[^ ]*/g, "$1?");
+  };
+  const clients = Map.groupBy(server.clients.values(), ({ session }) =>
+    session.authenticated ? session.user.name : null,
+  );
+  const users = server.users.all.map(({ name, enabled, nopass, passwords, root, selectors }) => ({
+    name: bytesOf(name),
+    enabled,
+    noPassword: nopass,
+    passwords: passwords.length,
+    rules: bytesOf([rulesOf(root), ...selectors.map((one) => `(${rulesOf(one)})`)].join(" ")),
+    clients: clients.get(name)?.length ?? 0,
+  }));
+  return { users, hasPatterns };
+}

@@ -1,0 +1,121 @@
+/**
+ * Runs the commands of a call that belong to the group of this node.
+ * @module
+ */
+import { StrongroomError } from "../../../base/errors.ts";
+import type { RunCommandsRequest } from "../../../proto/strongroom/admin/v1/data_pb.ts";
+import type { User } from "../../../state/acl/user.ts";
+import type { RedisServer } from "../../redis/server/server.ts";
+import { type Actor, mayRun, userOf } from "./actor.ts";
+import { CallConnection } from "./connection.ts";
+import { errorOf, errorReply, type Reply, type ReplyLimits } from "./replies.ts";
+import { type Parsed, parseCommand, refusalOf, withoutForeignKeys } from "./rules.ts";
+
+/** The limits of a whole call. */
+export const replyLimits: ReplyLimits = {
+  stringBytesMax: 2 ** 20,
+  totalBytesMax: 2 * 2 ** 20,
+  itemsMax: 20_000,
+};
+
+/** The part of a call that one group gets. */
+export interface Share {
+  /** Number of groups that share the limits of the replies. */
+  readonly groups: number;
+  readonly msMax: number;
+}
+
+function limitsOf({ stringBytesMax, expect }: RunCommandsRequest, { groups }: Share): ReplyLimits {
+  // The expected reply must arrive whole.
+  const asked = expect === undefined && stringBytesMax > 0 ? stringBytesMax : Infinity;
+  return {
+    stringBytesMax: Math.min(asked, replyLimits.stringBytesMax),
+    totalBytesMax: replyLimits.totalBytesMax / groups,
+    itemsMax: replyLimits.itemsMax / groups,
+  };
+}
+
+/** Runs a read, and compares its reply. @returns its error, or null. @throws DATA_CHANGED. */
+async function check(connection: CallConnection, read: Parsed, wanted: Uint8Array, watch: boolean) {
+  const keys = read.entry?.access.findKeys(read.args).map(({ at }) => read.args.bytes(at)) ?? [];
+  const first = watch && keys.length > 0 ? [["WATCH", ...keys]] : [];
+  const replies = await connection.send([...first, read.words]);
+  const failed = replies.findLast((one) => one.kind === "error");
+  if (failed !== undefined) return failed;
+  const { kind, text, length } = replies.at(-1) as Reply;
+  const isSame = length === wanted.length && Buffer.compare(text, wanted) === 0;
+  if (!isSame || kind === "nil" || kind === "array") throw new StrongroomError("DATA_CHANGED");
+  return null;
+}
+
+/** @returns the replies, or the error for which no command ran. @throws DATA_CHANGED. */
+async function transact(connection: CallConnection, commands: readonly Parsed[]) {
+  const replies = await connection.send([["MULTI"], ...commands.map((c) => c.words), ["EXEC"]]);
+  const result = replies.at(-1) as Reply;
+  if (result.kind === "nil") throw new StrongroomError("DATA_CHANGED");
+  if (result.kind !== "array") return replies.find((one) => one.kind === "error") as Reply;
+  const cut = errorReply("ERR the command ran, but the replies before its own are too long");
+  return commands.map((_, n) => result.items[n] ?? cut);
+}
+
+/** As `transact`, for a user who has no transactions. It stops at the first error. */
+async function oneByOne(connection: CallConnection, commands: readonly Parsed[]) {
+  const replies: Reply[] = [];
+  for (const { words } of commands) {
+    const last = replies.at(-1);
+    if (last?.kind !== "error") replies.push(...(await connection.send([words])));
+    else if (replies.length === 1) return last;
+    else replies.push(errorReply("ERR the command did not run, because an earlier one failed"));
+  }
+  return replies;
+}
+
+async function converse(
+  { table }: RedisServer,
+  connection: CallConnection,
+  user: User,
+  { database, atomic, expect }: RunCommandsRequest,
+  commands: readonly Parsed[],
+): Promise<Reply[] | Reply> {
+  if (database !== 0) {
+    const [selected] = await connection.send([["SELECT", String(database)]]);
+    if (errorOf(selected) !== null) return selected;
+  }
+  const refusals = commands.map((command) => refusalOf(command, user));
+  if (!atomic) {
+    const admitted = commands.filter((_, n) => refusals[n] === null);
+    const replies = (await connection.send(admitted.map(({ words }) => words))).values();
+    return refusals.map((text) => (text === null ? replies.next().value! : errorReply(text)));
+  }
+  const read = expect?.command === undefined ? null : parseCommand(table, expect.command.words);
+  const refusal = refusals.find((text) => text !== null) ?? (read && refusalOf(read, user));
+  if (refusal !== null) return errorReply(refusal);
+  const isolates = ["watch", "multi", "exec"].every((name) => mayRun(user, name));
+  const failed = read && (await check(connection, read, expect!.reply, isolates));
+  return failed ?? (isolates ? transact : oneByOne)(connection, commands);
+}
+
+/** @throws DATA_FORBIDDEN, DATA_CHANGED, DATA_OUTCOME_UNKNOWN. */
+export async function runBatch(
+  server: RedisServer,
+  actor: Actor,
+  request: RunCommandsRequest,
+  share: Share,
+): Promise<Reply[]> {
+  const user = userOf(server.users, actor);
+  if (user === null) {
+    const group = server.cluster?.view.groups?.own ?? 0;
+    throw new StrongroomError("DATA_FORBIDDEN", `group ${group} has no such user or password`);
+  }
+  const commands = request.commands.map(({ words }) => parseCommand(server.table, words));
+  const connection = new CallConnection(server, user, actor.address, limitsOf(request, share));
+  const cancel = server.host.later(share.msMax, () => connection.end());
+  try {
+    const replies = await converse(server, connection, user, request, commands);
+    if (!Array.isArray(replies)) return commands.map(() => replies);
+    return replies.map((reply, n) => withoutForeignKeys(commands[n], user, reply));
+  } finally {
+    cancel();
+    connection.end();
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Implements GetDataInfo.
+ * @module
+ */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { GetDataInfoResponseSchema } from "../../../proto/strongroom/admin/v1/data_pb.ts";
+import type { ClusterView } from "../../../replica/api/peer-api.ts";
+import { usageOf } from "../../../state/commands/syntax.ts";
+import type { RedisServer } from "../../redis/server/server.ts";
+import { type Actor, mayRun, titleOf, userOf } from "./actor.ts";
+import { changes, isDestructive } from "./rules.ts";
+
+/** The running nodes of all groups, this one first. */
+export function nodesOf(view: ClusterView | null) {
+  if (view === null) return [{ nodeId: "", group: 0, address: "", leads: true }];
+  const { self, groups } = view;
+  const own = { group: groups?.own ?? 0, members: [self, ...view.members], leader: view.leader };
+  const nodes = [own, ...(groups?.all ?? []).filter(({ group }) => group !== own.group)].flatMap(
+    ({ group, members, leader }) =>
+      members
+        .filter((member) => member.alive || member === self)
+        .map(({ nodeId, clientAddress: address }) => {
+          return { nodeId, group, address, leads: nodeId === leader?.nodeId };
+        }),
+  );
+  return [...new Map(nodes.map((node) => [node.nodeId, node])).values()];
+}
+
+export function dataInfo(
+  server: RedisServer,
+  actor: Actor,
+): MessageInitShape<typeof GetDataInfoResponseSchema> {
+  const user = userOf(server.users, actor);
+  const view = server.cluster?.view ?? null;
+  const { own = 0, all = [] } = view?.groups ?? {};
+  const commands = server.table.all.map((entry) => {
+    const { arguments: syntax, summary } = entry.spec ?? entry.server!;
+    return {
+      name: titleOf(entry.name),
+      syntax: usageOf("", syntax).trim(),
+      summary,
+      permitted: mayRun(user, entry.name),
+      changes: changes(entry),
+      destructive: isDestructive(entry),
+    };
+  });
+  return {
+    databases: server.isDivided ? 1 : server.engine.databaseCount,
+    groups: [...new Set([own, ...all.map(({ group }) => group)])],
+    nodes: nodesOf(view),
+    commands,
+  };
+}

@@ -1,0 +1,141 @@
+/**
+ * Reads the RESP2 replies of this server's own connections. Hazard: a short command can return
+ * millions of elements or a value of 512 MiB. The reader keeps a bounded part and skips the rest
+ * as it arrives.
+ * @module
+ */
+
+/** See `Reply` in data.proto. */
+export interface Reply {
+  kind: string;
+  text: Uint8Array;
+  items: Reply[];
+  length: number;
+}
+
+export interface ReplyLimits {
+  readonly stringBytesMax: number;
+  readonly totalBytesMax: number;
+  /** Counts the items of arrays. */
+  readonly itemsMax: number;
+}
+
+/** Each string keeps so many bytes, because cursors and scores are useless if they are cut. */
+const stringBytesMin = 64;
+const lineBytesMax = 1024;
+/** Decoders of protobuf limit the depth of messages. */
+const depthMax = 16;
+const nothing = Buffer.alloc(0);
+const kinds: Readonly<Record<string, string>> = {
+  "+": "status",
+  "-": "error",
+  ":": "integer",
+  $: "string",
+  "*": "array",
+};
+
+/** @param text - One character per byte. */
+export function errorReply(text: string): Reply {
+  return { kind: "error", text: Buffer.from(text, "latin1"), items: [], length: text.length };
+}
+
+/** The text of a reply, one character per byte. */
+export function textOf({ text }: Reply): string {
+  return Buffer.from(text).toString("latin1");
+}
+
+/** The text of an error; null for any other reply. */
+export function errorOf(reply: Reply): string | null {
+  return reply.kind === "error" ? textOf(reply) : null;
+}
+
+export class BoundedReplies {
+  /** The complete replies. */
+  readonly done: Reply[] = [];
+  private readonly stringBytesMax: number;
+  private bytesLeft: number;
+  private itemsLeft: number;
+  private line = "";
+  private top: Reply | null = null;
+  /** The incomplete arrays; `array` is null for a skipped one. */
+  private readonly open: { readonly array: Reply | null; missing: number }[] = [];
+  /** The kept part of the incomplete string. */
+  private kept: Uint8Array = nothing;
+  private keptBytes = 0;
+  /** Missing bytes of that string, with its CRLF. */
+  private missingBytes = 0;
+
+  constructor(limits: ReplyLimits) {
+    this.stringBytesMax = limits.stringBytesMax;
+    this.bytesLeft = limits.totalBytesMax;
+    this.itemsLeft = limits.itemsMax;
+  }
+
+  /** @param bytes - Valid during the call. */
+  feed(bytes: Buffer): void {
+    for (let at = 0; at < bytes.length; )
+      at = this.missingBytes > 0 ? this.readString(bytes, at) : this.readLine(bytes, at);
+  }
+
+  private readString(bytes: Buffer, at: number): number {
+    const end = Math.min(bytes.length, at + this.missingBytes);
+    if (this.keptBytes < this.kept.length)
+      this.keptBytes += bytes.copy(this.kept, this.keptBytes, at, end);
+    this.missingBytes -= end - at;
+    if (this.missingBytes === 0) this.ended();
+    return end;
+  }
+
+  private readLine(bytes: Buffer, start: number): number {
+    let { line } = this;
+    let at = start;
+    for (; at < bytes.length && bytes[at] !== 10; at++)
+      if (bytes[at] !== 13 && line.length < lineBytesMax) line += String.fromCharCode(bytes[at]);
+    this.line = at === bytes.length ? line : "";
+    if (at < bytes.length) this.begin(kinds[line[0]], line.slice(1));
+    return at + 1;
+  }
+
+  private begin(kind: string, text: string): void {
+    const isLine = kind !== "string" && kind !== "array";
+    const length = isLine ? text.length : Number(text);
+    const reply = length < 0 ? this.add("nil", 0) : this.add(kind, length);
+    if (kind === "array" && length > 0) this.open.push({ array: reply, missing: length });
+    else if (kind === "string" && length >= 0) {
+      this.kept = this.room(reply, Math.min(length, this.stringBytesMax));
+      this.keptBytes = 0;
+      this.missingBytes = length + 2;
+    } else {
+      if (isLine && reply !== null) this.room(reply, length).write(text, "latin1");
+      this.ended();
+    }
+  }
+
+  /** @returns null if the reply is skipped. */
+  private add(kind: string, length: number): Reply | null {
+    const parent = this.open.at(-1)?.array;
+    const isKept = parent !== null && this.itemsLeft > 0 && this.open.length <= depthMax;
+    if (parent !== undefined && !isKept) return null;
+    const reply = { kind, text: nothing, items: [], length };
+    if (parent) {
+      parent.items.push(reply);
+      this.itemsLeft--;
+    } else this.top = reply;
+    return reply;
+  }
+
+  private room(reply: Reply | null, wanted: number): Buffer {
+    if (reply === null) return nothing;
+    const text = Buffer.alloc(wanted <= this.bytesLeft ? wanted : Math.min(wanted, stringBytesMin));
+    this.bytesLeft -= text.length;
+    reply.text = text;
+    return text;
+  }
+
+  /** An item is complete, and with it each array of which it is the last one. */
+  private ended(): void {
+    const { open } = this;
+    while (open.length > 0 && --open[open.length - 1].missing === 0) open.pop();
+    if (open.length === 0) this.done.push(this.top as Reply);
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * Decides what a call of the admin port may do with a command. Hazard: ACL rules let SCAN list the
+ * names of all keys. Here a user learns only those of the keys that he may access.
+ * @module
+ */
+import { slotOfKeys } from "../../../state/acl/slots.ts";
+import type { User } from "../../../state/acl/user.ts";
+import { Args } from "../../../state/commands/args.ts";
+import { mayReplicate, specFor, subcommandOf } from "../../redis/connection/command-checks.ts";
+import type { CommandTable, TableEntry } from "../../redis/context.ts";
+import { mayRun, readsAllKeys, titleOf } from "./actor.ts";
+import type { Reply } from "./replies.ts";
+
+export interface Parsed {
+  readonly words: readonly Uint8Array[];
+  /** Null for an unknown command. */
+  readonly entry: TableEntry | null;
+  /** Without the name and the subcommand. */
+  readonly args: Args;
+}
+
+const named = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
+
+const listening = named(`
+  monitor psubscribe psync punsubscribe replconf ssubscribe subscribe sunsubscribe sync
+  unsubscribe`);
+const stateful = named(`
+  asking auth client|caching client|capa client|no-evict client|no-touch client|reply
+  client|setinfo client|setname client|tracking discard exec hello multi quit readonly readwrite
+  reset select unwatch wait waitaof watch`);
+const listingKeys = ["keys", "randomkey", "scan"];
+const scripts = named("eval eval_ro evalsha evalsha_ro fcall fcall_ro");
+/** Their replies quote the keys of other users. */
+const quotingKeys = named("acl|log debug slowlog|get");
+/** Besides the data commands that only delete. */
+const destroying = named("acl|deluser acl|load client|kill debug migrate shutdown swapdb");
+/** Administrative commands that change nothing. */
+const inspecting = named(`
+  acl|dryrun acl|getuser acl|list acl|users client|list cluster|replicas cluster|slaves config|get
+  lastsave latency|doctor latency|graph latency|histogram latency|history latency|latest
+  module|list role slowlog|get slowlog|len`);
+
+/** @param words - At least one. */
+export function parseCommand(table: CommandTable, words: readonly Uint8Array[]): Parsed {
+  const args = Args.from(words);
+  const container = table.find(args.buffer, args.start(0), args.end(0));
+  args.first++;
+  args.count--;
+  const found = container === null ? null : subcommandOf(container, args);
+  return { words, args, entry: found !== null && "text" in found ? container : found };
+}
+
+/** The slot of the keys, or a negative number. */
+export function slotOfCommand({ entry, args }: Parsed): number {
+  return entry === null ? -1 : slotOfKeys(entry.access, args);
+}
+
+/** True if the command may change data, users, settings or connections. */
+export function changes(entry: TableEntry | null): entry is TableEntry {
+  if (entry === null) return false;
+  return mayReplicate(entry) || (entry.flags.has("admin") && !inspecting.has(entry.name));
+}
+
+export function isDestructive({ name, spec }: TableEntry): boolean {
+  return destroying.has(name) || (spec?.frees === true && name !== "xack" && spec.waits == null);
+}
+
+/** The error for a command that does not run here; null if it may go to the server. */
+export function refusalOf({ entry, args }: Parsed, user: User): string | null {
+  if (entry === null) return "ERR unknown command";
+  const { name } = entry;
+  const title = titleOf(name);
+  if (listening.has(name))
+    return `ERR ${title} needs a connection that stays open; use a client such as redis-cli`;
+  if (stateful.has(name))
+    return (
+      `ERR ${title} concerns a connection, and each call here has a new one; ` +
+      (name === "select" ? "choose the database instead" : "use a client such as redis-cli")
+    );
+  if (entry.spec !== null && specFor(entry, args).waits !== undefined)
+    return `ERR ${title} may block; use its form that does not wait, or a client such as redis-cli`;
+  const lists = scripts.has(name) && listingKeys.some((one) => mayRun(user, one));
+  if ((lists || quotingKeys.has(name)) && mayRun(user, name) && !readsAllKeys(user))
+    return `NOPERM ${title} can show the names of any keys, so the user must be able to read all`;
+  return null;
+}
+
+/** Removes the names of keys that the user may not access. */
+export function withoutForeignKeys({ entry }: Parsed, user: User, reply: Reply): Reply {
+  if (!listingKeys.includes(entry?.name ?? "") || readsAllKeys(user)) return reply;
+  // A pattern may fit the beginning of a name, but not the whole name.
+  const isOwn = ({ text, length }: Reply): boolean =>
+    text.length === length && user.allowsName(Buffer.from(text));
+  if (reply.kind === "string" && !isOwn(reply))
+    return { kind: "nil", text: new Uint8Array(), items: [], length: 0 };
+  const list = entry?.name === "scan" ? reply.items[1] : reply;
+  if (list?.kind !== "array") return reply;
+  const own = list.items.filter(isOwn);
+  list.length -= list.items.length - own.length;
+  list.items = own;
+  return reply;
+}

@@ -1,0 +1,190 @@
+// A call for another node:   0 u8 | length u32 | `Envelope`, as JSON | request, as protobuf
+// Its reply is the response, as protobuf. Calls of groups.ts never begin with 0.
+/**
+ * The data service of data.proto. The node that gets a call checks the credentials and writes the
+ * audit log. The node that answers it applies the ACL rules of its own group.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { create, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import type { Audit, AuditDetail } from "../../../audit/event.ts";
+import type { AuditPage } from "../../../audit/pages.ts";
+import { ByteReader, ByteWriter } from "../../../base/bytes.ts";
+import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
+import { DataService } from "../../../proto/strongroom/admin/v1/data_pb.ts";
+import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
+import type { RedisServer } from "../../redis/server/server.ts";
+import { callerKey } from "../auditing.ts";
+import { wireError } from "../errors.ts";
+import { endClient, listClients, listUsers, slowLog } from "./activity.ts";
+import { type Actor, actorOf, admit } from "./actor.ts";
+import { runBatch, type Share } from "./batch.ts";
+import { runCommands } from "./commands.ts";
+import { dataInfo, nodesOf } from "./info.ts";
+
+export interface DataDeps {
+  /** Null before the node listens. */
+  readonly redis: () => RedisServer | null;
+  /** Null without an audit log. */
+  readonly auditPage: ((page: string) => AuditPage) | null;
+}
+
+type Methods = typeof DataService.method;
+type Name = keyof Methods;
+type Request<N extends Name> = MessageShape<Methods[N]["input"]>;
+type Response<N extends Name> = MessageShape<Methods[N]["output"]>;
+
+interface Envelope<N extends Name = Name> extends Share {
+  readonly name: N;
+  readonly actor: Actor;
+}
+
+/** Each batch has a connection, and holds its replies in memory. */
+const batchesMax = 32;
+const alone: Share = { groups: 1, msMax: 10_000 };
+/** The other node's own time limit ends first. */
+const slackMs = 1000;
+
+class Nodes {
+  private readonly deps: DataDeps;
+  private readonly cluster: ClusterMembership | null;
+  private batches = 0;
+
+  constructor(deps: DataDeps, cluster: ClusterMembership | null) {
+    this.deps = deps;
+    this.cluster = cluster;
+    if (cluster === null) return;
+    const others = cluster.onAdmin;
+    cluster.onAdmin = (bytes) => (bytes[0] === 0 ? this.receive(bytes) : others(bytes));
+  }
+
+  get server(): RedisServer {
+    const server = this.deps.redis();
+    if (server === null) throw new StrongroomError("NODE_STARTING", "it serves no clients yet");
+    return server;
+  }
+
+  /** Calls this node if the group is its own, or else the leader of the group. */
+  inGroup<N extends Name>(group: number, envelope: Envelope<N>, request: Request<N>) {
+    const isOwn = group === (this.cluster?.groups?.own ?? 0);
+    return isOwn ? this.answer(envelope, request) : this.send(envelope, request, group);
+  }
+
+  /** @param nodeId - "": this node. */
+  async atNode<N extends Name>(nodeId: string, envelope: Envelope<N>, request: Request<N>) {
+    const nodes = nodesOf(this.cluster);
+    if (nodeId === "" || nodeId === nodes[0].nodeId) return this.answer(envelope, request);
+    const node = nodes.find((one) => one.nodeId === nodeId);
+    if (node === undefined) throw new StrongroomError("DATA_UNAVAILABLE", "the node does not run");
+    return this.send(envelope, request, node.group, nodeId);
+  }
+
+  private async send<N extends Name>(
+    envelope: Envelope<N>,
+    request: Request<N>,
+    group: number,
+    nodeId?: string,
+  ): Promise<Response<N>> {
+    if (this.cluster === null) throw new StrongroomError("CLUSTER_NONE");
+    const { input, output } = DataService.method[envelope.name];
+    const head = Buffer.from(JSON.stringify(envelope));
+    const writer = new ByteWriter().u8(0).u32(head.length).bytes(head);
+    const bytes = writer.bytes(toBinary(input, request as never)).finish();
+    const timer = new AbortController();
+    const reply = await Promise.race([
+      this.cluster.administer(group, bytes, nodeId),
+      delay(envelope.msMax + slackMs, null, { signal: timer.signal }),
+    ])
+      .catch((error) =>
+        isStrongroomError(error, "PEER_UNREACHABLE") ? null : Promise.reject(error),
+      )
+      .finally(() => timer.abort());
+    if (reply !== null) return fromBinary(output, reply) as Response<N>;
+    const mayChange = envelope.name === "runCommands" || envelope.name === "endClient";
+    const code = mayChange ? "DATA_OUTCOME_UNKNOWN" : "DATA_UNAVAILABLE";
+    throw new StrongroomError(code, `group ${group}`);
+  }
+
+  private async receive(bytes: Buffer): Promise<Buffer> {
+    const reader = new ByteReader(bytes.subarray(1));
+    const head = reader.bytes(reader.u32());
+    const envelope = JSON.parse(head.toString()) as Envelope;
+    const { input, output } = DataService.method[envelope.name];
+    const request = fromBinary(input, bytes.subarray(5 + head.length));
+    return Buffer.from(toBinary(output, await this.answer(envelope, request)));
+  }
+
+  private async answer<N extends Name>(envelope: Envelope<N>, request: Request<N>) {
+    const { server } = this;
+    const { actor, name } = envelope;
+    const own: { [M in Name]: (request: Request<M>) => object } = {
+      getDataInfo: () => dataInfo(server, actor),
+      runCommands: (asked) => this.batch(envelope, asked),
+      listClients: () => listClients(server, actor),
+      endClient: (asked) => endClient(server, actor, asked),
+      getSlowLog: () => slowLog(server, actor),
+      listUsers: () => listUsers(server, actor),
+      getAuditLog: ({ page }) => {
+        admit(server.users, actor, "acl|log");
+        return { enabled: this.deps.auditPage !== null, ...this.deps.auditPage?.(page) };
+      },
+    };
+    return create(DataService.method[name].output, await own[name](request)) as Response<N>;
+  }
+
+  private async batch(envelope: Envelope, request: Request<"runCommands">) {
+    if (this.batches >= batchesMax) throw new StrongroomError("ADMIN_BUSY");
+    this.batches++;
+    try {
+      return { replies: await runBatch(this.server, envelope.actor, request, envelope) };
+    } finally {
+      this.batches--;
+    }
+  }
+}
+
+/** Call it after `adminHandlers`, with which it shares the calls of other nodes. */
+export function dataHandlers(
+  deps: DataDeps,
+  cluster: ClusterMembership | null,
+  audit: Audit,
+): ServiceImpl<typeof DataService> {
+  const nodes = new Nodes(deps, cluster);
+  type Note = (detail: AuditDetail, failure?: { readonly code?: string }) => void;
+  const handler =
+    <In, Out>(work: (request: In, actor: Actor, note: Note) => Promise<Out>) =>
+    (request: In, context: HandlerContext): Promise<Out> => {
+      const event = { event: "admin", what: context.method.name } as const;
+      const caller = context.values.get(callerKey);
+      const note: Note = (detail, failure) =>
+        audit.note({ ...event, ...failure, ...caller, detail });
+      return work(request, actorOf(context), note).catch((error) => {
+        throw wireError(error);
+      });
+    };
+  const atNode = <N extends Exclude<Name, "runCommands">>(name: N) =>
+    handler((request: Request<N>, actor) => {
+      const { nodeId = "" } = request as { readonly nodeId?: string };
+      return nodes.atNode(nodeId, { ...alone, name, actor }, request);
+    });
+  return {
+    getDataInfo: atNode("getDataInfo"),
+    listClients: atNode("listClients"),
+    getSlowLog: atNode("getSlowLog"),
+    getAuditLog: atNode("getAuditLog"),
+    listUsers: atNode("listUsers"),
+    endClient: handler(async (request, actor, note) => {
+      const envelope = { ...alone, name: "endClient", actor } as const;
+      const response = await nodes.atNode(request.nodeId, envelope, request);
+      // Only the id of a known node gets here.
+      if (response.ended) note({ client: Number(request.id), node: request.nodeId });
+      return response;
+    }),
+    runCommands: handler(async (request, actor, note) => {
+      const run = async (group: number, part: typeof request, share: Share) =>
+        (await nodes.inGroup(group, { ...share, name: "runCommands", actor }, part)).replies;
+      return { replies: await runCommands({ server: nodes.server, run, note }, request) };
+    }),
+  };
+}

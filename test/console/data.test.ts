@@ -1,0 +1,237 @@
+// Goal: the pages Data and Activity show and change the right bytes, and only for the right user.
+// Method: Chromium drives the pages of one real node, and a client checks the data.
+// @module-tag chromium
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { sized } from "../../src/platform/testing/sized.ts";
+import { adminUrl, Visitor } from "../support/browser.ts";
+import { DataPage } from "../support/data-page.ts";
+import { Server, stateDir } from "../support/server.ts";
+
+const server = new Server();
+const markup = '<img src=x onerror="window.hacked=1"><script>window.hacked=1</script>';
+const order = '{"id":12345678901234567890,"state":"paid","items":[{"sku":"A-17","price":19.90}]}';
+const members = sized(2000, 2_000_000);
+const binary = (text: string): Buffer => Buffer.from(text, "latin1");
+const allBytes = Buffer.from(Array.from({ length: 256 }, (_, n) => n));
+let redis: Redis;
+let root: DataPage;
+
+async function fill(): Promise<void> {
+  const batch = redis.pipeline();
+  batch.acl("SETUSER", "root", "on", ">root-password", "~*", "&*", "+@all");
+  batch.acl("SETUSER", "shop", "on", ">shop-password", "~order:*", "+@read", "+@write");
+  for (let n = 1; n <= 130; n++) batch.set(`session:${n}`, "x", "EX", 3600 + 60 * n);
+  for (const n of [1001, 1002, 1003]) batch.set(`order:${n}`, order, "EX", 86_400);
+  batch.hset("user:7", { name: "Ada Lovelace", city: "Zürich", token: "t-1", about: markup });
+  batch.call("HEXPIRE", "user:7", "7200", "FIELDS", "1", "token");
+  batch.rpush("jobs:mail", "same", "same", "other", "same").sadd("tags", "red", "green");
+  for (const n of [1, 2, 3]) batch.xadd("events", `179000000000${n}-0`, "kind", "login", "user", n);
+  batch.xgroup("CREATE", "events", "billing", "0");
+  batch.xreadgroup("GROUP", "billing", "worker-1", "COUNT", 2, "STREAMS", "events", ">");
+  batch.set(binary("raw:\xff\0\r\n"), allBytes).set(markup, markup).set("__proto__", "a\r\nb");
+  await batch.setrange("video", 3 * 2 ** 20, "end").exec();
+  for (let at = 0; at < members; at += 1000)
+    await redis.zadd(
+      "scores",
+      ...Array.from({ length: 1000 }, (_, n) => [at + n, `p${at + n}`]).flat(),
+    );
+}
+
+beforeAll(async () => {
+  await server.start();
+  redis = new Redis({
+    port: server.port,
+    connectionName: "order:worker",
+    retryStrategy: () => null,
+  });
+  redis.on("error", () => {});
+  await fill();
+  root = new DataPage(await Visitor.operator(server.dataDir));
+});
+afterAll(() => redis.disconnect());
+
+test("activity: an operator alone sees no data, and can end a client", async () => {
+  const { visitor, page } = root;
+  await redis.config("SET", "slowlog-log-slower-than", "0");
+  await redis.hset("user:7", "plan", "gold");
+  await redis.config("SET", "slowlog-log-slower-than", "10000");
+  const victim = await server.client();
+  const id = String(await victim.call("CLIENT", "ID"));
+  await visitor.go("Activity");
+  await visitor.press(`End client ${id}`);
+  await root.confirm(id, "End client");
+  await expect(victim.call("PING")).rejects.toThrow();
+  const views = { Clients: "ioredis", "Slow log": "HSET", "Audit log": "EndClient", Users: "~?" };
+  for (const [view, text] of Object.entries(views)) {
+    await visitor.press(view);
+    await visitor.sees(text);
+    expect(await page.content()).not.toMatch(/order:|user:7|gold/);
+    if (view === "Clients" || sized(false, true)) await visitor.inspect(`activity-${view}`);
+  }
+  await visitor.go("Data");
+  await visitor.sees("An operator sees no key names or values.");
+  await visitor.logIn("root", "root-password");
+});
+
+test("data: hostile names and values stay text, and edits keep all other bytes", async () => {
+  const { visitor, page } = root;
+  await root.choose(markup);
+  await expect.poll(() => root.value.inputValue()).toBe(markup);
+  await root.choose("__proto__");
+  await root.save("a\\r\\nb", "a\\r\\nb\\\\é");
+  expect(await redis.get("__proto__")).toBe("a\r\nb\\é");
+  await root.choose("raw:");
+  await root.choose("\\xff\\x00\\r\\n");
+  await expect.poll(() => root.value.inputValue()).toMatch(/^00 01 02/);
+  await visitor.press("Escaped");
+  const shown = await root.value.inputValue();
+  await root.save(shown, `${shown}\\xfe`);
+  await visitor.press("Rename");
+  await root.submit({ Name: "raw:\\xfe" }, "Rename");
+  expect(await redis.getBuffer(binary("raw:\xfe"))).toEqual(Buffer.from([...allBytes, 0xfe]));
+  expect(await page.evaluate("window.hacked")).toBeUndefined();
+});
+
+test("data: an edit keeps digits and the TTL, and never overwrites another one", async () => {
+  const { visitor } = root;
+  await root.choose("order:");
+  await root.choose("1001");
+  await expect.poll(() => root.value.inputValue()).toContain('\n  "id": 12345678901234567890,');
+  await visitor.inspect("data-string");
+  const shown = await root.value.inputValue();
+  await root.save(shown, shown.replace("paid", "sent"));
+  expect(await redis.get("order:1001")).toBe(order.replace("paid", "sent"));
+  expect(await redis.ttl("order:1001")).toBeGreaterThan(80_000);
+  await root.choose("1002");
+  await expect.poll(() => root.value.inputValue()).toContain("paid");
+  await redis.set("order:1002", "newer");
+  await root.value.fill("{}");
+  await visitor.press("Save");
+  await visitor.sees("another client has changed it");
+  expect(await redis.get("order:1002")).toBe("newer");
+});
+
+test("data: the elements of each type can be changed", async () => {
+  const { visitor } = root;
+  await root.open("user:7");
+  await visitor.press("Open token");
+  await visitor.dialog.waitFor();
+  await visitor.inspect("data-field");
+  await root.submit({ Value: "t-2" }, "Save");
+  expect(await redis.hget("user:7", "token")).toBe("t-2");
+  expect(await redis.call("HTTL", "user:7", "FIELDS", "1", "token")).not.toEqual([-1]);
+  await root.open("jobs:mail");
+  await visitor.press("Delete 3");
+  await root.confirm("3");
+  expect(await redis.lrange("jobs:mail", 0, -1)).toEqual(["same", "same", "other"]);
+  await root.open("tags");
+  await visitor.press("Open red");
+  await root.submit({ Member: "blue" }, "Save");
+  expect((await redis.smembers("tags")).sort()).toEqual(["blue", "green"]);
+  await root.open("events");
+  await visitor.press("Add entry");
+  await root.submit({ "Fields and values": 'note "two words"' }, "Add");
+  await visitor.sees("note: two words");
+  if (sized(false, true)) await visitor.inspect("data-stream");
+  for (const name of ["Groups", "Open billing", "Pending entries", "Acknowledge 1790000000001-0"])
+    await visitor.press(name);
+  await root.submit({}, "Acknowledge");
+  expect(await redis.xpending("events", "billing")).toContain(1);
+});
+
+test("data: large keys come in pages", async () => {
+  const { visitor, page } = root;
+  await root.open("scores");
+  await visitor.press("Next");
+  await visitor.sees("p99");
+  await page.getByLabel("Order").selectOption("Highest first");
+  await visitor.press(`Open p${members - 1}`);
+  await root.submit({ Score: "-inf" }, "Save");
+  expect(await redis.zrange("scores", 0, "0")).toEqual([`p${members - 1}`]);
+  expect(await page.getByRole("row").count()).toBe(51);
+  await root.open("video");
+  await root.search("Go to byte", String(3 * 2 ** 20));
+  await root.save("end", "END");
+  expect(await redis.getrange("video", -4, -1)).toBe("\0END");
+});
+
+test("data: the keyboard reaches each key, and a deletion needs the typed name", async () => {
+  const { visitor, page } = root;
+  await root.search("Prefix or pattern", "session:");
+  await visitor.sees("Found: 130 keys");
+  await page.getByRole("button", { name: "Refresh keys" }).focus();
+  for (const key of ["Tab", "End", "Enter"]) await page.keyboard.press(key);
+  await visitor.sees(/^130$/, page.locator(".entry.key"));
+  await root.search("Prefix or pattern", "session:1?");
+  await visitor.sees("Found: 10 keys");
+  await visitor.press("Delete the found keys");
+  await root.confirm("session:1?");
+  expect(await redis.keys("session:*")).toHaveLength(120);
+  await page.getByLabel("Database").selectOption("Database 3");
+  await visitor.sees("No keys found.");
+  await visitor.press("New key");
+  await visitor.dialog.getByLabel("Type").selectOption("Hash");
+  await root.submit(
+    { Name: "cart", Field: "f", Value: "v", "Time to live in seconds": "900" },
+    "Create",
+  );
+  expect(await root.run("hgetall cart")).toBe('1) "f"\n2) "v"');
+  await visitor.press("Delete key");
+  await root.confirm("cart");
+  expect(await root.run("dbsize")).toBe("(integer) 0");
+});
+
+test("data: the command line gives hints, and asks before it deletes", async () => {
+  const { visitor, page } = root;
+  await root.command.fill("hgeta");
+  await page.keyboard.press("Tab");
+  await visitor.sees("HGETALL key");
+  expect(await root.run('set "secret name" "\\xff"')).toBe("OK");
+  expect(await root.run("blpop list 0")).toContain("may block");
+  await root.command.fill("flushdb");
+  await page.keyboard.press("Enter");
+  await root.confirm("FLUSHDB", "Run");
+  expect(await root.run("dbsize")).toBe("(integer) 0");
+  await page.keyboard.press("ArrowUp");
+  expect(await root.command.inputValue()).toBe("dbsize");
+  if (sized(false, true)) await visitor.inspect("data-commands");
+  const audit = () => readFileSync(join(stateDir, "audit.jsonl"), "utf8");
+  await expect.poll(audit).toMatch(/"RunCommands".*"user":"root".*"command":"flushdb"/);
+  expect(audit()).not.toMatch(/secret name|order:|user:7/);
+  const stored = "localStorage.length + sessionStorage.length + location.hash";
+  expect(await page.evaluate(stored)).toBe("0#/data");
+});
+
+test("activity: a user with the permission creates, edits and deletes users", async () => {
+  const { visitor } = root;
+  await visitor.go("Activity");
+  for (const name of ["Users", "New user"]) await visitor.press(name);
+  await root.submit({ Name: "bot", "New password": "pw", Rules: "~a:* +get (~b +set)" }, "Save");
+  await visitor.press("Edit bot");
+  if (sized(false, true)) await visitor.inspect("activity-user");
+  await root.submit({ Rules: "~c:* +ttl" }, "Save");
+  const rules = /^user bot on sanitize-payload #\w+ ~c:\* resetchannels -@all \+ttl$/;
+  expect(await redis.acl("LIST")).toContainEqual(expect.stringMatching(rules));
+  await visitor.press("Delete bot");
+  await root.confirm("bot");
+  expect(await redis.acl("USERS")).not.toContain("bot");
+});
+
+test("data: a restricted user gets only his keys, and learns when the node is gone", async () => {
+  const shop = new DataPage(await Visitor.at(adminUrl(server.dataDir)));
+  const { visitor } = shop;
+  await visitor.logIn("shop", "shop-password");
+  await visitor.go("Activity");
+  await visitor.sees("DATA_FORBIDDEN");
+  await visitor.go("Data");
+  await visitor.sees("Found: 3 keys");
+  expect(await shop.run("keys *s*")).toBe("(empty array)");
+  expect(await shop.run("hgetall user:7")).toContain("NOPERM");
+  await server.kill();
+  await shop.choose("1003");
+  await visitor.sees("The node does not answer.");
+  expect([...visitor.faults, ...root.visitor.faults]).toEqual([]);
+});
