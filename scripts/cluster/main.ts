@@ -21,6 +21,7 @@ function optionsOrExit(): ClusterOptions {
   } catch (error) {
     console.error(`strongroom: ${(error as Error).message}`);
     console.error("usage: npm run cluster -- --data-dir DIR --port P [--nodes 3] [--groups 1]");
+    console.error("       [--sqs-port P]");
     return process.exit(2);
   }
 }

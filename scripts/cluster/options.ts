@@ -8,6 +8,8 @@ import { parseArgs } from "node:util";
 export interface ClusterOptions {
   readonly dataDir: string;
   readonly port: number;
+  /** The SQS port of the first node; the others follow it. 0: none. */
+  readonly sqsPort: number;
   /** Number of groups, and of nodes in each of them. */
   readonly groups: number;
   readonly nodes: number;
@@ -30,6 +32,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
     options: {
       "data-dir": { ...text, default: "cluster" },
       port: { ...text, default: "7000" },
+      "sqs-port": { ...text, default: "0" },
       nodes: { ...text, default: "3" },
       groups: { ...text, default: "1" },
       backup: text,
@@ -46,6 +49,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
     backup: backup.flatMap(([name, value]) => [`--${name}`, String(value)]),
     dataDir: resolve(values["data-dir"]),
     port: integer("port", values.port, 1, 65_000),
+    sqsPort: integer("sqs-port", values["sqs-port"], 0, 65_000),
     groups: integer("groups", values.groups, 1, 100),
     nodes: integer("nodes", values.nodes, 1, 16),
   };

@@ -15,6 +15,7 @@ import { keyErrors } from "./errors/keys.ts";
 import { nodeErrors } from "./errors/node.ts";
 import { peerErrors } from "./errors/peers.ts";
 import { platformErrors } from "./errors/platform.ts";
+import { queueErrors } from "./errors/queues.ts";
 import { restoreErrors } from "./errors/restore.ts";
 import { toolErrors } from "./errors/tools.ts";
 
@@ -34,6 +35,7 @@ export const errorTable = {
   ...backupErrors,
   ...importErrors,
   ...erasureErrors,
+  ...queueErrors,
   ...restoreErrors,
 } as const;
 

@@ -18,7 +18,8 @@ import { descriptorsMax } from "../platform/disk/descriptors.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import type { ClusterView } from "../replica/api/peer-api.ts";
 import { openAclFile } from "../servers/net/acl-file.ts";
-import { type ListenOptions, serveRedis } from "../servers/net/listen.ts";
+import { serveRedis } from "../servers/net/listen.ts";
+import type { TlsFiles } from "../servers/net/tls-listener.ts";
 import { ClusterConnections } from "../servers/peers/cluster.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 import type { ServerOptions, TlsPaths } from "../servers/redis/config/options.ts";
@@ -26,6 +27,7 @@ import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
 import { commands } from "../state/commands/table.ts";
 import { loadUsers } from "./acl-file.ts";
 import { setParameters, shareSettings } from "./parameters.ts";
+import { hasSqsPort, openSqs } from "./sqs.ts";
 
 /** The PEM files of the client port. */
 function pems(settings: Settings): TlsPaths {
@@ -65,7 +67,10 @@ function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" 
  */
 function clientsMax(settings: Settings, logger: Logger): number {
   const descriptors = descriptorsMax();
-  const { clients } = shareDescriptors(descriptors);
+  // The SQS ports accept as many connections as the Redis ports.
+  const clients = Math.floor(
+    shareDescriptors(descriptors).clients / (hasSqsPort(settings) ? 2 : 1),
+  );
   if (clients < 1) {
     const detail = `the limit is ${descriptors}, at least ${descriptorsLeast} are needed`;
     throw new StrongroomError("SERVER_DESCRIPTORS_FEW", detail);
@@ -96,20 +101,31 @@ export async function listen(
   await loadUsers(node, settings, options.aclFile, logger);
   const cluster =
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);
+  const clients = clientsMax(settings, logger);
+  const report = (error: unknown): void =>
+    logger.error(loggableFields(error), "a command failed because of a bug");
   const listening = await serveRedis({
     engine: node.engine,
     cluster,
     commands,
     configure: (redis) => setParameters(redis, settings, logger),
     bind: settings.bind,
-    settings: { ...options, clientsMax: clientsMax(settings, logger) },
-    report: (error) => logger.error(loggableFields(error), "a command failed because of a bug"),
+    settings: { ...options, clientsMax: clients },
+    report,
     disconnected: (client, reason) => logger.warn({ client }, `closed a connection: ${reason}`),
     audit,
     auditLogins: settings["audit-logins"],
     ...(settings.port === 0 ? {} : { port: settings.port }),
     ...(settings.unixsocket === undefined ? {} : { unixSocket: settings.unixsocket }),
-    ...tlsOptions(settings),
+    ...(settings["tls-port"] === 0 ? {} : { tlsPort: settings["tls-port"], ...tlsFiles(settings) }),
+  });
+  const { service, listener } = await openSqs(settings, {
+    ...{ node, peers, audit, report, tls: tlsFiles(settings) },
+    connectionsMax: Math.min(clients, settings.maxclients),
+    isProtected: () => listening.redis.settings.get("protected-mode") === "yes",
+  }).catch(async (error) => {
+    await listening.close();
+    throw error;
   });
   if (cluster !== null) {
     cluster.serve(listening.redis);
@@ -118,14 +134,27 @@ export async function listen(
   return {
     port: settings.port === 0 ? 0 : listening.port,
     redis: listening.redis,
-    measures: () => commandMetrics(listening.redis),
-    prepareTls: (next) =>
-      settings["tls-port"] === 0 ? () => {} : listening.prepareTls(pems(next)),
+    queues: service.operations,
+    measures: () => ({
+      ...commandMetrics(listening.redis),
+      sqs: { ...service.counters, connections: listener?.connections ?? 0 },
+    }),
+    prepareTls: (next) => {
+      const redis = settings["tls-port"] === 0 ? null : listening.prepareTls(pems(next));
+      // Only a restart adds or removes the check of client certificates.
+      const { tlsCa } = tlsFiles(settings);
+      const sqs = listener?.prepareTls({ ...(tlsCa && { tlsCa }), ...tlsFiles(next) });
+      return () => {
+        redis?.();
+        sqs?.();
+      };
+    },
     close: async () => {
       // Another node leads before this one closes connections, so clients of followers stay open.
       if (cluster?.view.leads === true) await cluster.view.resign().catch(() => {});
       cluster?.close();
-      await listening.close();
+      await Promise.all([listening.close(), listener?.close()]);
+      service.close();
     },
   };
 }
@@ -146,9 +175,9 @@ function reportLeader(view: ClusterView, logger: Logger): void {
   update();
 }
 
-function tlsOptions(settings: Settings): Partial<ListenOptions> {
+function tlsFiles(settings: Settings): TlsFiles {
   const { "tls-cert": tlsCert, "tls-key": tlsKey, "tls-ca": tlsCa } = settings;
-  if (settings["tls-port"] === 0 || tlsCert === undefined || tlsKey === undefined) return {};
+  if (tlsCert === undefined || tlsKey === undefined) return {};
   const demanded = tlsCa !== undefined && settings["tls-auth-clients"] === "yes";
-  return { tlsPort: settings["tls-port"], tlsCert, tlsKey, ...(demanded ? { tlsCa } : {}) };
+  return { tlsCert, tlsKey, ...(demanded ? { tlsCa } : {}) };
 }

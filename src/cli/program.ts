@@ -25,6 +25,8 @@ import { addForget } from "./forget.ts";
 import { addImport } from "./import/command.ts";
 import { makeKeyFile } from "./key-file.ts";
 import { addKeys } from "./keys/commands.ts";
+import { addAccessKeys } from "./queues/access-keys.ts";
+import { addQueues } from "./queues/queues.ts";
 import { loggableFields, openLogger } from "./serve/logger.ts";
 import { type ServedNode, type ServeParts, serve } from "./serve/serve.ts";
 import type { StopRequest } from "./serve/stop.ts";
@@ -236,6 +238,8 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   addOfflineCommands(backup, { context: on.context, stop: on.stop, end });
   addBackupPrune(backup, on.context);
   addErase(program, on.context, on.stop);
+  addQueues(program, on.context);
+  addAccessKeys(program, on.context);
   const cluster = addCluster(program, on.context, report);
   addJoin(cluster, on, end);
   addRecover(cluster, on.context, on.stop);

@@ -6,7 +6,12 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import { difference, formatSlots, union } from "../base/slots.ts";
-import { removedRow, type SlotState, type SlotTable } from "../state/keyspace/slots/state.ts";
+import {
+  queuesRow,
+  removedRow,
+  type SlotState,
+  type SlotTable,
+} from "../state/keyspace/slots/state.ts";
 import { dropMove, endMove, takeSlots } from "../state/keyspace/slots/steps.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import { listChanges, readGroupList } from "./group-list.ts";
@@ -40,6 +45,7 @@ function partnersOf(state: SlotState): number[] {
 /** The reason why a group is still needed; null if there is none. */
 function useOf(state: SlotState): string | null {
   if (state.owned.includes(1)) return `it owns the slots ${formatSlots(state.owned)}`;
+  if (state.rows.has(queuesRow)) return "it has queues; see `strongroom queues list`";
   if (partnersOf(state).length > 0) return "a move of slots has not ended";
   return state.leftover.includes(1) ? "it is still deleting the keys of moved slots" : null;
 }

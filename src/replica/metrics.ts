@@ -5,6 +5,7 @@
  */
 import type { StoreStats } from "../storage/store/store.ts";
 import type { NodeStatus } from "./api/api.ts";
+import type { QueueCounters, QueueTotals } from "./api/queue-api.ts";
 import type { Histogram } from "./counters/histogram.ts";
 import type { Replica } from "./replica.ts";
 import { statusOf } from "./status.ts";
@@ -39,6 +40,7 @@ export interface NodeMetrics {
   readonly misses: number;
   readonly expired: number;
   readonly evicted: number;
+  readonly queues: QueueTotals;
 }
 
 export interface ClusterMetrics {
@@ -77,6 +79,7 @@ export interface CommandMetrics {
   readonly rejectedTotal: number;
   readonly inputBytes: number;
   readonly outputBytes: number;
+  readonly sqs?: QueueCounters & { readonly connections: number };
   readonly commands: readonly {
     readonly name: string;
     readonly calls: number;
@@ -110,5 +113,6 @@ export function metricsOf(group: Replica): NodeMetrics {
     misses: databases.misses,
     expired: machine.expiredKeys,
     evicted: machine.evictedKeys,
+    queues: group.queues.totals,
   };
 }

@@ -20,6 +20,7 @@ import { codeToSpec } from "../state/commands/table.ts";
 import { Databases } from "../state/keyspace/databases.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
 import { ResidentSet } from "../state/keyspace/resident/resident.ts";
+import { queuesRow } from "../state/keyspace/slots/state.ts";
 import { StateMachine } from "../state/machine/machine.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import type { GroupLog } from "../storage/log/group-log.ts";
@@ -47,6 +48,7 @@ import { SharedSpace } from "./prepare/shared-space.ts";
 import { ClockGuard } from "./propose/clock-guard.ts";
 import type { LogSession } from "./propose/log-session.ts";
 import { Proposer } from "./propose/proposer.ts";
+import { QueueUpkeep } from "./queue-upkeep.ts";
 import { ExpiryCycle } from "./read/active-expiry.ts";
 import { BackgroundFetch } from "./read/background-fetch.ts";
 import { NodeKeyCatalog } from "./read/key-catalog.ts";
@@ -105,6 +107,7 @@ export class Replica implements ApplyObserver {
   readonly reclaimer: PageReclaimer;
   private readonly reclaiming: BackgroundFetch;
   readonly erasures: ErasureRows;
+  readonly queues: QueueUpkeep;
   private readonly pacing: ReplayPacing;
   /** True if the store has the row with the node id. */
   nodeKnown = false;
@@ -204,6 +207,8 @@ export class Replica implements ApplyObserver {
     this.expiry = new ExpiryCycle(databases, store, source, this.proposer);
     this.memory = this.makeMemoryLimit(source);
     this.engine = this.makeEngine(source);
+    const isActive = (): boolean => this.writes && this.hasQueues;
+    this.queues = new QueueUpkeep({ node, engine: this.engine, isActive });
     const timer = new CommandTimer({ probe, clock });
     const { keyEvents, blocked } = this.engine;
     this.applier.attach(this.proposer, new BatchReplies(this.engine, timer, keyEvents, blocked));
@@ -270,6 +275,10 @@ export class Replica implements ApplyObserver {
   private get writes(): boolean {
     const { phase, following, proposer, guard } = this;
     return phase === "serving" && following === null && proposer.refusing === null && guard.sound;
+  }
+
+  get hasQueues(): boolean {
+    return this.databases.slots.all.has(queuesRow);
   }
 
   private makeEngine(source: RecordLoader): GroupEngine {
@@ -470,6 +479,7 @@ export class Replica implements ApplyObserver {
       store.reader.trimBuffers();
       this.saveSpace();
       this.keepTime();
+      this.queues.tick();
     }
     this.sharedSpace.tick(this.node.clock.monotonicMs());
     // Clients that wait for room continue now, or get an error after a halt.
@@ -508,8 +518,8 @@ export class Replica implements ApplyObserver {
   }
 
   /**
-   * Deletes all keys that have expired until now, unless this node cannot write. @returns false in
-   * that case.
+   * Deletes all keys and messages that have expired until now, unless this node cannot write.
+   * @returns false in that case.
    */
   async deleteExpired(): Promise<boolean> {
     const { machine, proposer, guard, node } = this;
@@ -519,7 +529,7 @@ export class Replica implements ApplyObserver {
       while (proposer.expiring > 0 && this.writes) await node.scheduler.delay(1);
       if (!this.writes) return false;
     }
-    return true;
+    return this.queues.deleteExpired();
   }
 
   /** Runs steps of active expiry until few keys are found. */

@@ -66,11 +66,8 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     [""],
   ],
   "src/backup": [[""], ["read"], ["write"]],
-  "src/servers": [
-    ["redis"],
-    ["admin"],
-    ["net", "peers"],
-  ],
+  "src/servers": [["redis", "sqs"], ["admin"], ["net", "peers"]],
+  "src/servers/sqs": [["errors.ts"], ["protocol"], [""], ["actions"], ["service"]],
   "src/servers/redis": [[""], ["connection", "monitor", "config"], ["commands"], ["server"]],
 };
 
@@ -121,8 +118,8 @@ const pureModules = ["node:assert", "node:buffer", "node:util"];
 
 /** Built-in modules that these folders may import, besides `foldersWithIo`. */
 const builtinFolders: Readonly<Record<string, readonly string[]>> = {
-  "node:crypto": ["crypto", "audit"],
-  "node:zlib": ["crypto", "formats", "storage"],
+  "node:crypto": ["crypto", "audit", "servers/sqs"],
+  "node:zlib": ["crypto", "formats", "storage", "servers/sqs"],
   "node:path": ["crypto/kek", "audit", "formats/files", "storage"],
 };
 

@@ -56,7 +56,12 @@ test("confidentiality: no new token goes to the address of a killed node", async
     { settings, dataDir, auditLog: null, progress },
     logger,
   );
-  port.attach({ backend: new NodeDouble(), listens: () => true, commands: () => null });
+  port.attach({
+    backend: new NodeDouble(),
+    listens: () => true,
+    commands: () => null,
+    queues: () => null,
+  });
   onTestFinished(() => port.close());
   expect(warnings).toEqual([null, null]);
   expect(readRunFile(disk, other)).toBeNull();

@@ -10,6 +10,7 @@ import { shareDescriptors } from "../../base/descriptors.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { keyringFileFolder } from "../../control/keeper.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
+import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { healthPages } from "../../servers/admin/health.ts";
@@ -103,6 +104,8 @@ export interface AttachedNode {
   readonly commands: () => CommandMetrics | null;
   /** The Redis server; null before it listens. */
   readonly redis?: () => RedisServer | null;
+  /** Null before it listens. */
+  readonly queues: () => QueueOperations | null;
 }
 
 export interface AdminPortInput {
@@ -116,12 +119,13 @@ function servicesOf(
   { disk, random }: CliContext,
   settings: Settings,
   auditLog: AuditLog | null,
-  { backend, listens, commands, redis = () => null }: AttachedNode,
+  { backend, listens, commands, queues, redis = () => null }: AttachedNode,
 ): AdminServices {
   return {
     backend,
     random,
     data: { redis, auditPage: auditLog?.page ?? null },
+    queues,
     etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },
     probe: keyringFileProbe(disk, resolve(settings["data-dir"], keyringFileFolder)),
     pages: {

@@ -25,11 +25,27 @@ export interface BannerFacts {
   readonly created: boolean;
 }
 
+/** An address of the node; null if it listens on the loopback. */
+function otherHost(settings: Settings): string | null {
+  const hosts = settings.bind.map((one) => parseBind(one).host);
+  return hosts.some((host) => isLoopback(host) || /^(0\.0\.0\.0|::)$/.test(host)) ? null : hosts[0];
+}
+
+function sqsLines(settings: Settings): string[] {
+  const host = otherHost(settings)?.replace(/.*:.*/, "[$&]") ?? "localhost";
+  const ports = { http: settings["sqs-port"], https: settings["sqs-tls-port"] };
+  return Object.entries(ports)
+    .filter(([, port]) => port > 0)
+    .map(
+      ([scheme, port]) =>
+        `  queues    aws sqs list-queues --endpoint-url ${scheme}://${host}:${port}`,
+    );
+}
+
 function connectLine({ settings, port }: BannerFacts): string {
   const password = hasPassword(settings) ? " --askpass" : "";
-  const hosts = settings.bind.map((one) => parseBind(one).host);
-  const loopback = hosts.some((host) => isLoopback(host) || /^(0\.0\.0\.0|::)$/.test(host));
-  const host = loopback ? "" : ` -h ${hosts[0]}`;
+  const other = otherHost(settings);
+  const host = other === null ? "" : ` -h ${other}`;
   if (port > 0) return `redis-cli${host} -p ${port}${password}`;
   if (settings.unixsocket !== undefined) return `redis-cli -s ${settings.unixsocket}${password}`;
   return `redis-cli${host} -p ${settings["tls-port"]} --tls${password}`;
@@ -76,6 +92,7 @@ export function banner(facts: BannerFacts): string[] {
   return [
     ...stateLines(facts),
     `  connect   ${connectLine(facts)}`,
+    ...sqsLines(settings),
     `  data      ${facts.dataDir} (${sealed}${facts.created ? ", new and empty" : ""})`,
     ...(settings.appendfsync === "always" ? [] : [`  writes    ${everysecText}`]),
     `  state     ${settings["state-dir"]}`,

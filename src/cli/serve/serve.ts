@@ -12,6 +12,7 @@ import { closeToGroup } from "../../platform/disk/group-volume.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
+import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
@@ -41,6 +42,7 @@ export interface Listening {
   readonly redis?: RedisServer;
   /** Counters for metrics. */
   measures?(): CommandMetrics;
+  readonly queues?: QueueOperations;
   /**
    * Reads the TLS files again. The returned function applies them to new connections.
    * @throws SERVER_TLS_INVALID.
@@ -194,7 +196,8 @@ async function start<Node extends ServedNode>(
   let listening: Listening | null = null;
   const commands = () => listening?.measures?.() ?? null;
   const listens = () => listening !== null;
-  admin.attach({ backend: node, listens, commands, redis: () => listening?.redis ?? null });
+  const queues = () => listening?.queues ?? null;
+  admin.attach({ backend: node, listens, commands, queues, redis: () => listening?.redis ?? null });
   if (status.state === "waiting")
     for (const line of waitingLines(request.version, status)) context.out(line);
   await node.joined;

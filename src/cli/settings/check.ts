@@ -30,6 +30,7 @@ export function checkSettings(settings: Settings): void {
     throw invalid("unixsocketperm must be three octal digits, such as 660");
   checkFile(settings);
   checkAdmin(settings);
+  checkSqs(settings);
   if (settings.etcd.length > 0) checkCluster(settings);
   for (const spec of settings.kek)
     if (!isKekSpec(spec)) throw invalid(`kek must be one of ${kekForms}`);
@@ -60,6 +61,19 @@ function checkFile(settings: Settings): void {
     throw invalid(
       `${demand}: tls-auth-clients: no certificate is checked without tls-ca-cert-file`,
     );
+}
+
+function checkSqs(settings: Settings): void {
+  const { "sqs-port": port, "sqs-tls-port": tlsPort, "sqs-url": url } = settings;
+  if (tlsPort > 0 && settings["tls-cert"] === undefined)
+    throw invalid("sqs-tls-port needs tls-cert and tls-key");
+  const ports = [settings.port, settings["tls-port"], port, tlsPort].filter((one) => one > 0);
+  if (new Set(ports).size < ports.length)
+    throw invalid("port, tls-port, sqs-port and sqs-tls-port must differ");
+  if (url !== undefined && !/^https?:\/\/[\w.:[\]-]+\/?$/.test(url))
+    throw invalid("sqs-url must be http(s)://HOST or http(s)://HOST:PORT");
+  if (!/^[a-z0-9-]{1,64}$/.test(settings["sqs-region"]))
+    throw invalid("sqs-region must be a name such as eu-west-1");
 }
 
 function checkAdmin(settings: Settings): void {
@@ -118,6 +132,11 @@ export function warningsOf(settings: Settings): string[] {
     warnings.push(
       "listening on the network without TLS: commands and values are sent unencrypted;" +
         " use --tls-port and --port 0",
+    );
+  if (open.length > 0 && settings["sqs-port"] > 0)
+    warnings.push(
+      "SQS is served on the network without TLS: anybody on the way can read and repeat" +
+        " requests; use --sqs-tls-port and --sqs-port 0",
     );
   const plain = plainEtcd(settings);
   if (plain.length > 0)

@@ -146,6 +146,32 @@ export const settingTable = {
     default: 0,
     help: "TCP port with TLS; 0: off",
   },
+  "sqs-port": {
+    kind: "count",
+    min: 0,
+    max: 65_535,
+    default: 0,
+    help: "port for Amazon SQS clients, without TLS, such as 9324; 0: off",
+  },
+  "sqs-tls-port": {
+    kind: "count",
+    min: 0,
+    max: 65_535,
+    default: 0,
+    help: "port for Amazon SQS clients, with the TLS of --tls-cert; 0: off",
+  },
+  "sqs-url": {
+    kind: "text",
+    placeholder: "url",
+    default: undefined,
+    help: "beginning of queue URLs, such as https://sqs.example; default: as the client has called",
+  },
+  "sqs-region": {
+    kind: "text",
+    placeholder: "name",
+    default: "us-east-1",
+    help: "region in the ARNs of queues",
+  },
   "tls-cert": {
     kind: "text",
     placeholder: "path",

@@ -11,8 +11,11 @@ import type { Replica } from "../../replica/replica.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { look } from "../../state/commands/look.ts";
+import { Catalog } from "../../state/commands/queues/catalog.ts";
+import { Queue, treeKey, treePrefix } from "../../state/commands/queues/queue.ts";
 import { scriptKeys } from "../../state/commands/scripting/stored-scripts.ts";
 import type { Database } from "../../state/keyspace/api.ts";
+import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
 import { keyDigest } from "../../state/machine/key-state.ts";
 import { KeyHashes } from "./key-hashes.ts";
@@ -25,6 +28,8 @@ const pageKeys = 50;
 const changedKeysKept = 2000;
 /** Above this many, the keys change faster than the node can hash them. */
 const changedKeysMax = 1_000_000;
+/** Stands for the queues, where other keys have the number of their database. */
+const queuesPlace = 255;
 /** The work ends this long after the last question. */
 const idleMsMax = 15_000;
 
@@ -35,6 +40,8 @@ export class RunningDigest implements ChangeObserver {
   private hashes: KeyHashes | null = null;
   /** The place of the scan. It has ended once `database` is the number of databases. */
   private next = { database: 0, cursor: 0n };
+  /** The last queue that the scan has passed; null at the end. The queues come first. */
+  private lastQueue: string | null = "";
   private scanned = 0;
   /** The number of the database as one character, then one character per byte of the name. */
   private readonly changedKeys = new Set<string>();
@@ -67,7 +74,8 @@ export class RunningDigest implements ChangeObserver {
   }
 
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
-    const database = this.replica.databases.ids.indexOf(keyspace);
+    const isQueue = keyspace === internalKeyspace && isTreeKey(buffer.subarray(start, end));
+    const database = isQueue ? queuesPlace : this.replica.databases.ids.indexOf(keyspace);
     if (database < 0 || this.failure !== null) return;
     this.changedKeys.add(String.fromCharCode(database) + buffer.toString("latin1", start, end));
   }
@@ -75,6 +83,7 @@ export class RunningDigest implements ChangeObserver {
   allChanged(): void {
     this.hashes = null;
     this.next = { database: 0, cursor: 0n };
+    this.lastQueue = "";
     this.scanned = 0;
     this.changedKeys.clear();
   }
@@ -126,7 +135,8 @@ export class RunningDigest implements ChangeObserver {
     for (let page = 0; page < stepPagesMax && node.clock.monotonicMs() < endMs; page++) {
       if (this.changedKeys.size > changedKeysKept) this.hashChanged();
       else if (this.isScanned) break;
-      if (!this.isScanned) this.scanPage();
+      if (this.lastQueue !== null) this.scanQueues(this.lastQueue);
+      else if (!this.isScanned) this.scanPage();
     }
     // An idle log would never reach the chosen entry.
     const isAwaited = [...this.results.keys()].some((index) => index > machine.appliedIndex);
@@ -153,6 +163,25 @@ export class RunningDigest implements ChangeObserver {
     else this.hashes.set(name, keyDigest(db, key, sha256), db.expireAt(key));
   }
 
+  /** A queue may be far larger than the memory, so only its summary and its last change count. */
+  private hashQueue(key: Buffer): void {
+    const { node, databases } = this.replica;
+    const queue = new Queue(databases.internal, key.toString("latin1", treePrefix.length));
+    const modified = Buffer.from(JSON.stringify(databases.internal.modified(key)));
+    const name = node.primitives.sha256(Buffer.concat([Buffer.of(queuesPlace), key]));
+    const digest = node.primitives.sha256(Buffer.concat([name, modified, queue.summary]));
+    this.hashes ??= new KeyHashes(this.keyCount);
+    this.hashes.set(name, queue.exists ? digest : null, 0);
+  }
+
+  private scanQueues(after: string): void {
+    this.read(() => {
+      const page = new Catalog(this.replica.databases.internal).list(after, pageKeys);
+      for (const { name } of page) this.hashQueue(treeKey(name));
+      this.lastQueue = page.at(-1)?.name ?? null;
+    });
+  }
+
   private scanPage(): void {
     const { databases } = this.replica;
     const { database, cursor } = this.next;
@@ -171,7 +200,9 @@ export class RunningDigest implements ChangeObserver {
       for (const text of this.changedKeys) {
         if (left-- === 0) return;
         this.changedKeys.delete(text);
-        this.hash(databases.database(text.charCodeAt(0)), Buffer.from(text.slice(1), "latin1"));
+        const [place, key] = [text.charCodeAt(0), Buffer.from(text.slice(1), "latin1")];
+        if (place === queuesPlace) this.hashQueue(key);
+        else this.hash(databases.database(place), key);
       }
     });
   }
@@ -190,6 +221,9 @@ export class RunningDigest implements ChangeObserver {
     });
   }
 }
+
+const isTreeKey = (key: Buffer): boolean =>
+  key.toString("latin1", 0, treePrefix.length) === treePrefix;
 
 const noArgs = new Args();
 const noReply = new RespWriter();

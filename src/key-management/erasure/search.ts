@@ -5,11 +5,17 @@
  * new leader continues there.
  * @module
  */
+
+import { readOwn } from "../../replica/api/queue-store.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ErasureRow, SearchRow } from "../../replica/shared/erasure-rows.ts";
+import { queueKeyName } from "../../state/acl/queue-actions.ts";
 import { Args } from "../../state/commands/args.ts";
 import { look } from "../../state/commands/look.ts";
+import { Catalog } from "../../state/commands/queues/catalog.ts";
+import { dropQueue } from "../../state/commands/queues/drop.ts";
 import { erasedKeys, erasedKeysArgs } from "../../state/commands/server/erasure.ts";
+import type { Database } from "../../state/keyspace/api.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import { PrefixMatcher } from "./marks.ts";
 import { needLeader } from "./peers.ts";
@@ -120,6 +126,25 @@ async function findKeys(replica: Replica, matcher: PrefixMatcher, search: Search
   return { keys, next: { found, keyspaces, cursor: String(cursor ?? 0) } };
 }
 
+/** Deletes the queues whose key has a prefix. @returns `found`, with these queues. */
+async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: SearchRow["found"]) {
+  const found = { ...before };
+  for (let after = ""; replica.hasQueues; await replica.node.scheduler.delay(pauseMs)) {
+    needLeader(replica);
+    const read = (db: Database) => new Catalog(db).list(after, stepKeysMax);
+    const page = await readOwn(() => replica.engine, read);
+    if (page.length === 0) break;
+    for (const { name } of page) {
+      after = name;
+      const ids = matcher.match(Buffer.from(queueKeyName(name), "latin1"));
+      if (ids === null || !(await write(replica, dropQueue.spec, dropQueue.args(name, {}))))
+        continue;
+      for (const id of ids) found[id]++;
+    }
+  }
+  return found;
+}
+
 /**
  * Continues the recorded search until its end, or until another leader has continued it.
  * @param progressed - Called after each write.
@@ -145,8 +170,9 @@ export async function continueSearch(
     written = next;
     progressed();
   }
+  const found = await dropQueues(replica, matcher, search.found);
   const index = replica.machine.appliedIndex;
-  const ends = Object.entries(search.found).map(([id, keys]) => {
+  const ends = Object.entries(found).map(([id, keys]) => {
     const row = erasures.get("erasure", id) as ErasureRow;
     return erasures.step("erasure", id, row, { ...row, state: "confirming", keys, index });
   });

@@ -7,6 +7,7 @@ import { call, errorIn } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
+import { noQueue } from "../../state/commands/queues/queue.ts";
 import { rowsChanged } from "../../state/commands/server/change-rows.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
@@ -37,6 +38,7 @@ export async function write<Parsed>(
   const { engine, node } = replica;
   for (needLeader(replica); engine.busy; needLeader(replica)) await node.scheduler.delay(pollMs);
   const refusal = errorIn(await call(engine, spec as CommandSpec, 0, args));
-  if (refusal !== null && refusal !== rowsChanged) throw refusalOf(replica, refusal);
+  if (refusal !== null && refusal !== rowsChanged && refusal !== noQueue)
+    throw refusalOf(replica, refusal);
   return refusal === null;
 }

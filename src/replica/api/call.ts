@@ -47,7 +47,8 @@ export async function callTransaction(
   return replyOf((client) => engine.exec(client, commands, watches));
 }
 
-function mayRead(engine: CommandEngine): Promise<void> {
+/** Resolves once a read sees all acknowledged writes. @throws NODE_NOT_LEADER. */
+export function mayRead(engine: CommandEngine): Promise<void> {
   const refused = (): Error => new StrongroomError("NODE_NOT_LEADER");
   const ask = (client: Client): void => {
     if (engine.mayRead(client)) client.readReady();

@@ -249,6 +249,8 @@ export interface EngineObserver {
   userChanged?(name: string): void;
   /** The table or a row of `slots` has changed. */
   slotsChanged?(): void;
+  /** The leader has moved messages into this queue, or deleted old ones. */
+  queueChanged?(name: string): void;
   measured?(event: LatencyEvent, ms: number): void;
   /** The classes for `keyEvent`, such as "g$h". */
   readonly keyEventClasses?: string;

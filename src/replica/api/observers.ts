@@ -13,6 +13,7 @@ const reports = [
   "replaced",
   "userChanged",
   "slotsChanged",
+  "queueChanged",
   "measured",
   "keyEvent",
   "keysChanged",

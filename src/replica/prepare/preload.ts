@@ -30,6 +30,7 @@ import type { Database } from "../../state/keyspace/api.ts";
 import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
+import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import { RehearsalKeyspace } from "../../state/keyspace/rehearsal/database.ts";
 import type { Pending } from "../../state/keyspace/rehearsal/renamed.ts";
 import { existsByIndex, unreadable } from "../../state/keyspace/removal.ts";
@@ -464,7 +465,9 @@ export class WritePreloader implements KeyPreload {
   }
 
   read({ number }: Database, key: Buffer): void {
-    this.ask(number, key, 0, key.length);
+    // No client waits in the internal database, and nothing swaps or renames its keys.
+    if (number < 0) this.lookup(internalKeyspace, key, 0, key.length);
+    else this.ask(number, key, 0, key.length);
   }
 
   rehearse(onlyLoads = false): void {

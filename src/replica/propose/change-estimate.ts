@@ -51,14 +51,17 @@ export function estimateChange(
 ): void {
   if (spec.changes === "replaces") return;
   const { first, last, step } = spec.keys;
-  if (first === 0) return;
+  let bytes = spec.resultBytesMin?.(parsed) ?? 0;
+  if (first === 0) {
+    growth.bytes += bytes;
+    return;
+  }
   const database = databases.database(db);
   const { entries } = databases.resident;
   const { buffer, count } = args;
   // Arguments count from 0, without the names of the command and the subcommand.
   const names = spec.name.includes("|") ? 2 : 1;
   const end = last < 0 ? count + last : Math.min(last - names, count - 1);
-  let bytes = spec.resultBytesMin?.(parsed) ?? 0;
   for (let n = first - names; n <= end; n += step)
     bytes += database.residentLength(buffer, args.start(n), args.end(n));
   if (bytes === 0) return;

@@ -20,8 +20,15 @@ import {
   RewriteSchema,
   VerifyResponseSchema,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import {
+  AccessKeySchema,
+  ListAccessKeysResponseSchema,
+  ListQueuesResponseSchema,
+  PeekMessagesResponseSchema,
+} from "../../proto/strongroom/admin/v1/queues_pb.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
+import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { AdminBackend } from "./backend.ts";
 import {
   clusterMembers,
@@ -46,6 +53,8 @@ export interface HandlerDeps {
   readonly probe: KeyringFileProbe;
   readonly limits?: MutationLimits;
   readonly data?: DataDeps;
+  /** Null until the node serves clients. */
+  readonly queues?: () => QueueOperations | null;
   /** Where the log of the cluster is. */
   readonly etcd?: { readonly etcdEndpoints: string[]; readonly etcdRoot: string };
 }
@@ -321,6 +330,65 @@ function erasing({ backend: { erasure } }: HandlerDeps, changes: Changes): Erasi
   };
 }
 
+type Queueing = Pick<
+  Implementation,
+  | ("listQueues" | "peekMessages" | "sendMessage" | "purgeQueue" | "redriveQueue")
+  | ("createAccessKey" | "listAccessKeys" | "deleteAccessKey")
+>;
+
+function queueing({ queues: find, random }: HandlerDeps, changes: Changes): Queueing {
+  const queues = (): QueueOperations => {
+    const found = find?.() ?? null;
+    if (found === null) throw new StrongroomError("NODE_STARTING", "it serves no clients yet");
+    return found;
+  };
+  const change = <T>(request: Mutating, work: () => Promise<T>) =>
+    changes.local(request, "free", work);
+  return {
+    listQueues: answering(async ({ prefix, after }) =>
+      toMessage(ListQueuesResponseSchema, await queues().list(null, { prefix, after })),
+    ),
+    peekMessages: answering(async ({ queue, count }) =>
+      toMessage(PeekMessagesResponseSchema, {
+        messages: await queues().peek(null, { queue, count }),
+      }),
+    ),
+    sendMessage: async (request) => {
+      const { queue, body, group } = request;
+      const token = request.requestId || random.bytes(16).toString("hex");
+      const { applied, value } = await change(request, () =>
+        queues().send(null, { queue, body, group, token }),
+      );
+      return { applied, messageId: value };
+    },
+    purgeQueue: async (request) => {
+      const { applied, value } = await change(request, () =>
+        queues().purge(null, { queue: request.queue }),
+      );
+      return { applied, deleted: BigInt(value) };
+    },
+    redriveQueue: async (request) => {
+      const { queue, destination, rate, cancel } = request;
+      const { applied, value } = await change(request, () =>
+        queues().redrive(null, { queue, destination, rate, cancel }),
+      );
+      return { applied, count: BigInt(value) };
+    },
+    createAccessKey: async (request) => {
+      const { applied, value } = await change(request, () =>
+        queues().createAccessKey(request.user),
+      );
+      return { applied, key: toMessage(AccessKeySchema, value), secret: value.secret };
+    },
+    listAccessKeys: answering(async () =>
+      toMessage(ListAccessKeysResponseSchema, { keys: await queues().accessKeys() }),
+    ),
+    deleteAccessKey: async (request) => ({
+      applied: (await change(request, () => queues().deleteAccessKey(request.id))).applied,
+    }),
+  };
+}
+
 type Streaming = Pick<Implementation, "verify" | "watchRewrite">;
 
 function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
@@ -358,6 +426,7 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
     ...kekChanges(deps, changes),
     ...rewriting(deps, changes),
     ...erasing(deps, changes),
+    ...queueing(deps, changes),
     ...streaming(deps, groups),
     resyncSidecar: async (request) => {
       const kind = request.apply ? "keys" : "free";

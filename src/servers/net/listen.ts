@@ -4,7 +4,13 @@
  */
 import { lookup } from "node:dns/promises";
 import { chmodSync } from "node:fs";
-import { createServer, isIP, type Server, type ListenOptions as SocketAddress } from "node:net";
+import {
+  type AddressInfo,
+  createServer,
+  isIP,
+  type Server,
+  type ListenOptions as SocketAddress,
+} from "node:net";
 import type { TlsOptions } from "node:tls";
 import type { Audit } from "../../audit/event.ts";
 import { type BindAddress, parseBind } from "../../base/address.ts";
@@ -94,6 +100,25 @@ function isSkipped({ optional }: BindAddress, error: unknown): boolean {
   return code === "EAFNOSUPPORT" || (optional && code === "EADDRNOTAVAIL");
 }
 
+/**
+ * @returns null if the machine does not have the address, and need not have it.
+ * @throws SERVER_LISTEN_FAILED.
+ */
+export async function listenAt(
+  server: Server,
+  where: BindAddress,
+  port: number,
+): Promise<{ host: string; port: number } | null> {
+  const host = await addressOf(where);
+  try {
+    await listen(server, { host, port, ipv6Only: where.family === 6 });
+  } catch (error) {
+    if (isSkipped(where, error)) return null;
+    throw error;
+  }
+  return { host, port: (server.address() as AddressInfo).port };
+}
+
 class Listeners {
   readonly servers: Server[] = [];
   /** Listening sockets of the addon. */
@@ -131,15 +156,9 @@ class Listeners {
 
   /** @returns false if the machine does not have the address, and need not have it. */
   private async listens(server: Server, where: BindAddress, port: number): Promise<boolean> {
-    const host = await addressOf(where);
-    try {
-      await listen(server, { host, port, ipv6Only: where.family === 6 });
-    } catch (error) {
-      if (isSkipped(where, error)) return false;
-      throw error;
-    }
-    this.add(server, host);
-    return true;
+    const bound = await listenAt(server, where, port);
+    if (bound !== null) this.add(server, bound.host, bound.port);
+    return bound !== null;
   }
 
   renewTls(tls: TlsOptions): void {
@@ -174,9 +193,7 @@ class Listeners {
     server.close();
   }
 
-  private add(server: Server, host: string): void {
-    const address = server.address();
-    const port = typeof address === "object" && address !== null ? address.port : 0;
+  private add(server: Server, host: string, port: number): void {
     if (this.port === 0) this.port = port;
     this.servers.push(server);
     this.addresses.push(host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);

@@ -36,6 +36,8 @@ export const serviceNumbers = {
   keys: 20,
   /** A call of the admin service, from a node of another group. */
   admin: 21,
+  /** An SQS request, or an operation on queues, for the leader of group 0. */
+  queues: 22,
 } as const;
 
 /** @returns the receiver of the stream's events. `request` is valid during the call. */

@@ -5,6 +5,7 @@
 import { categoriesOf, serverCategories } from "../commands/categories.ts";
 import { categories } from "../commands/command.ts";
 import { commands } from "../commands/table.ts";
+import { batchedActions, queueActions, queueCommandName, queueContainer } from "./queue-actions.ts";
 
 export interface ListedCommand {
   /** Position in `listedCommands`. Never stored, because it changes with new commands. */
@@ -20,11 +21,17 @@ export interface ListedCommand {
 export const listedCommands: readonly ListedCommand[] = listed();
 
 const byName = new Map(listedCommands.map((command) => [command.name, command]));
+for (const name of batchedActions.map(queueCommandName))
+  byName.set(`${name}batch`, byName.get(name) as ListedCommand);
 
 function listed(): ListedCommand[] {
   const all = new Map(serverCategories);
   for (const spec of commands.flatMap((each) => [each, ...(each.subcommands ?? [])]))
     all.set(spec.name, categoriesOf(spec));
+  // Without categories, so that no rule for a category changes all of its subcommands.
+  all.set(queueContainer, []);
+  for (const [action, kind] of Object.entries(queueActions))
+    all.set(queueCommandName(action), kind.categories);
   const names = [...all.keys()].sort();
   return names.map((name, id) => ({
     id,

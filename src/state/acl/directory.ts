@@ -22,6 +22,14 @@ const replacedRow = "replaced passwords";
 const replacedMax = 32;
 /** Precedes the name of a CONFIG parameter. The text of such a row is "=" and the value. */
 export const parameterRows = "config ";
+/** Precedes the id of an access key. The text of such a row is "user secret created". */
+const accessKeyRows = "access key ";
+/**
+ * The row that counts new access keys and deleted users. Two such changes at the same time conflict
+ * in it, so no key outlives its user.
+ */
+const accessKeyGuard = "access keys";
+const accessKeysMax = 10_000;
 const usersMax = 10_000;
 /** Attempts to change a user that others change at the same time. */
 const attemptsMax = 100;
@@ -37,6 +45,14 @@ export interface SharedUsers {
   change(changes: readonly RowChange[]): Promise<boolean>;
   /** Called with the user's name while a change is applied. It must not call the engine. */
   onChange: (name: string) => void;
+}
+
+/** Signs requests to the SQS port. A signature needs the secret itself, not a digest. */
+export interface AccessKey {
+  readonly id: string;
+  readonly user: string;
+  readonly secret: string;
+  readonly createdMs: number;
 }
 
 export interface Hasher {
@@ -232,6 +248,39 @@ export class UserDirectory {
     return found.length;
   }
 
+  accessKey(id: string): AccessKey | null {
+    const [user, secret, created] = this.shared.all.get(accessKeyRows + id)?.split(" ") ?? [];
+    return user === undefined ? null : { id, user, secret, createdMs: Number(created) };
+  }
+
+  get accessKeys(): AccessKey[] {
+    return [...this.shared.all.keys()]
+      .filter((name) => name.startsWith(accessKeyRows))
+      .map((name) => this.accessKey(name.slice(accessKeyRows.length)) as AccessKey);
+  }
+
+  /** @throws CommandError if the user does not exist, or if the node does not accept writes. */
+  addAccessKey({ id, user, secret, createdMs }: AccessKey): Promise<void> {
+    return this.commit(undefined, () => {
+      if (!this.users.has(user)) throw new CommandError("ERR there is no such ACL user");
+      if (this.accessKeys.length >= accessKeysMax)
+        throw new CommandError(`ERR there are ${accessKeysMax} access keys already`);
+      return [this.row(accessKeyRows + id, `${user} ${secret} ${createdMs}`), this.nextGuard];
+    });
+  }
+
+  /** @throws CommandError if the key does not exist, or if the node does not accept writes. */
+  deleteAccessKey(id: string): Promise<void> {
+    return this.commit(undefined, () => {
+      if (this.accessKey(id) === null) throw new CommandError("ERR there is no such access key");
+      return [this.row(accessKeyRows + id, "")];
+    });
+  }
+
+  private get nextGuard(): RowChange {
+    return this.row(accessKeyGuard, String(Number(this.shared.all.get(accessKeyGuard) ?? 0) + 1));
+  }
+
   /** True if an ACL file was ever loaded or saved. */
   get knowsFile(): boolean {
     return this.shared.all.has(fileRow);
@@ -296,6 +345,10 @@ export class UserDirectory {
 
   private rowsOf(users: ReadonlyMap<string, User | null>): RowChange[] {
     const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
+    if ([...users.values()].includes(null)) {
+      const orphans = this.accessKeys.filter(({ user }) => users.get(user) === null);
+      rows.push(...orphans.map(({ id }) => this.row(accessKeyRows + id, "")), this.nextGuard);
+    }
     if (this.started === null || !users.has(defaultName)) return rows;
     // Other nodes may have been started with the present password.
     const ended = new Set([this.started, ...this.default.passwords, ...this.replaced]);

@@ -15,6 +15,7 @@ import { encryptionFamilies } from "./encryption.ts";
 import { erasureFamilies } from "./erasure.ts";
 import type { Family, Snapshot } from "./family.ts";
 import { nodeFamilies } from "./node.ts";
+import { queueFamilies } from "./queues.ts";
 
 /** A scrape starts a new health check if the last one is older than this. */
 const kekAgeMsMax = 300_000;
@@ -39,6 +40,7 @@ export const families: readonly Family[] = [
   ...encryptionFamilies,
   ...erasureFamilies,
   ...backupFamilies,
+  ...queueFamilies,
 ];
 
 class Probes {

@@ -9,6 +9,7 @@
  *   in:GROUP   "number state slots parts" of the last move from that group
  *   leftover   slots that the group does not own, and of which it may still have keys
  *   removed    exists if the group takes no more slots, because it leaves the cluster
+ *   queues     exists while the group has queues. It cannot leave the cluster then
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -49,6 +50,7 @@ export interface IncomingMove {
 
 export const leftoverRow = "leftover";
 export const removedRow = "removed";
+export const queuesRow = "queues";
 /** The row of the last move from a group. */
 const incomingRow = (source: number): string => `in:${source}`;
 const noSlots = "none";

@@ -6,6 +6,8 @@
  * @module
  */
 import { assert } from "../../../base/assert.ts";
+import { Catalog, catalogKey } from "../../commands/queues/catalog.ts";
+import { treeKey } from "../../commands/queues/queue.ts";
 import { scriptKeys } from "../../commands/scripting/stored-scripts.ts";
 import type { Keyspace } from "../../keyspace/api.ts";
 import { keyState, type Sha256 } from "../key-state.ts";
@@ -15,7 +17,7 @@ const digestBytes = 32;
 
 /**
  * Returns the 32-byte digest of all keys that exist at the keyspace's time, and of the stored
- * scripts; zeros if there are none.
+ * scripts and queues; zeros if there are none.
  * @param afterPage - Called regularly, to evict loaded records.
  */
 export function stateHash(
@@ -34,7 +36,8 @@ export function stateHash(
     } while (cursor !== 0n);
   }
   const { internal } = keyspace;
-  for (const name of scriptKeys)
+  const queues = new Catalog(internal).list("", Number.POSITIVE_INFINITY);
+  for (const name of [...scriptKeys, catalogKey, ...queues.map(({ name }) => treeKey(name))])
     if (internal.exists(name)) add(sum, sha256(keyState(internal, name)));
   return sum;
 }

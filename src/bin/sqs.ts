@@ -1,0 +1,49 @@
+/**
+ * Opens the SQS front end, and its ports if there are any.
+ * @module
+ */
+import type { Audit } from "../audit/event.ts";
+import type { Settings } from "../cli/settings/resolve.ts";
+import type { StrongroomNode } from "../node/open.ts";
+import { nodeHost } from "../servers/net/host.ts";
+import type { SqsListener } from "../servers/net/sqs-listener.ts";
+import type { TlsFiles } from "../servers/net/tls-listener.ts";
+import type { PeerConnections } from "../servers/peers/network.ts";
+import { SqsRelay } from "../servers/peers/sqs.ts";
+import { SqsService } from "../servers/sqs/service/service.ts";
+
+export interface SqsParts {
+  readonly node: StrongroomNode;
+  readonly peers: PeerConnections | null;
+  readonly audit: Audit;
+  readonly report: (error: unknown) => void;
+  readonly connectionsMax: number;
+  readonly tls: TlsFiles;
+  readonly isProtected: () => boolean;
+}
+
+export const hasSqsPort = (settings: Settings): boolean =>
+  settings["sqs-port"] + settings["sqs-tls-port"] > 0;
+
+/** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
+export async function openSqs(
+  settings: Settings,
+  { node, peers, audit, report, tls, ...limits }: SqsParts,
+): Promise<{ service: SqsService; listener: SqsListener | null }> {
+  const relay = peers === null || node.cluster === null ? null : new SqsRelay(peers, node.cluster);
+  const service = new SqsService({ engine: node.engine, host: nodeHost(report), audit, relay });
+  relay?.serve(service);
+  if (!hasSqsPort(settings)) return { service, listener: null };
+  const { "sqs-port": port, "sqs-tls-port": tlsPort } = settings;
+  const { SqsListener } = await import("../servers/net/sqs-listener.ts");
+  const listener = await SqsListener.open(service, {
+    ...limits,
+    ...tls,
+    ...(port === 0 ? {} : { port }),
+    ...(tlsPort === 0 ? {} : { tlsPort }),
+    bind: settings.bind,
+    origin: settings["sqs-url"]?.replace(/\/$/, ""),
+    region: settings["sqs-region"],
+  });
+  return { service, listener };
+}

@@ -1,0 +1,105 @@
+/**
+ * The operations on queues and access keys for operators. Any node offers them; the leader of group
+ * 0 runs them. They throw QUEUE_UNKNOWN, QUEUE_FORBIDDEN, QUEUE_REFUSED, QUEUE_OUTCOME_UNKNOWN and
+ * CLUSTER_NO_LEADER.
+ * @module
+ */
+import type { MoveTask } from "../../state/commands/queues/catalog.ts";
+import type { QueueCounts } from "../../state/commands/queues/queue.ts";
+
+export interface QueueTotals extends QueueCounts {
+  readonly queues: number;
+  /** Of the oldest message in any queue. */
+  readonly oldestAgeMs: number;
+}
+
+export interface QueueInfo extends QueueCounts {
+  readonly name: string;
+  readonly fifo: boolean;
+  /** Of the oldest message; 0 without one. */
+  readonly oldestAgeMs: number;
+  /** Empty, and 0, without a redrive policy. */
+  readonly deadLetterQueue: string;
+  readonly maxReceiveCount: number;
+  /** Up to 100 queues whose dead letters come here. */
+  readonly sources: readonly string[];
+  /** The newest first. */
+  readonly tasks: readonly Omit<MoveTask, "number" | "id">[];
+  /** As SetQueueAttributes takes them. */
+  readonly attributes: Readonly<Record<string, string>>;
+  readonly tags: Readonly<Record<string, string>>;
+}
+
+export interface PeekedMessage {
+  readonly id: string;
+  /** At most 64 KiB of it. */
+  readonly body: string;
+  readonly bodyBytes: number;
+  readonly state: "visible" | "in flight" | "delayed";
+  readonly sentMs: number;
+  readonly receives: number;
+  readonly group: string;
+  /** For a dead letter, the queue that it came from. */
+  readonly source: string;
+  /** A binary value is base64. At most 4 KiB of each value. */
+  readonly attributes: readonly { name: string; type: string; value: string }[];
+}
+
+export interface AccessKeyInfo {
+  readonly id: string;
+  readonly user: string;
+  readonly createdMs: number;
+}
+
+/** The ACL user whose rules apply. Null: an operator, who may do everything but read messages. */
+export type Asker = string | null;
+
+export interface QueueOperations {
+  /** @returns up to 100 queues behind the name `after`. `next` is empty at the end. */
+  list(
+    user: Asker,
+    asked: { readonly prefix: string; readonly after: string },
+  ): Promise<{ readonly queues: readonly QueueInfo[]; readonly next: string }>;
+  /** The oldest messages, at most 100. They stay as they are. */
+  peek(
+    user: Asker,
+    asked: { readonly queue: string; readonly count: number },
+  ): Promise<readonly PeekedMessage[]>;
+  /** @returns the id of the message. In a FIFO queue, `token` is its deduplication id. */
+  send(
+    user: Asker,
+    asked: Readonly<Record<"queue" | "body" | "group" | "token", string>>,
+  ): Promise<string>;
+  /** @returns the number of deleted messages. */
+  purge(user: Asker, asked: { readonly queue: string }): Promise<number>;
+  /**
+   * Starts a move task, or cancels the running one.
+   * @returns the number of messages that it will move, or has moved.
+   */
+  redrive(
+    user: Asker,
+    asked: {
+      readonly queue: string;
+      readonly destination: string;
+      readonly rate: number;
+      readonly cancel: boolean;
+    },
+  ): Promise<number>;
+  /** The only call that returns the secret. @throws ACCESS_KEY_REFUSED. */
+  createAccessKey(owner: string): Promise<AccessKeyInfo & { readonly secret: string }>;
+  accessKeys(): Promise<readonly AccessKeyInfo[]>;
+  /** @throws ACCESS_KEY_REFUSED. */
+  deleteAccessKey(id: string): Promise<null>;
+}
+
+/** Counters of the SQS front end since the start of the process. */
+export interface QueueCounters {
+  /** Requests that this node has run, by action. */
+  readonly actions: ReadonlyMap<string, { readonly calls: number; readonly failed: number }>;
+  readonly sent: number;
+  readonly received: number;
+  readonly deleted: number;
+  readonly deadLetters: number;
+  /** Receives that wait for a message now. */
+  readonly waiting: number;
+}

@@ -1,0 +1,284 @@
+// Goal: only the holder of an access key acts as its user, within that user's rules. Both protocols
+// work over real sockets, and no client can fill the memory.
+// Method: the AWS SDK signs, and the test changes what it has signed. Others are by hand.
+import { once } from "node:events";
+import { request as httpRequest } from "node:http";
+import { connect } from "node:net";
+import { SQS, type SQSClientConfig } from "@aws-sdk/client-sqs";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { until } from "../../platform/testing/wait.ts";
+import { arnOf, type Json, redrive, TestQueues, urlOf } from "../sqs/testing/harness.ts";
+import { SqsListener } from "./sqs-listener.ts";
+
+const sqs = new TestQueues();
+let listener: SqsListener;
+const users = () => sqs.test.node.engine.users;
+
+beforeAll(async () => {
+  await sqs.open();
+  const options = { bind: ["127.0.0.1"], region: "us-east-1", connectionsMax: 100 };
+  listener = await SqsListener.open(sqs.service, { ...options, port: 0, isProtected: () => true });
+  for (const name of ["orders", "orders-dead", "secret"]) await sqs.create(name);
+});
+afterAll(async () => {
+  await listener.close();
+  await sqs.close();
+});
+
+function clientOf(accessKeyId: string, secretAccessKey: string, more: SQSClientConfig = {}): SQS {
+  const endpoint = `http://127.0.0.1:${listener.port}`;
+  const credentials = { accessKeyId, secretAccessKey };
+  return new SQS({
+    endpoint,
+    region: "eu-west-1",
+    credentials,
+    maxAttempts: 1,
+    useQueueUrlAsEndpoint: false,
+    ...more,
+  });
+}
+
+async function keyOf(user: string, rules: string) {
+  await users().set(user, rules.split(" "));
+  const { id, secret } = await sqs.service.operations.createAccessKey(user);
+  return { id, secret, client: clientOf(id, secret) };
+}
+
+const outcome = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => "ok",
+    (error) => `${error.$metadata.httpStatusCode} ${error.Code}`,
+  );
+
+async function http(path: string, { method = "GET", headers = {}, body = "" }: Json = {}) {
+  const sent = httpRequest({
+    host: "127.0.0.1",
+    port: listener.port,
+    path,
+    method,
+    headers,
+    agent: false,
+  });
+  const [response] = await once(sent.end(body), "response");
+  return { status: response.statusCode, text: Buffer.concat(await response.toArray()).toString() };
+}
+
+const form = (fields: Record<string, string>, path = "/") =>
+  http(path, { method: "POST", body: new URLSearchParams(fields).toString() });
+
+test("access: without a password any signature passes, but no browser", async () => {
+  expect(await outcome(clientOf("any", "thing").listQueues())).toBe("ok");
+  expect((await http("/?Action=ListQueues")).status).toBe(200);
+  for (const headers of [
+    { origin: "http://evil.test" },
+    { "sec-fetch-site": "cross-site" },
+    { host: "evil.test" },
+  ])
+    expect((await http("/?Action=ListQueues", { headers })).status).toBe(403);
+  expect((await sqs.raw({ url: "/?Action=ListQueues", isOpen: false })).status).toBe(403);
+});
+
+test("Query: parameters come from a form or the URL, and the reply is XML", async () => {
+  const path = "/000000000000/xml";
+  const created = await form({
+    Action: "CreateQueue",
+    QueueName: "xml",
+    "Attribute.1.Name": "VisibilityTimeout",
+    "Attribute.1.Value": "0",
+    "Tag.1.Key": "a",
+    "Tag.1.Value": "<b>",
+  });
+  expect(created.text).toContain(
+    `<CreateQueueResult><QueueUrl>http://127.0.0.1:${listener.port}${path}</QueueUrl>`,
+  );
+  expect((await http(`${path}?Action=ListQueueTags`)).text).toContain(
+    "<Tag><Key>a</Key><Value>&lt;b&gt;</Value></Tag>",
+  );
+  const entry = "SendMessageBatchRequestEntry";
+  const attribute = `${entry}.1.MessageAttribute.1`;
+  const sent = await form(
+    {
+      Action: "SendMessageBatch",
+      [`${entry}.1.Id`]: "a",
+      [`${entry}.1.MessageBody`]: "x & y\r\nü",
+      [`${entry}.2.Id`]: "b",
+      [`${entry}.2.MessageBody`]: "\x01",
+      [`${attribute}.Name`]: "n",
+      [`${attribute}.Value.DataType`]: "Binary",
+      [`${attribute}.Value.BinaryValue`]: "AP8=",
+    },
+    path,
+  );
+  expect(sent.text).toMatch(
+    /<SendMessageBatchResultEntry><Id>a<.*<BatchResultErrorEntry><Id>b<\/Id><SenderFault>true</,
+  );
+  const { text } = await http(
+    `${path}?Action=ReceiveMessage&AttributeName.1=All&MessageAttributeName=All`,
+  );
+  expect(text).toContain(
+    "<Body>x &amp; y&#xD;\nü</Body><Attribute><Name>SenderId</Name><Value>000000000000</Value>",
+  );
+  expect(text).toContain(
+    "<MessageAttribute><Name>n</Name><Value><BinaryValue>AP8=</BinaryValue><DataType>",
+  );
+  const missing = await http("/000000000000/none?Action=PurgeQueue");
+  expect(missing).toEqual({
+    status: 400,
+    text: expect.stringContaining(
+      "<Type>Sender</Type><Code>AWS.SimpleQueueService.NonExistentQueue</Code>",
+    ),
+  });
+  expect((await http("/")).text).toContain("MissingAction");
+  expect((await http("/?Action=%ff")).text).toContain("MalformedQueryString");
+});
+
+test("limits: 1 MiB passes; a longer request and pipelining are refused", async () => {
+  const client = clientOf("any", "thing");
+  const { QueueUrl } = await client.createQueue({ QueueName: "large" });
+  const MessageBody = '"'.repeat(1 << 20);
+  await Promise.all(
+    Array.from({ length: 20 }, () => client.sendMessage({ QueueUrl, MessageBody })),
+  );
+  const receives = Array.from({ length: 2 }, () =>
+    client.receiveMessage({ QueueUrl, MaxNumberOfMessages: 10 }),
+  );
+  for (const { Messages = [] } of await Promise.all(receives))
+    expect(Messages.map(({ Body }) => Body === MessageBody)).toEqual(Array(10).fill(true));
+  expect((await http("/", { method: "POST", body: "x".repeat(8 << 20) })).status).toBe(413);
+  const socket = connect(listener.port, "127.0.0.1")
+    .on("error", () => {})
+    .resume();
+  socket.write(
+    "GET /0/orders?Action=ReceiveMessage&WaitTimeSeconds=20 HTTP/1.1\r\nHost: [::1]\r\n\r\n".repeat(
+      1000,
+    ),
+  );
+  await new Promise((closed) => socket.once("close", closed));
+  await until(() => sqs.service.counters.waiting === 0);
+});
+
+test("access: with a password, a request needs the right signature of a key", async () => {
+  await users().set("default", [">password"]);
+  const { id, secret, client } = await keyOf("all", "on ~* +@all");
+  expect(await outcome(client.listQueues())).toBe("ok");
+  expect((await http("/?Action=ListQueues")).text).toContain("MissingAuthenticationToken");
+  expect(
+    await outcome(
+      clientOf("any", "thing").sendMessage({
+        QueueUrl: urlOf("orders"),
+        MessageBody: "x".repeat(100_000),
+      }),
+    ),
+  ).toBe("403 InvalidClientTokenId");
+  expect(await outcome(clientOf(id, `${secret}x`).listQueues())).toBe("403 SignatureDoesNotMatch");
+  for (const systemClockOffset of [-16 * 60_000, 16 * 60_000])
+    expect(await outcome(clientOf(id, secret, { systemClockOffset }).listQueues())).toBe(
+      "403 SignatureDoesNotMatch",
+    );
+  const changes: ((request: Json) => void)[] = [
+    (request) =>
+      Object.assign(request, {
+        body: Buffer.from(Buffer.from(request.body).toString().replace("orders", "secret")),
+      }),
+    (request) => Object.assign(request.headers, { "x-amz-target": "AmazonSQS.DeleteQueue" }),
+    (request) => Object.assign(request, { query: { more: "1" } }),
+  ];
+  for (const change of changes) {
+    const changed = clientOf(id, secret);
+    changed.middlewareStack.add(
+      (next) => (args) => {
+        change(args.request);
+        return next(args);
+      },
+      { step: "deserialize" },
+    );
+    expect(await outcome(changed.listQueueTags({ QueueUrl: urlOf("orders") }))).toBe(
+      "403 SignatureDoesNotMatch",
+    );
+  }
+  expect(sqs.audited).toContainEqual(
+    expect.objectContaining({ event: "login", what: "sqs", code: "SignatureDoesNotMatch" }),
+  );
+});
+
+test("access: a signature in the URL is valid until it expires", async () => {
+  const { client } = await keyOf("linked", "on ~* +sqs");
+  const signer = await client.config.signer();
+  const query = { Action: "SendMessage", MessageBody: "a b+ü*", "MessageBody-": "" };
+  const request = {
+    method: "GET",
+    protocol: "http:",
+    hostname: "localhost",
+    path: "/000000000000/secret",
+    query,
+    headers: { host: "localhost" },
+  };
+  for (const [ageMs, status] of [
+    [0, 200],
+    [700_000, 403],
+  ]) {
+    const signed = await (signer as Json).presign(request, {
+      expiresIn: 600,
+      signingDate: new Date(Date.now() - ageMs),
+    });
+    expect(
+      (
+        await http(`${request.path}?${new URLSearchParams(signed.query)}`, {
+          headers: request.headers,
+        })
+      ).status,
+    ).toBe(status);
+  }
+});
+
+test("access: the rules of the user decide about each action and each queue", async () => {
+  const { client } = await keyOf(
+    "shop",
+    "on ~sqs:orders* +sqs|sendmessage +sqs|listqueues +sqs|setqueueattributes",
+  );
+  const Entries = [{ Id: "a", MessageBody: "m" }];
+  const [orders, secret] = [{ QueueUrl: urlOf("orders") }, { QueueUrl: urlOf("secret") }];
+  expect(await outcome(client.sendMessageBatch({ ...orders, Entries }))).toBe("ok");
+  expect(
+    await outcome(client.setQueueAttributes({ ...orders, Attributes: redrive("orders-dead", 1) })),
+  ).toBe("ok");
+  expect((await client.listQueues()).QueueUrls?.map((url) => url.split("/").at(-1))).toEqual([
+    "orders",
+    "orders-dead",
+  ]);
+  const mover = (await keyOf("mover", "on ~sqs:orders-dead +sqs")).client;
+  const reader = (await keyOf("reader", "on ~* +@read")).client;
+  const refused = [
+    client.sendMessageBatch({ ...secret, Entries }),
+    client.sendMessageBatch({ QueueUrl: urlOf("none"), Entries }),
+    client.receiveMessage(orders),
+    client.purgeQueue(orders),
+    client.setQueueAttributes({ ...orders, Attributes: redrive("secret", 1) }),
+    mover.startMessageMoveTask({ SourceArn: arnOf("orders-dead") }),
+    mover.startMessageMoveTask({
+      SourceArn: arnOf("orders-dead"),
+      DestinationArn: arnOf("secret"),
+    }),
+    reader.receiveMessage(orders),
+  ].map(outcome);
+  expect(await Promise.all(refused)).toEqual(refused.map(() => "403 AccessDenied"));
+  expect(sqs.audited).toContainEqual(
+    expect.objectContaining({ what: "sqs|purgequeue", user: "shop", code: "AccessDenied" }),
+  );
+  expect(JSON.stringify(sqs.audited)).not.toMatch(/orders|secret/);
+});
+
+test("access: a key ends with its user, also for a receive that waits", async () => {
+  const { client: owner } = await keyOf("owner", "on ~* +sqs");
+  const { QueueUrl } = await owner.createQueue({ QueueName: "watched" });
+  const { id, client } = await keyOf("gone", "on ~* +sqs");
+  const waiting = outcome(client.receiveMessage({ QueueUrl, WaitTimeSeconds: 20 }));
+  await until(() => sqs.service.counters.waiting === 1);
+  const late = sqs.service.operations.createAccessKey("gone").catch(() => null);
+  await Promise.all([users().delete(["gone"]), late]);
+  await users().set("gone", ["on", "~*", "+sqs"]);
+  await owner.sendMessage({ QueueUrl, MessageBody: "m" });
+  expect(await waiting).toBe("403 InvalidClientTokenId");
+  expect((await owner.receiveMessage({ QueueUrl })).Messages).toHaveLength(1);
+  expect(users().accessKeys.filter((key) => key.id === id || key.user === "gone")).toEqual([]);
+});

@@ -1,0 +1,211 @@
+/**
+ * The listening sockets of the SQS port, with and without TLS. Hazard: clients could fill the
+ * memory with requests, or keep connections without using them. So connections, bodies and the time
+ * for a request are bounded, and a connection has one request at a time.
+ * @module
+ */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
+import type { Socket } from "node:net";
+import type { TlsOptions } from "node:tls";
+import { isLoopback, parseBind } from "../../base/address.ts";
+import { SqsError } from "../sqs/errors.ts";
+import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
+import { Room } from "../sqs/room.ts";
+import type { SqsService } from "../sqs/service/service.ts";
+import { listenAt } from "./listen.ts";
+import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
+
+/** A message has up to 1 MiB. JSON may write a byte as six characters. */
+const bodyBytesMax = 7 << 20;
+/** The bodies of all large requests together. */
+const requestBytesMax = 32 << 20;
+/** The body of a request that will be refused. A longer one is not kept. */
+const strangerBytesMax = 32 << 10;
+/** For a socket on which nothing moves. A receive waits up to 20 seconds. */
+const idleMsMax = 75_000;
+/** At a stop, requests under way get this time for their replies. */
+const drainMsMax = 1000;
+
+const limits = {
+  headersTimeout: 10_000,
+  requestTimeout: 60_000,
+  connectionsCheckingInterval: 2000,
+  // Longer than the idle time of the SDKs, so that it is the client that closes a connection.
+  keepAliveTimeout: idleMsMax,
+  requireHostHeader: false,
+} as const;
+
+export interface SqsSockets extends TlsFiles {
+  /** Addresses to listen on, as in redis.conf. */
+  readonly bind: readonly string[];
+  /** Port 0: the system chooses one. No port: do not listen. */
+  readonly port?: number;
+  readonly tlsPort?: number;
+  /** `SCHEME://HOST` of queue URLs. Default: that of the request. */
+  readonly origin?: string | undefined;
+  readonly region: string;
+  readonly connectionsMax: number;
+  /** True while only clients on this machine may come without an access key. */
+  isProtected(): boolean;
+}
+
+type Head = Omit<SqsRequest, "body">;
+
+const tooLarge = (): SqsError =>
+  new SqsError("RequestEntityTooLarge", `The request is longer than ${bodyBytesMax} bytes.`);
+
+export class SqsListener {
+  /** The first port; 0 if there is none. */
+  port = 0;
+  private readonly service: SqsService;
+  private readonly options: SqsSockets;
+  private readonly servers: Server[] = [];
+  private readonly secure: TlsServer[] = [];
+  /** All open sockets, the oldest first. */
+  private readonly sockets = new Set<Socket>();
+  /** The last request of each socket. */
+  private readonly last = new WeakMap<Socket, { exchange: Exchange; isAnswered: boolean }>();
+  private readonly room = new Room(requestBytesMax);
+
+  private constructor(service: SqsService, options: SqsSockets) {
+    this.service = service;
+    this.options = options;
+  }
+
+  /** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. No socket stays open then. */
+  static async open(service: SqsService, options: SqsSockets): Promise<SqsListener> {
+    const { port, tlsPort } = options;
+    const listener = new SqsListener(service, options);
+    try {
+      const tls = tlsPort === undefined ? null : tlsOptions(options);
+      for (const address of options.bind) {
+        if (port !== undefined) await listener.listen(address, port, null);
+        if (tlsPort !== undefined) await listener.listen(address, tlsPort, tls);
+      }
+    } catch (error) {
+      await listener.close();
+      throw error;
+    }
+    return listener;
+  }
+
+  get connections(): number {
+    return this.sockets.size;
+  }
+
+  private async listen(address: string, port: number, tls: TlsOptions | null): Promise<void> {
+    const scheme = tls === null ? "http" : "https";
+    const begin = (request: IncomingMessage, response: ServerResponse): void =>
+      this.begin(scheme, request, response);
+    const secure = tls && createTlsServer({ ...tls, ...limits }, begin);
+    const server = secure ?? createServer(limits, begin);
+    server.timeout = idleMsMax;
+    server.on("connection", (socket: Socket) => {
+      if (this.sockets.size >= this.options.connectionsMax) return void socket.destroy();
+      this.sockets.add(socket);
+      socket.once("close", () => this.sockets.delete(socket));
+    });
+    const bound = await listenAt(server, parseBind(address), port);
+    if (bound === null) return;
+    this.port ||= bound.port;
+    this.servers.push(server);
+    if (secure !== null) this.secure.push(secure);
+  }
+
+  /**
+   * Reads the TLS files again. The returned function applies them to new connections.
+   * @throws SERVER_TLS_INVALID.
+   */
+  prepareTls(files: TlsFiles): () => void {
+    const tls = this.secure.length === 0 ? {} : tlsOptions(files);
+    return () => {
+      for (const server of this.secure) server.setSecureContext(tls);
+    };
+  }
+
+  private headOf(
+    scheme: string,
+    { method = "", url = "/", headers, socket }: IncomingMessage,
+  ): Head {
+    const { origin, region } = this.options;
+    const { remoteAddress: from = "", remotePort: port = 0 } = socket;
+    const isHost = /^[\w.:[\]-]{1,261}$/.test(headers.host ?? "");
+    return {
+      method,
+      url,
+      headers: headers as SqsRequest["headers"],
+      from,
+      port,
+      origin: origin ?? `${scheme}://${isHost ? headers.host : `localhost:${socket.localPort}`}`,
+      region,
+      isOpen: this.service.isOpen && (isLoopback(from) || !this.options.isProtected()),
+    };
+  }
+
+  private begin(scheme: string, request: IncomingMessage, response: ServerResponse): void {
+    const { socket, headers } = request;
+    const last = this.last.get(socket);
+    // No SDK sends a request before the last reply. Node would accept any number of them.
+    if (last?.isAnswered === false) return void socket.destroy();
+    if (last === undefined) socket.once("close", () => this.last.get(socket)?.exchange.close());
+    last?.exchange.close();
+    const exchange = new Exchange();
+    const present = { exchange, isAnswered: false };
+    this.last.set(socket, present);
+    response.on("close", exchange.close);
+    const head = this.headOf(scheme, request);
+    const reply = ({ status, headers, body }: SqsReply): void => {
+      present.isAnswered = true;
+      const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
+      response.writeHead(status, { ...headers, "content-length": bytes }).end(body);
+    };
+    const stated = Number(
+      headers["content-length"] ?? ("transfer-encoding" in headers ? Number.NaN : 0),
+    );
+    const isStranger = !(stated <= strangerBytesMax) && !this.service.mayAdmit(head);
+    const keptMax =
+      isStranger || stated > bodyBytesMax ? 0 : Number.isNaN(stated) ? bodyBytesMax : stated;
+    this.room.take(keptMax, exchange, () =>
+      readBody(request, keptMax, (body) => {
+        if (body === null && !isStranger)
+          return reply(this.service.refuse(head.headers, tooLarge()));
+        // A stranger gets the error of the missing or unknown key.
+        void this.service
+          .answer({ ...head, body: body ?? Buffer.alloc(0) }, exchange)
+          .then((answer) => {
+            if (!exchange.isClosed) reply(answer);
+          });
+      }),
+    );
+  }
+
+  /** Stops listening, lets waiting receives return, and closes all connections. */
+  async close(): Promise<void> {
+    const closed = this.servers
+      .splice(0)
+      .map((server) => new Promise((done) => server.close(done)));
+    this.service.endWaits();
+    const timer = setTimeout(() => {
+      for (const socket of this.sockets) socket.destroy();
+    }, drainMsMax);
+    await Promise.all(closed);
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * Reads a request to its end.
+ * @param done - Gets null for a body with more than `keptMax` bytes.
+ */
+function readBody(request: IncomingMessage, keptMax: number, done: (body: Buffer | null) => void) {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  request.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes <= keptMax) chunks.push(chunk);
+  });
+  request.on("end", () => {
+    done(bytes > keptMax ? null : chunks.length === 1 ? chunks[0] : Buffer.concat(chunks));
+  });
+}

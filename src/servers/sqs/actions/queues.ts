@@ -1,0 +1,145 @@
+/**
+ * The actions that create, describe, change, empty and delete a queue.
+ * @module
+ */
+import { dropQueue } from "../../../state/commands/queues/drop.ts";
+import { purgeQueue } from "../../../state/commands/queues/purge.ts";
+import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
+import type { Database } from "../../../state/keyspace/api.ts";
+import { action, type Call } from "../call.ts";
+import { invalid, invalidValue, missingText, noSuchQueue, required, SqsError } from "../errors.ts";
+import { account, isQueueName } from "../names.ts";
+import { allowsSource, redriveOf } from "../policies.ts";
+import { list, map, text } from "../protocol/shapes.ts";
+import {
+  type Attributes,
+  badAttribute,
+  checkAttributes,
+  defaultSettings,
+  isSettable,
+  parseSettings,
+  unknownAttribute,
+  withAttributes,
+  withTags,
+} from "../settings.ts";
+
+const attributeMap = map(text, "Attribute");
+export const tagMap = map(text, "Tag", "Key");
+
+/** @throws InvalidParameterValue unless the queue may use this dead-letter queue. */
+function checkTarget(call: Call, name: string, { RedrivePolicy }: Attributes, db: Database): void {
+  if (!RedrivePolicy) return;
+  const refusal = (reason: string) => invalidValue("RedrivePolicy", RedrivePolicy, reason);
+  const { target } = redriveOf(RedrivePolicy);
+  if (target === name) throw refusal("A queue cannot be its own dead-letter queue.");
+  if (target !== "") call.permit(target, "SendMessage");
+  const settings = parseSettings(new Queue(db, target).settings);
+  if (settings === null) throw refusal("Dead letter target does not exist.");
+  if (isFifoName(target) !== isFifoName(name))
+    throw refusal("Dead-letter queue must be same type of queue as the source.");
+  if (!allowsSource(settings.attributes.RedriveAllowPolicy, name))
+    throw refusal("The RedriveAllowPolicy of the dead-letter queue does not permit this queue.");
+}
+
+/** Takes FifoQueue out of the attributes. @throws SqsError unless it fits the name. */
+function checkName(name: string, given: Map<string, string>): void {
+  const kind = given.get("FifoQueue")?.toLowerCase() ?? "false";
+  given.delete("FifoQueue");
+  if (kind !== "true" && kind !== "false") throw badAttribute("FifoQueue");
+  if (isQueueName(name) && isFifoName(name) === (kind === "true")) return;
+  throw invalid(
+    kind === "true"
+      ? "The name of a FIFO queue can only include alphanumeric characters, hyphens, or " +
+          "underscores, must end with .fifo suffix and be 1 to 80 in length."
+      : "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length",
+  );
+}
+
+export const CreateQueue = action(
+  "CreateQueue",
+  { QueueName: text, Attributes: attributeMap, tags: tagMap },
+  async (call, { QueueName: name, Attributes: given = new Map(), tags = new Map() }) => {
+    if (name === undefined) throw new SqsError("MissingParameter", missingText("QueueName"));
+    checkName(name, given);
+    call.permit(name);
+    if (tags.size > 0) call.permit(name, "TagQueue");
+    const changes = checkAttributes(name, given);
+    await call.put(name, (old, db) => {
+      const tagged = withTags(defaultSettings(name, db.nowMs), name, tags);
+      if (old === null) {
+        checkTarget(call, name, changes, db);
+        return withAttributes(tagged, changes, db.nowMs);
+      }
+      const other = Object.keys(changes).find(
+        (one) => changes[one] !== (old.attributes[one] ?? ""),
+      );
+      if (other === undefined) return null;
+      const text = "A queue already exists with the same name and a different value for attribute";
+      throw new SqsError("QueueNameExists", `${text} ${other}`);
+    });
+    return { QueueUrl: call.urlOf(name) };
+  },
+);
+
+export const GetQueueUrl = action(
+  "GetQueueUrl",
+  { QueueName: text, QueueOwnerAWSAccountId: text },
+  async (call, { QueueName, QueueOwnerAWSAccountId: owner }) => {
+    const name = required(QueueName, "QueueName");
+    if (!isQueueName(name) || (owner || account) !== account) throw noSuchQueue();
+    call.permit(name);
+    return call.read(name, () => ({ QueueUrl: call.urlOf(name) }));
+  },
+);
+
+export const SetQueueAttributes = action(
+  "SetQueueAttributes",
+  { QueueUrl: text, Attributes: attributeMap },
+  (call, { QueueUrl, Attributes: given }) => {
+    const name = call.queueAt(QueueUrl);
+    if (!given?.size) throw new SqsError("MissingParameter", missingText("Attribute.Name"));
+    return call.edit(name, (old, db) => {
+      const changes = checkAttributes(name, given);
+      checkTarget(call, name, changes, db);
+      return withAttributes(old, changes, db.nowMs);
+    });
+  },
+);
+
+export const GetQueueAttributes = action(
+  "GetQueueAttributes",
+  { QueueUrl: text, AttributeNames: list(text, "AttributeName") },
+  async (call, { QueueUrl, AttributeNames }) => {
+    const name = call.queueAt(QueueUrl);
+    const all = await call.read(name, ({ attributes }, { counts }) => ({
+      QueueArn: call.arnOf(name),
+      ApproximateNumberOfMessages: String(counts.visible),
+      ApproximateNumberOfMessagesNotVisible: String(counts.inFlight),
+      ApproximateNumberOfMessagesDelayed: String(counts.delayed),
+      ...attributes,
+    }));
+    const wanted = new Set(AttributeNames);
+    for (const one of wanted)
+      if (one !== "All" && !Object.hasOwn(all, one) && !isSettable(one))
+        throw unknownAttribute(one);
+    const pairs = Object.entries(all).filter(([one]) => wanted.has("All") || wanted.has(one));
+    return pairs.length === 0 ? {} : { Attributes: Object.fromEntries(pairs) };
+  },
+);
+
+/** @returns the number of deleted messages. */
+export const purge = async ({ parts }: Call, name: string): Promise<number> =>
+  (await parts.store.write(purgeQueue.spec, purgeQueue.args(name, {}))) as number;
+
+export const PurgeQueue = action("PurgeQueue", { QueueUrl: text }, async (call, { QueueUrl }) => {
+  await purge(call, call.queueAt(QueueUrl));
+  return undefined;
+});
+
+export const DeleteQueue = action("DeleteQueue", { QueueUrl: text }, async (call, { QueueUrl }) => {
+  const { store, polling } = call.parts;
+  const name = call.queueAt(QueueUrl);
+  await store.write(dropQueue.spec, dropQueue.args(name, {}));
+  polling.changed(name);
+  return undefined;
+});

@@ -1,0 +1,186 @@
+/**
+ * ReceiveMessage. A receive is a write, so its messages are hidden for good before the client gets
+ * them. A receive that finds nothing is a read.
+ * @module
+ */
+import { visibilitySecondsMax } from "../../../state/commands/queues/change-visibility.ts";
+import { decodeMessage, type Message } from "../../../state/commands/queues/message.ts";
+import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
+import { attemptName, receiveMessages } from "../../../state/commands/queues/receive.ts";
+import { action, type Call } from "../call.ts";
+import { type Attribute, attributesDigest, attributesResult, decodeContent } from "../content.ts";
+import { SqsError, within } from "../errors.ts";
+import { handleOf } from "../handles.ts";
+import { uuidOf } from "../host.ts";
+import { account } from "../names.ts";
+import { redriveOf } from "../policies.ts";
+import { isOverLimit } from "../polling.ts";
+import { type Input, integer, list, text } from "../protocol/shapes.ts";
+import type { Attributes } from "../settings.ts";
+import { checkToken, sequenceText } from "./send.ts";
+
+const members = {
+  QueueUrl: text,
+  AttributeNames: list(text, "AttributeName"),
+  MessageSystemAttributeNames: list(text, "MessageSystemAttributeName"),
+  MessageAttributeNames: list(text, "MessageAttributeName"),
+  MaxNumberOfMessages: integer,
+  VisibilityTimeout: integer,
+  WaitTimeSeconds: integer,
+  ReceiveRequestAttemptId: text,
+};
+type Given = Input<typeof members>;
+
+/** After its time, a receive passes so many batches of dead or old messages before it gives up. */
+const extraRoundsMax = 100;
+/** Each message is compared with so many of the wanted names. */
+const namesMax = 1000;
+
+interface Asked {
+  readonly name: string;
+  readonly countMax: number;
+  readonly visibility: number | undefined;
+  readonly wait: number | undefined;
+  readonly attempt: string;
+}
+
+/** One write. The receive must count as under way. */
+async function takeNow(call: Call, asked: Asked, known: Attributes | null): Promise<Message[]> {
+  const { store, polling, counts } = call.parts;
+  const { name, countMax, attempt } = asked;
+  try {
+    // Settings and permissions may have changed during a wait.
+    const settings = known ?? (await call.read(name, ({ attributes }) => attributes));
+    if (known === null) call.permit(name);
+    if (call.exchange.isClosed) return [];
+    const visibilityMs = 1000 * (asked.visibility ?? Number(settings.VisibilityTimeout));
+    const retentionMs = 1000 * Number(settings.MessageRetentionPeriod);
+    const redrive = redriveOf(settings.RedrivePolicy);
+    const args = receiveMessages.args(name, {
+      countMax,
+      visibilityMs,
+      retentionMs,
+      attempt,
+      ...redrive,
+    });
+    const [dead, ...taken] = (await store.write(receiveMessages.spec, args)) as [
+      number,
+      ...Buffer[],
+    ];
+    counts.deadLetters += dead;
+    if (dead > 0) polling.changed(redrive.target);
+    return taken.map(decodeMessage);
+  } finally {
+    polling.done(name, countMax);
+  }
+}
+
+async function take(call: Call, asked: Asked): Promise<Message[]> {
+  const { polling, host } = call.parts;
+  const { name, countMax, attempt } = asked;
+  const beginMs = host.clock.monotonicMs();
+  for (let round = 0, extra = 0; extra < extraRoundsMax && !call.exchange.isClosed; round++) {
+    const { attributes, available, isRepeated } = await call.read(
+      name,
+      ({ attributes }, queue) => ({
+        attributes,
+        available: isOverLimit(queue) ? -1 : queue.available,
+        isRepeated: round === 0 && attempt !== "" && queue.recall(attemptName(attempt)) !== null,
+      }),
+    );
+    const waitMs = 1000 * (asked.wait ?? Number(attributes.ReceiveMessageWaitTimeSeconds));
+    const leftMs = beginMs + waitMs - host.clock.monotonicMs();
+    if (available < 0 && waitMs === 0 && !isFifoName(name))
+      throw new SqsError(
+        "OverLimit",
+        "The queue has too many messages in flight. Delete those that were processed.",
+      );
+    const isNow = isRepeated || (leftMs <= 0 ? available > 0 : polling.isFree(name, available));
+    if (leftMs <= 0) extra++;
+    if (isNow) polling.begin(name, countMax);
+    else if (leftMs <= 0 || !(await polling.wait(name, countMax, leftMs, call.exchange))) break;
+    const taken = await takeNow(call, asked, isNow ? attributes : null);
+    if (taken.length > 0) return taken;
+  }
+  return [];
+}
+
+/** `All`, `.*` and `*` select all attributes, and `NAME.*` those that begin with NAME. */
+function isSelected([name]: Attribute, wanted: readonly string[]): boolean {
+  return wanted.some((one) => {
+    if (one === "All" || one === "*" || one === name) return true;
+    return one.endsWith(".*") && name.startsWith(one.slice(0, -2));
+  });
+}
+
+function describer(call: Call, name: string, given: Given) {
+  const isFifo = isFifoName(name);
+  const system = new Set([
+    ...(given.AttributeNames ?? []),
+    ...(given.MessageSystemAttributeNames ?? []),
+  ]);
+  const wanted = given.MessageAttributeNames?.slice(0, namesMax) ?? [];
+  return (message: Message, content: Buffer): object => {
+    const { envelope, body } = decodeContent(content);
+    const MessageId = uuidOf(message.id);
+    const all = system.size > 0 && {
+      SenderId: envelope.sender ?? account,
+      SentTimestamp: String(message.sentMs),
+      ApproximateReceiveCount: String(message.receives),
+      ApproximateFirstReceiveTimestamp: String(message.firstMs),
+      SequenceNumber: isFifo && sequenceText(message.sequence),
+      MessageDeduplicationId: isFifo && (message.source === "" ? envelope.token : MessageId),
+      MessageGroupId: message.group,
+      AWSTraceHeader: envelope.trace,
+      DeadLetterQueueSourceArn: message.source && call.arnOf(message.source),
+    };
+    const pairs = Object.entries(all).filter(
+      ([one, value]) => value && (system.has("All") || system.has(one)),
+    );
+    const attributes = envelope.attributes?.filter((one) => isSelected(one, wanted)) ?? [];
+    return {
+      MessageId,
+      ReceiptHandle: handleOf(name, message),
+      MD5OfBody: envelope.md5,
+      Body: body.toString(),
+      Attributes: pairs.length === 0 ? undefined : Object.fromEntries(pairs),
+      MD5OfMessageAttributes: attributesDigest(attributes),
+      MessageAttributes: attributesResult(attributes),
+    };
+  };
+}
+
+/** The contents of messages, once there is room for them. Null for one that is gone by then. */
+export async function contentsOf(call: Call, name: string, messages: readonly Message[]) {
+  const { exchange, parts } = call;
+  const bytes = messages.reduce((sum, message) => sum + message.bytes, 0);
+  await new Promise<void>((resolve) => {
+    parts.room.take(bytes, exchange, resolve);
+    exchange.onClose(resolve);
+  });
+  if (exchange.isClosed) return [];
+  return parts.store.read((db) => {
+    const queue = new Queue(db, name);
+    return messages.map((message) => queue.content(message));
+  });
+}
+
+export const ReceiveMessage = action("ReceiveMessage", members, async (call, given) => {
+  const name = call.queueAt(given.QueueUrl);
+  const attempt = checkToken("ReceiveRequestAttemptId", given.ReceiveRequestAttemptId);
+  const taken = await take(call, {
+    name,
+    countMax: within(given.MaxNumberOfMessages, "MaxNumberOfMessages", 1, 10) ?? 1,
+    visibility: within(given.VisibilityTimeout, "VisibilityTimeout", 0, visibilitySecondsMax),
+    wait: within(given.WaitTimeSeconds, "WaitTimeSeconds", 0, 20),
+    attempt: isFifoName(name) ? attempt : "",
+  });
+  if (taken.length === 0) return {};
+  const describe = describer(call, name, given);
+  const contents = await contentsOf(call, name, taken);
+  const Messages = contents.flatMap((content, n) =>
+    content === null ? [] : describe(taken[n], content),
+  );
+  call.parts.counts.received += Messages.length;
+  return Messages.length === 0 ? {} : { Messages };
+});

@@ -1,0 +1,34 @@
+/**
+ * TagQueue, UntagQueue and ListQueueTags.
+ * @module
+ */
+import { action } from "../call.ts";
+import { required } from "../errors.ts";
+import { list, text } from "../protocol/shapes.ts";
+import { withTags } from "../settings.ts";
+import { tagMap } from "./queues.ts";
+
+export const TagQueue = action("TagQueue", { QueueUrl: text, Tags: tagMap }, (call, input) => {
+  const name = call.queueAt(input.QueueUrl);
+  const tags = required(input.Tags?.size ? input.Tags : undefined, "Tags");
+  return call.edit(name, (old) => withTags(old, name, tags));
+});
+
+export const UntagQueue = action(
+  "UntagQueue",
+  { QueueUrl: text, TagKeys: list(text, "TagKey") },
+  (call, input) => {
+    const name = call.queueAt(input.QueueUrl);
+    const keys = new Set(required(input.TagKeys, "TagKeys"));
+    return call.edit(name, (old) => {
+      const kept = Object.entries(old.tags).filter(([key]) => !keys.has(key));
+      return { ...old, tags: Object.fromEntries(kept) };
+    });
+  },
+);
+
+export const ListQueueTags = action("ListQueueTags", { QueueUrl: text }, (call, { QueueUrl }) =>
+  call.read(call.queueAt(QueueUrl), ({ tags }) =>
+    Object.keys(tags).length === 0 ? {} : { Tags: tags },
+  ),
+);

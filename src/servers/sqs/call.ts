@@ -1,0 +1,169 @@
+/**
+ * One call of an action: the caller with their permissions, and the parts that all actions use.
+ * @module
+ */
+import type { QueueCounters } from "../../replica/api/queue-api.ts";
+import type { QueueStore } from "../../replica/api/queue-store.ts";
+import { CommandAccess } from "../../state/acl/access.ts";
+import {
+  type QueueAction,
+  queueActions,
+  queueCommandName,
+  queueKeyName,
+} from "../../state/acl/queue-actions.ts";
+import type { User } from "../../state/acl/user.ts";
+import { Args } from "../../state/commands/args.ts";
+import { configureQueue } from "../../state/commands/queues/configure.ts";
+import { Queue } from "../../state/commands/queues/queue.ts";
+import { rowsChanged } from "../../state/commands/server/change-rows.ts";
+import type { Database } from "../../state/keyspace/api.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
+import { noSuchQueue, SqsError } from "./errors.ts";
+import type { Ids, SqsHost } from "./host.ts";
+import { account, arnOf, nameInUrl } from "./names.ts";
+import { redriveOf } from "./policies.ts";
+import type { Polling } from "./polling.ts";
+import type { Exchange, SqsRequest } from "./protocol/http.ts";
+import type { Result } from "./protocol/protocols.ts";
+import { type Input, type Members, type Shape, structure } from "./protocol/shapes.ts";
+import type { Room } from "./room.ts";
+import { parseSettings, type Settings, settingsOf } from "./settings.ts";
+
+export interface Parts {
+  readonly store: QueueStore;
+  readonly polling: Polling;
+  readonly host: SqsHost;
+  readonly ids: Ids;
+  /** For the messages in replies. */
+  readonly room: Room;
+  readonly counts: Record<Exclude<keyof QueueCounters, "actions" | "waiting">, number>;
+}
+
+export interface Caller {
+  /** The id of the access key, if there is one. */
+  readonly keyId?: string;
+  /** The user as it is now; null for an operator. @throws SqsError once the access has ended. */
+  user(): User | null;
+}
+
+export interface Action<Given = never> {
+  readonly permission: QueueAction;
+  readonly input: Shape<Given>;
+  run(call: Call, input: Given): Promise<Result>;
+}
+
+export function action<Of extends Members>(
+  permission: QueueAction,
+  members: Of,
+  run: (call: Call, input: Input<Of>) => Promise<Result>,
+): Action<Input<Of>> {
+  return { permission, input: structure(members), run };
+}
+
+const accesses = new Map(
+  Object.entries(queueActions).map(([name, { flags }]) => {
+    const rules = { keys: { first: 2, last: 2, step: 1 }, keySpecs: [{ flags }] };
+    return [name, new CommandAccess(queueCommandName(name), false, rules)];
+  }),
+);
+
+/** Attempts to change settings that others change at the same time. */
+const attemptsMax = 100;
+
+type Place = Pick<SqsRequest, "origin" | "region">;
+
+export class Call {
+  readonly parts: Parts;
+  readonly caller: Caller;
+  readonly exchange: Exchange;
+  private readonly permission: QueueAction;
+  private readonly place: Place;
+
+  constructor(
+    parts: Parts,
+    caller: Caller,
+    permission: QueueAction,
+    place: Place,
+    exchange: Exchange,
+  ) {
+    this.parts = parts;
+    this.caller = caller;
+    this.permission = permission;
+    this.place = place;
+    this.exchange = exchange;
+  }
+
+  /** @param queue - Null: the action alone counts. */
+  may(queue: string | null, permission = this.permission): boolean {
+    const user = this.caller.user();
+    if (user === null || user.unrestricted) return true;
+    const args = queue === null ? new Args() : Args.of(queueKeyName(queue));
+    return user.denial(accesses.get(permission) as CommandAccess, args) === null;
+  }
+
+  /** @throws AccessDeniedException. */
+  permit(queue: string | null, permission = this.permission): void {
+    if (this.may(queue, permission)) return;
+    const pattern = queue === null ? "" : `~${queueKeyName(queue)} `;
+    const rules = `${pattern}+${queueCommandName(permission)}`;
+    const text = `User ${this.caller.user()?.name} is not authorized to perform sqs:${permission}.`;
+    throw new SqsError("AccessDeniedException", `${text} It needs the ACL rules ${rules}`);
+  }
+
+  /** The name of the queue in a URL, if the caller may use it. @throws SqsError. */
+  queueAt(url: string | undefined): string {
+    const name = nameInUrl(url);
+    this.permit(name);
+    return name;
+  }
+
+  urlOf(name: string): string {
+    return `${this.place.origin}/${account}/${name}`;
+  }
+
+  arnOf(name: string): string {
+    return arnOf(this.place.region, name);
+  }
+
+  /** Reads a queue. @param read - See `readOwn`. @throws QueueDoesNotExist. */
+  read<Found>(name: string, read: (settings: Settings, queue: Queue, db: Database) => Found) {
+    return this.parts.store.read((db) => {
+      const queue = new Queue(db, name);
+      return read(settingsOf(queue), queue, db);
+    });
+  }
+
+  /**
+   * Creates a queue, or changes its settings.
+   * @param edit - Gets null if the queue does not exist, and returns null to change nothing. It
+   *   runs again if another client has changed the settings meanwhile.
+   */
+  async put(name: string, edit: (old: Settings | null, db: Database) => Settings | null) {
+    const { store } = this.parts;
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const { from, next } = await store.read((db) => {
+        const from = Buffer.from(new Queue(db, name).settings);
+        return { from, next: edit(parseSettings(from), db) };
+      });
+      if (next === null) return;
+      const { MessageRetentionPeriod, RedrivePolicy } = next.attributes;
+      const to = Buffer.from(JSON.stringify(next));
+      const { target } = redriveOf(RedrivePolicy);
+      const fields = { from, to, retentionMs: 1000 * Number(MessageRetentionPeriod), target };
+      try {
+        return void (await store.write(configureQueue.spec, configureQueue.args(name, fields)));
+      } catch (error) {
+        if (!(error instanceof CommandError && error.message === rowsChanged)) throw error;
+      }
+    }
+    throw new SqsError("ServiceUnavailable", "Other clients keep changing this queue. Try again.");
+  }
+
+  /** As `put`, for a queue that exists. @throws QueueDoesNotExist. */
+  async edit(name: string, edit: (old: Settings, db: Database) => Settings): Promise<undefined> {
+    await this.put(name, (old, db) => {
+      if (old === null) throw noSuchQueue();
+      return edit(old, db);
+    });
+  }
+}

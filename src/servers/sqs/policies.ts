@@ -1,0 +1,100 @@
+/**
+ * The attributes whose values are JSON documents: RedrivePolicy, RedriveAllowPolicy and Policy.
+ * @module
+ */
+import { invalidValue, SqsError } from "./errors.ts";
+import { nameInArn } from "./names.ts";
+import { isObject } from "./protocol/shapes.ts";
+import { notXml } from "./protocol/xml.ts";
+
+export const policyBytesMax = 20_480;
+const receivesDefault = 10;
+const receivesMax = 1000;
+const sourcesMax = 10;
+
+function objectIn(text: string): Record<string, unknown> | null {
+  if (Buffer.byteLength(text) > policyBytesMax || notXml.test(text)) return null;
+  try {
+    const value: unknown = JSON.parse(text);
+    return isObject(value) ? value : null;
+  } catch {
+    return null;
+  }
+}
+
+/** @returns the policy in AWS's form. @throws InvalidParameterValue. */
+export function checkRedrivePolicy(text: string): string {
+  const refusal = (reason: string) => invalidValue("RedrivePolicy", text, reason);
+  const policy = objectIn(text);
+  if (policy === null) throw refusal("Redrive policy is not a valid JSON map.");
+  const { deadLetterTargetArn, maxReceiveCount: given = receivesDefault, ...others } = policy;
+  if (deadLetterTargetArn === undefined)
+    throw refusal("Redrive policy does not contain mandatory attribute: deadLetterTargetArn.");
+  if (Object.keys(others).length > 0)
+    throw refusal(
+      "Only following attributes are supported: [deadLetterTargetArn, maxReceiveCount].",
+    );
+  if (nameInArn(deadLetterTargetArn) === null)
+    throw refusal("Invalid value for deadLetterTargetArn.");
+  const isNumber = typeof given !== "object" && /^\d+$/.test(String(given));
+  const maxReceiveCount = isNumber ? Number(given) : 0;
+  if (maxReceiveCount < 1 || maxReceiveCount > receivesMax)
+    throw refusal(
+      "Invalid value for maxReceiveCount: valid values are from 1 to " +
+        `${receivesMax} both inclusive.`,
+    );
+  return JSON.stringify({ deadLetterTargetArn, maxReceiveCount });
+}
+
+/** @param policy - A result of `checkRedrivePolicy`. Without one, the target is empty. */
+export function redriveOf(policy: string | undefined): { target: string; receivesMax: number } {
+  if (!policy) return { target: "", receivesMax: 0 };
+  const { deadLetterTargetArn, maxReceiveCount } = JSON.parse(policy);
+  return { target: nameInArn(deadLetterTargetArn) ?? "", receivesMax: maxReceiveCount };
+}
+
+/** @throws InvalidParameterValue. */
+export function checkAllowPolicy(text: string): string {
+  const refusal = (reason: string) => invalidValue("RedriveAllowPolicy", text, reason);
+  const policy = objectIn(text);
+  if (policy === null) throw refusal("Redrive allow policy is not a valid JSON map.");
+  const { redrivePermission, sourceQueueArns: arns, ...others } = policy;
+  if (Object.keys(others).length > 0)
+    throw refusal("Only following attributes are supported: [redrivePermission, sourceQueueArns].");
+  if (!["allowAll", "denyAll", "byQueue"].includes(redrivePermission as string))
+    throw refusal("redrivePermission must be allowAll, denyAll or byQueue.");
+  if ((redrivePermission === "byQueue") !== (arns !== undefined))
+    throw refusal("sourceQueueArns belongs to the redrivePermission byQueue, which requires it.");
+  const isList = Array.isArray(arns) && arns.length > 0 && arns.length <= sourcesMax;
+  if (arns !== undefined && !(isList && arns.every((arn) => nameInArn(arn) !== null)))
+    throw refusal(`sourceQueueArns must list 1 to ${sourcesMax} ARNs of queues.`);
+  return JSON.stringify(policy);
+}
+
+/** True if a queue with this RedriveAllowPolicy takes the dead letters of `source`. */
+export function allowsSource(policy: string | undefined, source: string): boolean {
+  const { redrivePermission = "allowAll", sourceQueueArns = [] } = JSON.parse(policy ?? "{}");
+  return redrivePermission === "allowAll" || sourceQueueArns.map(nameInArn).includes(source);
+}
+
+/** The statements of a Policy. One of them may stand there without a list. */
+export const statementsOf = (policy: Record<string, unknown>): unknown[] =>
+  [policy.Statement ?? []].flat();
+
+/**
+ * A Policy is stored, but has no effect. Hazard: its author would rely on a statement that denies
+ * something. So such a policy is refused.
+ * @returns null if it is invalid. @throws InvalidAttributeValue.
+ */
+export function checkPolicy(text: string): string | null {
+  const policy = objectIn(text);
+  const statements = policy === null ? [null] : statementsOf(policy);
+  if (!statements.every(isObject)) return null;
+  if (!statements.some(({ Effect }) => typeof Effect === "string" && /^\s*deny\s*$/i.test(Effect)))
+    return text;
+  throw new SqsError(
+    "InvalidAttributeValue",
+    "Invalid value for the parameter Policy. Reason: Strongroom does not evaluate policies, so a " +
+      "Deny statement would have no effect. Restrict the ACL user of the access key instead.",
+  );
+}

@@ -1,0 +1,138 @@
+/**
+ * Long polling. Receives wait in the leader's memory, in order, and write nothing to the log until
+ * a message is due. Hazard: one message could wake a thousand receives, each with a log entry. So
+ * only as many continue as the due messages can serve, less the receives under way.
+ * @module
+ */
+import type { QueueStore } from "../../replica/api/queue-store.ts";
+import { Queue } from "../../state/commands/queues/queue.ts";
+import type { SqsHost } from "./host.ts";
+import type { Exchange } from "./protocol/http.ts";
+
+/** AWS's limit for the messages of a queue that are in flight. */
+const inFlightMax = 120_000;
+
+/** A message has at least three records, so most queues need no count. */
+export const isOverLimit = (queue: Queue): boolean =>
+  queue.tree.length >= 3 * inFlightMax && queue.counts.inFlight >= inFlightMax;
+
+interface Waiter {
+  readonly countMax: number;
+  /** True: the receive has its turn, and counts as under way. False: it ends without messages. */
+  end(hasTurn: boolean): void;
+}
+
+/** The receives of one queue. */
+interface Line {
+  readonly waiters: Set<Waiter>;
+  /** The most messages that the receives under way can take. */
+  underWay: number;
+  /** "again": the queue has changed during a look. */
+  looking: "no" | "yes" | "again";
+  cancelTimer: () => void;
+}
+
+export class Polling {
+  /** The number of waiting receives. */
+  size = 0;
+  private readonly store: QueueStore;
+  private readonly host: SqsHost;
+  private readonly lines = new Map<string, Line>();
+
+  constructor(store: QueueStore, host: SqsHost) {
+    this.store = store;
+    this.host = host;
+  }
+
+  private lineOf(name: string): Line {
+    const known = this.lines.get(name);
+    const line = known ?? { waiters: new Set(), underWay: 0, looking: "no", cancelTimer: () => {} };
+    if (known === undefined) this.lines.set(name, line);
+    return line;
+  }
+
+  private tidy(name: string, line: Line): void {
+    if (line.waiters.size > 0) return;
+    line.cancelTimer();
+    if (line.underWay === 0 && this.lines.get(name) === line) this.lines.delete(name);
+  }
+
+  /** True if a new receive would get one of the available messages, and passes no waiting one. */
+  isFree(name: string, available: number): boolean {
+    const line = this.lines.get(name);
+    return line === undefined
+      ? available > 0
+      : line.waiters.size === 0 && available > line.underWay;
+  }
+
+  /** Counts a receive as under way. `done` must follow. */
+  begin(name: string, countMax: number): void {
+    this.lineOf(name).underWay += countMax;
+  }
+
+  done(name: string, countMax: number): void {
+    const line = this.lineOf(name);
+    line.underWay -= countMax;
+    this.tidy(name, line);
+    this.changed(name);
+  }
+
+  /**
+   * Waits for a turn. It then does the same as `begin`.
+   * @returns false at the end of the time, of the exchange, or of this node's leadership.
+   */
+  wait(name: string, countMax: number, ms: number, exchange: Exchange): Promise<boolean> {
+    return new Promise((resolve) => {
+      const line = this.lineOf(name);
+      const end = (hasTurn: boolean): void => {
+        if (!line.waiters.delete(waiter)) return;
+        cancel();
+        this.size--;
+        if (hasTurn) line.underWay += countMax;
+        this.tidy(name, line);
+        resolve(hasTurn);
+      };
+      const waiter = { countMax, end };
+      const cancel = this.host.later(ms, () => end(false));
+      line.waiters.add(waiter);
+      this.size++;
+      exchange.onClose(() => end(false));
+      this.changed(name);
+    });
+  }
+
+  /** Call it after each write that may make a message due earlier. */
+  changed(name: string): void {
+    const line = this.lines.get(name);
+    if (line === undefined || line.waiters.size === 0) return;
+    if (line.looking === "no") void this.look(name, line);
+    else line.looking = "again";
+  }
+
+  private async look(name: string, line: Line): Promise<void> {
+    do {
+      line.looking = "yes";
+      const { available, dueInMs } = await this.store
+        .read((db) => {
+          const queue = Queue.open(db, name);
+          const available = isOverLimit(queue) ? 0 : queue.available;
+          return { available, dueInMs: queue.nextDueMs - db.nowMs };
+        })
+        // Each receive then meets the error itself.
+        .catch(() => ({ available: Number.POSITIVE_INFINITY, dueInMs: 0 }));
+      for (const waiter of line.waiters) {
+        if (available <= line.underWay) break;
+        waiter.end(true);
+      }
+      line.cancelTimer();
+      if (line.waiters.size > 0 && dueInMs < Number.POSITIVE_INFINITY)
+        line.cancelTimer = this.host.later(dueInMs, () => this.changed(name));
+    } while (line.waiters.size > 0 && (line.looking as Line["looking"]) === "again");
+    line.looking = "no";
+  }
+
+  /** Lets all waiting receives return without messages. */
+  endAll(): void {
+    for (const { waiters } of this.lines.values()) for (const waiter of waiters) waiter.end(false);
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * A request to the SQS port and its reply, without sockets. Another node may pass them on.
+ * @module
+ */
+
+export interface SqsRequest {
+  readonly method: string;
+  /** Path and query, as the client sent them. */
+  readonly url: string;
+  /** By their names in lower case. */
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly body: Buffer;
+  /** The address of the client, for the audit log. */
+  readonly from: string;
+  readonly port: number;
+  /**
+   * `SCHEME://HOST` of queue URLs, and the region of ARNs, from the node that the client called.
+   */
+  readonly origin: string;
+  readonly region: string;
+  /** True if that node lets this client in without an access key. */
+  readonly isOpen: boolean;
+}
+
+export interface SqsReply {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | Buffer;
+}
+
+/** The life of a request. It ends when the client has got the reply, or is gone. */
+export class Exchange {
+  isClosed = false;
+  private readonly listeners: (() => void)[] = [];
+
+  /** Calls `run` at the end, or at once after it. */
+  onClose(run: () => void): void {
+    if (this.isClosed) run();
+    else this.listeners.push(run);
+  }
+
+  readonly close = (): void => {
+    this.isClosed = true;
+    for (const run of this.listeners.splice(0)) run();
+  };
+}
+
+export function splitUrl(url: string): { readonly path: string; readonly query: string } {
+  const mark = url.indexOf("?");
+  return mark < 0
+    ? { path: url, query: "" }
+    : { path: url.slice(0, mark), query: url.slice(mark + 1) };
+}

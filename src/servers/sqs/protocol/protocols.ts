@@ -1,0 +1,122 @@
+/**
+ * The two protocols of SQS. A request with the header `X-Amz-Target` uses AWS JSON 1.0. Any other
+ * one uses the Query protocol: parameters in the URL or in a form, and a reply in XML. (Smithy 2.0,
+ * "AWS JSON 1.0 protocol" and "AWS query protocol".)
+ * @module
+ */
+import { isUtf8 } from "node:buffer";
+import { SqsError } from "../errors.ts";
+import { type SqsReply, type SqsRequest, splitUrl } from "./http.ts";
+import type { QueryNode, Shape } from "./shapes.ts";
+import { errorXml, resultXml } from "./xml.ts";
+
+/** A result as the JSON protocol has it. Members that are undefined are left out. */
+export type Result = Readonly<Record<string, unknown>> | undefined;
+
+export interface Decoded {
+  readonly action: string;
+  input<Value>(shape: Shape<Value>): Value;
+}
+
+export interface Protocol {
+  /** @throws SqsError. */
+  decode(request: SqsRequest): Decoded;
+  result(action: string, result: Result, requestId: string): SqsReply;
+  error(error: SqsError, requestId: string): SqsReply;
+}
+
+const targetPrefix = "AmazonSQS.";
+/** A batch with all attributes has about 400. */
+const parametersMax = 2000;
+const partsMax = 8;
+
+function textOf(body: Buffer): string {
+  if (isUtf8(body)) return body.toString();
+  throw new SqsError("SerializationException", "The body of the request is not UTF-8.");
+}
+
+const jsonType = "application/x-amz-json-1.0";
+
+const json: Protocol = {
+  decode({ headers, body }) {
+    const target = headers["x-amz-target"] as string;
+    const action = target.startsWith(targetPrefix)
+      ? target.slice(targetPrefix.length)
+      : `.${target}`;
+    return { action, input: (shape) => shape.fromJson(parseJson(textOf(body)), "body") };
+  },
+  result: (_, result, requestId) => ({
+    status: 200,
+    headers: { "content-type": jsonType, "x-amzn-requestid": requestId },
+    body: result === undefined ? "{}" : JSON.stringify(result),
+  }),
+  error: ({ status, code, queryCode, fault, message }, requestId) => ({
+    status,
+    headers: {
+      "content-type": jsonType,
+      "x-amzn-requestid": requestId,
+      "x-amzn-query-error": `${queryCode};${fault}`,
+    },
+    body: JSON.stringify({ __type: `com.amazonaws.sqs#${code}`, message }),
+  }),
+};
+
+function parseJson(text: string): unknown {
+  try {
+    return text === "" ? {} : JSON.parse(text);
+  } catch {
+    throw new SqsError("SerializationException", "The body of the request is not JSON.");
+  }
+}
+
+/** The pairs of a query string or a form. @throws MalformedQueryString. */
+export function parsePairs(text: string): [name: string, value: string][] {
+  const pairs = text.split("&", parametersMax + 1).filter((pair) => pair !== "");
+  if (pairs.length > parametersMax)
+    throw new SqsError("MalformedQueryString", "The request has too many parameters.");
+  const decode = (part: string): string => decodeURIComponent(part.replaceAll("+", " "));
+  try {
+    return pairs.map((pair) => {
+      const at = `${pair}=`.indexOf("=");
+      return [decode(pair.slice(0, at)), decode(pair.slice(at + 1))];
+    });
+  } catch {
+    throw new SqsError("MalformedQueryString", "A parameter is not percent-encoded UTF-8.");
+  }
+}
+
+function treeOf(pairs: readonly (readonly [string, string])[]): QueryNode {
+  const root: QueryNode = { children: new Map() };
+  for (const [name, value] of pairs) {
+    let node = root;
+    for (const part of name.split(".", partsMax)) {
+      const child = node.children.get(part) ?? { children: new Map() };
+      node.children.set(part, child);
+      node = child;
+    }
+    node.value = value;
+  }
+  return root;
+}
+
+function xmlReply(status: number, body: string, requestId: string): SqsReply {
+  const headers = { "content-type": "text/xml", "x-amzn-requestid": requestId };
+  return { status, headers, body: `<?xml version="1.0"?>${body}` };
+}
+
+const query: Protocol = {
+  decode({ url, body }) {
+    const { path, query } = splitUrl(url);
+    const own = path === "/" ? [] : [["QueueUrl", path] as const];
+    const root = treeOf([...own, ...parsePairs(query), ...parsePairs(textOf(body))]);
+    const action = root.children.get("Action")?.value ?? "";
+    if (action === "") throw new SqsError("MissingAction", "The request must contain an Action.");
+    return { action, input: (shape) => shape.fromQuery(root, "") };
+  },
+  result: (action, result, requestId) =>
+    xmlReply(200, resultXml(action, result, requestId), requestId),
+  error: (error, requestId) => xmlReply(error.status, errorXml(error, requestId), requestId),
+};
+
+export const protocolOf = (headers: SqsRequest["headers"]): Protocol =>
+  headers["x-amz-target"] === undefined ? query : json;

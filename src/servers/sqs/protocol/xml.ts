@@ -1,0 +1,73 @@
+/**
+ * Writes the replies of the Query protocol. Lists and maps are flattened: each item is an element
+ * with a name of its own.
+ * @module
+ */
+import type { SqsError } from "../errors.ts";
+
+const namespace = 'xmlns="http://queue.amazonaws.com/doc/2012-11-05/"';
+
+/** The element of each item, by the name of the list. */
+const lists: Readonly<Record<string, string>> = {
+  Failed: "BatchResultErrorEntry",
+  Messages: "Message",
+  QueueUrls: "QueueUrl",
+  queueUrls: "QueueUrl",
+  Results: "ListMessageMoveTasksResultEntry",
+};
+
+/** The elements of each pair and of its key, by the name of the map. */
+const maps: Readonly<Record<string, readonly [pair: string, key: string]>> = {
+  Attributes: ["Attribute", "Name"],
+  MessageAttributes: ["MessageAttribute", "Name"],
+  Tags: ["Tag", "Key"],
+};
+
+/** Characters that XML 1.0 (section 2.2) does not have, and that SQS refuses in a message. */
+export const notXml = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/u;
+
+/** A parser would turn a carriage return into a line feed. */
+const entities: Readonly<Record<string, string>> = {
+  "&": "&amp;",
+  "<": "&lt;",
+  ">": "&gt;",
+  '"': "&quot;",
+  "\r": "&#xD;",
+};
+const special = new RegExp(`[&<>"\\r]|${notXml.source}`, "gu");
+
+const tag = (name: string, content: string): string => `<${name}>${content}</${name}>`;
+
+function element(name: string, value: unknown, action: string): string {
+  if (value === undefined) return "";
+  if (Array.isArray(value)) {
+    const item = lists[name] ?? `${action}ResultEntry`;
+    return value.map((one) => element(item, one, action)).join("");
+  }
+  if (typeof value !== "object")
+    return tag(
+      name,
+      String(value).replace(special, (one) => entities[one] ?? "\uFFFD"),
+    );
+  const pairs = Object.entries(value as object);
+  if (!(name in maps))
+    return tag(name, pairs.map(([member, one]) => element(member, one, action)).join(""));
+  const [pair, key] = maps[name];
+  const given = pairs.filter(([, one]) => one !== undefined);
+  return given.map(([text, Value]) => element(pair, { [key]: text, Value }, action)).join("");
+}
+
+export function resultXml(action: string, result: unknown, RequestId: string): string {
+  const metadata = element("ResponseMetadata", { RequestId }, action);
+  const content = element(`${action}Result`, result, action) + metadata;
+  return `<${action}Response ${namespace}>${content}</${action}Response>`;
+}
+
+export function errorXml({ fault, queryCode, message }: SqsError, requestId: string): string {
+  const error = element(
+    "Error",
+    { Type: fault, Code: queryCode, Message: message, Detail: "" },
+    "",
+  );
+  return `<ErrorResponse ${namespace}>${error}${tag("RequestId", requestId)}</ErrorResponse>`;
+}

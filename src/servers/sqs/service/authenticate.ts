@@ -1,0 +1,55 @@
+/**
+ * Finds the ACL user of a request. A known access key needs its signature. While the user "default"
+ * needs no password, any other request runs as that user. Hazard: every web page can make a browser
+ * post a form to a port of this machine. So browsers need an access key.
+ * @module
+ */
+import { isLoopback } from "../../../base/address.ts";
+import type { UserDirectory } from "../../../state/acl/directory.ts";
+import type { User } from "../../../state/acl/user.ts";
+import type { Caller } from "../call.ts";
+import { SqsError } from "../errors.ts";
+import type { SqsRequest } from "../protocol/http.ts";
+import { claimOf, type Signatures } from "../protocol/signature.ts";
+
+const advice = "Create one with `strongroom access-keys create USER`.";
+
+function isFromBrowser({ method, headers }: SqsRequest): boolean {
+  if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;
+  // A GET has neither header if the page has pointed a name of its own at this machine.
+  const isLocal = isLoopback((headers.host ?? "").replace(/:\d+$/, ""));
+  return method !== "POST" && !isLocal;
+}
+
+const unknownKey = (): SqsError =>
+  new SqsError(
+    "InvalidClientTokenId",
+    `The access key does not exist, or its user is off. ${advice}`,
+  );
+
+/** @throws SqsError. */
+export function authenticate(
+  request: SqsRequest,
+  users: UserDirectory,
+  signatures: Signatures,
+  nowMs: number,
+): Caller {
+  const claim = claimOf(request);
+  const key = claim === null ? null : users.accessKey(claim.keyId);
+  if (claim !== null && key !== null) {
+    signatures.check(request, claim, key.secret, nowMs);
+    const user = (): User => {
+      const found = users.accessKey(key.id) === null ? undefined : users.get(key.user);
+      if (found?.enabled !== true || users.isLocked) throw unknownKey();
+      return found;
+    };
+    return { keyId: key.id, user };
+  }
+  const user = (): User => {
+    if (request.isOpen && users.isOpen && !isFromBrowser(request)) return users.default;
+    if (claim !== null) throw unknownKey();
+    const text = `The request needs a signature of version 4 with an access key. ${advice}`;
+    throw new SqsError("MissingAuthenticationToken", text);
+  };
+  return { user };
+}

@@ -1,0 +1,186 @@
+/**
+ * The operations for operators, at the leader. They use the actions of the SQS port, so the same
+ * checks and permissions apply.
+ * @module
+ */
+import { StrongroomError } from "../../../base/errors.ts";
+import type {
+  Asker,
+  PeekedMessage,
+  QueueInfo,
+  QueueOperations,
+} from "../../../replica/api/queue-api.ts";
+import type { QueueAction } from "../../../state/acl/queue-actions.ts";
+import type { User } from "../../../state/acl/user.ts";
+import { Catalog } from "../../../state/commands/queues/catalog.ts";
+import type { Message } from "../../../state/commands/queues/message.ts";
+import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
+import type { Database } from "../../../state/keyspace/api.ts";
+import { CommandError } from "../../../state/keyspace/errors.ts";
+import { permittedNames, withPrefix } from "../actions/lists.ts";
+import { cancel, start } from "../actions/moves.ts";
+import { purge } from "../actions/queues.ts";
+import { contentsOf } from "../actions/receive.ts";
+import { SendMessage } from "../actions/send.ts";
+import { Call, type Parts } from "../call.ts";
+import { decodeContent } from "../content.ts";
+import { noSuchQueue, SqsError } from "../errors.ts";
+import { uuidOf } from "../host.ts";
+import { isQueueName } from "../names.ts";
+import { redriveOf } from "../policies.ts";
+import { Exchange } from "../protocol/http.ts";
+import { parseSettings } from "../settings.ts";
+import { asSqsError } from "./failures.ts";
+
+const listedMax = 100;
+const peekedMax = 100;
+/** The contents that one look loads. It always shows one message. */
+const peekedBytesMax = 8 << 20;
+const shownBodyBytes = 64 << 10;
+const shownValueLength = 4096;
+const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+
+function codedError(error: unknown): unknown {
+  const refusal = asSqsError(error);
+  if (refusal === null || error instanceof StrongroomError) return error;
+  if (refusal.code === "QueueDoesNotExist") return new StrongroomError("QUEUE_UNKNOWN");
+  const isDenied = refusal.code === "AccessDeniedException";
+  return new StrongroomError(isDenied ? "QUEUE_FORBIDDEN" : "QUEUE_REFUSED", refusal.message);
+}
+
+function infoOf(call: Call, db: Database, name: string): QueueInfo[] {
+  const [queue, catalog] = [new Queue(db, name), new Catalog(db)];
+  const settings = parseSettings(queue.settings);
+  if (settings === null) return [];
+  const { target, receivesMax } = redriveOf(settings.attributes.RedrivePolicy);
+  const tasks = call.may(name, "ListMessageMoveTasks") ? catalog.tasks(name) : [];
+  const info = {
+    name,
+    fifo: queue.isFifo,
+    ...queue.counts,
+    oldestAgeMs: db.nowMs - (queue.oldest(1)[0]?.sentMs ?? db.nowMs),
+    deadLetterQueue: target,
+    maxReceiveCount: receivesMax,
+    sources: catalog.sources(name, "", listedMax).filter((source) => call.may(source)),
+    tasks: tasks.map(({ number: _, id: __, ...task }) => task),
+    attributes: settings.attributes,
+    tags: call.may(name, "ListQueueTags") ? settings.tags : {},
+  };
+  return [info];
+}
+
+function peeked(message: Message, content: Buffer, nowMs: number): PeekedMessage {
+  const { envelope, body } = decodeContent(content);
+  const { sentMs, receives, group, source, dueMs } = message;
+  const state = dueMs <= nowMs ? "visible" : receives > 0 ? "in flight" : "delayed";
+  const attributes = (envelope.attributes ?? []).map(([name, type, value]) => {
+    return { name, type, value: value.slice(0, shownValueLength).toWellFormed() };
+  });
+  const shown = { body: body.toString("utf8", 0, shownBodyBytes), bodyBytes: body.length };
+  return { id: uuidOf(message.id), ...shown, state, sentMs, receives, group, source, attributes };
+}
+
+async function peek(call: Call, name: string, count: number): Promise<PeekedMessage[]> {
+  if (call.caller.user() === null)
+    throw new StrongroomError("QUEUE_FORBIDDEN", "only an ACL user may read messages");
+  const { oldest, nowMs } = await call.read(name, (_, queue) => ({
+    oldest: queue.oldest(Math.min(count || 10, peekedMax)),
+    nowMs: queue.nowMs,
+  }));
+  let bytes = 0;
+  const shown = oldest.filter((message) => {
+    bytes += message.bytes;
+    return bytes <= peekedBytesMax;
+  });
+  const contents = await contentsOf(call, name, shown);
+  return contents.flatMap((content, n) =>
+    content === null ? [] : peeked(shown[n], content, nowMs),
+  );
+}
+
+function accessKeyOperations({ store, host }: Parts) {
+  const { users } = store.engine;
+  const refused = (error: unknown): never => {
+    if (!(error instanceof CommandError)) throw error;
+    throw new StrongroomError("ACCESS_KEY_REFUSED", error.message.replace(/^ERR /, ""));
+  };
+  /** Names of users have one character per byte. */
+  const shown = (user: string): string => Buffer.from(user, "latin1").toString();
+  return {
+    async createAccessKey(owner: string) {
+      // Like AWS's: 20 and 40 characters, here with 80 and 240 random bits.
+      const id = `SRAK${Array.from(host.random.bytes(16), (byte) => base32[byte & 31]).join("")}`;
+      const bytes = host.random.bytes(30);
+      const key = { id, secret: bytes.toString("base64"), createdMs: host.clock.nowMs() };
+      bytes.fill(0);
+      await users
+        .addAccessKey({ ...key, user: Buffer.from(owner).toString("latin1") })
+        .catch(refused);
+      return { ...key, user: owner };
+    },
+    accessKeys: () =>
+      store.read(() =>
+        users.accessKeys.map(({ id, user, createdMs }) => ({ id, user: shown(user), createdMs })),
+      ),
+    deleteAccessKey: (id: string) => users.deleteAccessKey(id).then(() => null, refused),
+  };
+}
+
+export function queueOperations(parts: Parts): QueueOperations {
+  /** @param queue - Null: the operation concerns no single queue. */
+  async function as<Result>(
+    asker: Asker,
+    permission: QueueAction,
+    queue: string | null,
+    run: (call: Call) => Promise<Result>,
+  ): Promise<Result> {
+    const user = (): User | null => {
+      const found = asker === null ? null : parts.store.engine.users.get(asker);
+      if (found === null || found?.enabled) return found;
+      throw new SqsError("AccessDeniedException", "The user does not exist, or is off.");
+    };
+    const exchange = new Exchange();
+    const call = new Call(parts, { user }, permission, { origin: "", region: "" }, exchange);
+    try {
+      if (queue !== null && !isQueueName(queue)) throw noSuchQueue();
+      call.permit(queue);
+      return await run(call);
+    } catch (error) {
+      throw codedError(error);
+    } finally {
+      exchange.close();
+    }
+  }
+  return {
+    ...accessKeyOperations(parts),
+    list: (user, { prefix, after }) =>
+      as(user, "GetQueueAttributes", null, async (call) => {
+        const from = isQueueName(after) ? after : "";
+        const { names, isCut } = await permittedNames(call, withPrefix(prefix), from, listedMax);
+        const queues: QueueInfo[] = [];
+        for (const name of names)
+          queues.push(...(await parts.store.read((db) => infoOf(call, db, name))));
+        return { queues, next: isCut ? names[listedMax - 1] : "" };
+      }),
+    peek: (user, { queue, count }) =>
+      as(user, "ReceiveMessage", queue, (call) => peek(call, queue, count)),
+    send: (user, { queue, body, group, token }) =>
+      as(user, "SendMessage", queue, async (call) => {
+        const sent = await SendMessage.run(call, {
+          QueueUrl: queue,
+          MessageBody: body,
+          ...(group === "" ? {} : { MessageGroupId: group }),
+          ...(isFifoName(queue) ? { MessageDeduplicationId: token } : {}),
+        });
+        return sent?.MessageId as string;
+      }),
+    purge: (user, { queue }) => as(user, "PurgeQueue", queue, (call) => purge(call, queue)),
+    redrive: (user, { queue, destination, rate, cancel: isCancel }) =>
+      as(user, isCancel ? "CancelMessageMoveTask" : "StartMessageMoveTask", queue, async (call) => {
+        await call.read(queue, () => {});
+        if (isCancel) return cancel(call, queue, null);
+        if (destination !== "" && !isQueueName(destination)) throw noSuchQueue();
+        return (await start(call, queue, destination || null, rate || undefined)).count;
+      }),
+  };
+}

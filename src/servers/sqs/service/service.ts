@@ -1,0 +1,197 @@
+/**
+ * The SQS front end. All queues belong to group 0. Its leader answers the requests, and every other
+ * node passes them on unread. The service exists without a port, too: other nodes and the admin
+ * port need it. docs/decisions/0118-queues.md.
+ * @module
+ */
+import type { Audit } from "../../../audit/event.ts";
+import type { CommandEngine } from "../../../replica/api/engine-api.ts";
+import type { QueueCounters, QueueOperations } from "../../../replica/api/queue-api.ts";
+import { QueueStore } from "../../../replica/api/queue-store.ts";
+import { queueActions, queueCommandName } from "../../../state/acl/queue-actions.ts";
+import { actions } from "../actions/index.ts";
+import { Call, type Caller, type Parts } from "../call.ts";
+import { SqsError } from "../errors.ts";
+import { Ids, type SqsHost, uuidOf } from "../host.ts";
+import { Polling } from "../polling.ts";
+import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
+import { type Protocol, protocolOf } from "../protocol/protocols.ts";
+import { claimOf, Signatures } from "../protocol/signature.ts";
+import { Room } from "../room.ts";
+import { authenticate } from "./authenticate.ts";
+import { asSqsError } from "./failures.ts";
+import { queueOperations } from "./operations.ts";
+
+/** The contents of the messages in replies that clients have not read yet. */
+const replyBytesMax = 32 << 20;
+
+export type OperationName = keyof QueueOperations;
+
+/** The way to the leader of group 0. Its calls return null if this node has become that leader. */
+export interface QueueRelay {
+  readonly isHome: boolean;
+  /** @throws CLUSTER_NO_LEADER, QUEUE_OUTCOME_UNKNOWN. */
+  request(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null>;
+  /** @throws the same, and the errors of the operation. */
+  operate(name: OperationName, args: readonly unknown[]): Promise<{ result: unknown } | null>;
+}
+
+export interface SqsOptions {
+  readonly engine: CommandEngine;
+  readonly host: SqsHost;
+  readonly audit: Audit;
+  /** Null: the node is no member of a cluster. */
+  readonly relay: QueueRelay | null;
+}
+
+export class SqsService {
+  /** For the admin port. They reach the leader from any node. */
+  readonly operations: QueueOperations;
+  /** The same at this node. */
+  readonly own: QueueOperations;
+  private readonly options: SqsOptions;
+  private readonly parts: Parts;
+  private readonly signatures = new Signatures();
+  private readonly calls = new Map<string, { calls: number; failed: number }>();
+  private readonly detach: () => void;
+
+  constructor(options: SqsOptions) {
+    const { engine, host, relay } = options;
+    const store = new QueueStore(engine);
+    const polling = new Polling(store, host);
+    const counts = { sent: 0, received: 0, deleted: 0, deadLetters: 0 };
+    const room = new Room(replyBytesMax);
+    this.options = options;
+    this.parts = { store, polling, host, ids: new Ids(host.random), room, counts };
+    this.own = queueOperations(this.parts);
+    const routed = Object.entries(this.own).map(([name, run]) => [
+      name,
+      async (...args: unknown[]) => {
+        const far =
+          relay?.isHome === false ? await relay.operate(name as OperationName, args) : null;
+        return far === null ? run(...args) : far.result;
+      },
+    ]);
+    this.operations = Object.fromEntries(routed);
+    this.detach = engine.attach({
+      queueChanged: (name) => polling.changed(name),
+      userChanged: () => this.signatures.forget(),
+    });
+  }
+
+  get counters(): QueueCounters {
+    return { actions: this.calls, ...this.parts.counts, waiting: this.parts.polling.size };
+  }
+
+  /** True if this node lets clients in without a password, as far as the users decide that. */
+  get isOpen(): boolean {
+    return this.options.engine.users.isOpen;
+  }
+
+  /** False if the head of a request shows that it will be refused. Only the leader knows that. */
+  mayAdmit(head: Pick<SqsRequest, "url" | "headers" | "isOpen">): boolean {
+    try {
+      const keyId = claimOf(head)?.keyId;
+      if (head.isOpen || keyId === undefined) return head.isOpen;
+      return (
+        this.options.engine.users.accessKey(keyId) !== null || this.options.relay?.isHome === false
+      );
+    } catch {
+      return false;
+    }
+  }
+
+  /** Answers a request at any node. Never throws. */
+  answer(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
+    const { relay } = this.options;
+    if (relay === null || relay.isHome) return this.answerHere(request, exchange);
+    return relay.request(request, exchange).then(
+      (reply) => reply ?? this.answerHere(request, exchange),
+      (error) => this.refuse(request.headers, error),
+    );
+  }
+
+  /** The reply for an error outside of an action. */
+  refuse(headers: SqsRequest["headers"], error: unknown): SqsReply {
+    return protocolOf(headers).error(this.sqsError(error), uuidOf(this.parts.ids.next()));
+  }
+
+  private sqsError(error: unknown): SqsError {
+    const known = asSqsError(error);
+    if (known === null) this.options.host.report(error);
+    return (
+      known ??
+      new SqsError(
+        "InternalFailure",
+        "The request failed because of a bug. The node's log has the details.",
+      )
+    );
+  }
+
+  /** Answers a request at the leader. Never throws. */
+  async answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
+    const { engine, host, audit } = this.options;
+    let caller: Caller;
+    let user: string;
+    try {
+      caller = authenticate(request, engine.users, this.signatures, host.clock.nowMs());
+      user = caller.user()?.name as string;
+    } catch (cause) {
+      const error = this.sqsError(cause);
+      const { from, port } = request;
+      audit.note({ event: "login", what: "sqs", code: error.queryCode, from, port });
+      return this.refuse(request.headers, error);
+    }
+    try {
+      return await this.run(protocolOf(request.headers), request, caller, user, exchange);
+    } catch (error) {
+      return this.refuse(request.headers, error);
+    }
+  }
+
+  private async run(
+    protocol: Protocol,
+    request: SqsRequest,
+    caller: Caller,
+    user: string,
+    exchange: Exchange,
+  ): Promise<SqsReply> {
+    const decoded = protocol.decode(request);
+    const { action: name } = decoded;
+    const action = actions.get(name);
+    if (action === undefined)
+      throw new SqsError("InvalidAction", `The action ${name} is not valid for this endpoint.`);
+    const counts = this.calls.get(name) ?? { calls: 0, failed: 0 };
+    if (counts.calls++ === 0) this.calls.set(name, counts);
+    const isAudited = queueActions[action.permission].categories[0] === "admin";
+    const note = (failure: { code?: string }): void => {
+      const { from, port } = request;
+      const who = caller.keyId === undefined ? {} : { who: `access key ${caller.keyId}` };
+      const what = queueCommandName(action.permission);
+      this.options.audit.note({ event: "command", what, user, from, port, ...who, ...failure });
+    };
+    try {
+      const call = new Call(this.parts, caller, action.permission, request, exchange);
+      const result = await action.run(call, decoded.input(action.input));
+      if (isAudited) note({});
+      return protocol.result(name, result, uuidOf(this.parts.ids.next()));
+    } catch (cause) {
+      const error = this.sqsError(cause);
+      counts.failed++;
+      if (isAudited || error.code === "AccessDeniedException") note({ code: error.queryCode });
+      throw error;
+    }
+  }
+
+  /** Lets waiting receives return, because this node does not lead any more or stops. */
+  endWaits(): void {
+    this.parts.polling.endAll();
+  }
+
+  close(): void {
+    this.endWaits();
+    this.detach();
+    this.parts.store.close();
+    this.signatures.forget();
+  }
+}

@@ -1,0 +1,25 @@
+/**
+ * Deletes a bounded number of messages that are older than the retention period, and of remembered
+ * ids whose time has ended. Reply: OK.
+ * @module
+ */
+import { queueCommand } from "./define.ts";
+import { Queue } from "./queue.ts";
+
+/** A few milliseconds of work. */
+const recordsMax = 250;
+
+export const expireMessages = queueCommand({
+  name: "queueexpire",
+  code: 0x0d08,
+  summary: "Delete old messages of a queue",
+  frees: true,
+  fields: { retentionMs: "number" },
+  run({ internal }, { name, fields: { retentionMs } }, reply) {
+    const queue = Queue.open(internal, name);
+    const old = queue.oldest(recordsMax, queue.nowMs - retentionMs);
+    queue.change(old.map((from) => ({ from, to: null })));
+    queue.forget(recordsMax);
+    reply.ok();
+  },
+});

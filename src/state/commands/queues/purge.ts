@@ -1,0 +1,24 @@
+/**
+ * Deletes all messages of a queue in constant time. The node frees their pages in the background.
+ * Reply: the number of the messages.
+ * @module
+ */
+import { queueCommand } from "./define.ts";
+import { Queue, treeKey } from "./queue.ts";
+
+export const purgeQueue = queueCommand({
+  name: "queuepurge",
+  code: 0x0d02,
+  summary: "Delete all messages of a queue",
+  frees: true,
+  run({ internal }, { name }, reply) {
+    const old = Queue.open(internal, name);
+    const { sequence, counts } = old;
+    const settings = Buffer.from(old.settings);
+    internal.delete(treeKey(name));
+    const queue = new Queue(internal, name);
+    queue.sequence = sequence;
+    queue.settings = settings;
+    reply.integer(counts.visible + counts.inFlight + counts.delayed);
+  },
+});

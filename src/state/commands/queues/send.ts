@@ -1,0 +1,40 @@
+/**
+ * Adds messages to a queue. `token` identifies a message for the deduplication; empty: none.
+ * Reply: `sequence u48 | id` for each entry. A duplicate gets those of the first message.
+ * @module
+ */
+import { CommandError } from "../../keyspace/errors.ts";
+import { queueCommand } from "./define.ts";
+import { newMessage, u48 } from "./message.ts";
+import { type Arrival, Queue } from "./queue.ts";
+
+/** The state has one byte for the length, and a zero byte ends the name in keys. */
+const groupPattern = /^[^\0]{0,255}$/;
+
+export const sendMessages = queueCommand({
+  name: "queuesend",
+  code: 0x0d04,
+  summary: "Add messages to a queue",
+  each: { id: "id", delayMs: "number", group: "text", token: "text", content: "bytes" },
+  run({ internal }, { name, entries }, reply) {
+    const queue = Queue.open(internal, name);
+    if (!entries.every(({ group }) => groupPattern.test(group)))
+      throw new CommandError("ERR invalid group");
+    const { nowMs, sequence } = queue;
+    const arrivals: Arrival[] = [];
+    const fresh = new Map<string, Buffer>();
+    const answers = entries.map(({ id, delayMs, group, token, content }) => {
+      const first = token === "" ? null : (fresh.get(token) ?? queue.recall(`d${token}`));
+      if (first !== null) return first;
+      const message = newMessage(nowMs, nowMs + delayMs, { id, group, bytes: content.length });
+      const number = sequence + arrivals.push({ message, content });
+      const answer = Buffer.concat([u48(number), Buffer.from(id, "hex")]);
+      if (token !== "") fresh.set(token, answer);
+      return answer;
+    });
+    queue.add(arrivals);
+    for (const [token, answer] of fresh) queue.remember(`d${token}`, answer);
+    reply.array(answers.length);
+    for (const answer of answers) reply.bulk(answer);
+  },
+});

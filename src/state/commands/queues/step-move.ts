@@ -1,0 +1,60 @@
+/**
+ * Moves the next messages of the running task of a queue: at most one for each entry, which has its
+ * new id. A moved message counts as newly sent. Reply: the names of the queues that got messages.
+ * @module
+ */
+import type { Database } from "../../keyspace/api.ts";
+import { Catalog, type MoveTask } from "./catalog.ts";
+import { movedBytesMax, queueCommand } from "./define.ts";
+import { type Message, newMessage } from "./message.ts";
+import { type Arrival, Queue } from "./queue.ts";
+
+interface Delivery {
+  readonly queue: Queue;
+  readonly arrivals: Arrival[];
+}
+
+/** Reads which messages go where. `failure` is the reason why the next one cannot go. */
+function plan(db: Database, source: Queue, task: MoveTask, next: Message[], ids: string[]) {
+  const deliveries = new Map<string, Delivery>();
+  let [count, bytes] = [0, 0];
+  const ended = (failure: string) => ({ deliveries, count, failure });
+  for (const from of next) {
+    if (bytes >= movedBytesMax) break;
+    const name = task.destination || from.source;
+    if (name === "" || name === source.name) return ended("CouldNotDetermineMessageSource");
+    const delivery = deliveries.get(name) ?? { queue: new Queue(db, name), arrivals: [] };
+    if (!delivery.queue.exists) return ended("AWS.SimpleQueueService.NonExistentQueue");
+    deliveries.set(name, delivery);
+    const message = newMessage(db.nowMs, db.nowMs, { ...from, id: ids[count++] });
+    delivery.arrivals.push({ message, content: source.content(from) as Buffer });
+    bytes += from.bytes;
+  }
+  return ended("");
+}
+
+export const stepMove = queueCommand({
+  name: "queuestepmove",
+  code: 0x0d0a,
+  summary: "Move messages of a dead-letter queue",
+  each: { id: "id" },
+  usesCatalog: true,
+  target: () => null,
+  run({ internal }, { name, entries }, reply) {
+    const source = Queue.open(internal, name);
+    const catalog = new Catalog(internal);
+    const [task] = catalog.tasks(name);
+    if (task?.status !== "RUNNING") return reply.array(0);
+    const next = source.next(Math.min(entries.length, task.toMove - task.moved));
+    const ids = entries.map(({ id }) => id);
+    const { deliveries, count, failure } = plan(internal, source, task, next, ids);
+    source.change(next.slice(0, count).map((from) => ({ from, to: null })));
+    for (const { queue, arrivals } of deliveries.values()) queue.add(arrivals);
+    const moved = task.moved + count;
+    const isDone = moved === task.toMove || next.length === 0;
+    const status = failure !== "" ? "FAILED" : isDone ? "COMPLETED" : "RUNNING";
+    catalog.putTask(name, { ...task, moved, status, failure });
+    reply.array(deliveries.size);
+    for (const destination of deliveries.keys()) reply.bulkText(destination);
+  },
+});
