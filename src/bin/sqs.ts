@@ -6,7 +6,7 @@ import type { Audit } from "../audit/event.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { nodeHost } from "../servers/net/host.ts";
-import type { SqsListener } from "../servers/net/sqs-listener.ts";
+import { SqsListener } from "../servers/net/sqs-listener.ts";
 import type { TlsFiles } from "../servers/net/tls-listener.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 import { SqsRelay } from "../servers/peers/sqs.ts";
@@ -35,7 +35,6 @@ export async function openSqs(
   relay?.serve(service);
   if (!hasSqsPort(settings)) return { service, listener: null };
   const { "sqs-port": port, "sqs-tls-port": tlsPort } = settings;
-  const { SqsListener } = await import("../servers/net/sqs-listener.ts");
   const listener = await SqsListener.open(service, {
     ...limits,
     ...tls,

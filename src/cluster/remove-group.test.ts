@@ -48,6 +48,13 @@ test("remove group: no heir takes slots that are in use, move, or have old keys"
   }
 });
 
+test("remove group: a group with queues stays, also without slots", async () => {
+  const { rows, deps } = cluster();
+  rows.push(new Map(Object.entries({ owned: "none", queues: "yes" })));
+  await expect(removeGroup(deps, 2, false)).rejects.toThrow("it has queues");
+  expect(rows[2].has("removed")).toBe(false);
+});
+
 test.each([
   ["out", "1 copying 2 200-299", "1 ended 2 200-299 the target was removed", "200-16383"],
   ["out", "1 undone 2 200-299 no answer", "1 ended 2 200-299 no answer", "200-16383"],

@@ -10,11 +10,13 @@ import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { settingsInToken } from "../../src/cli/cluster/token.ts";
+import { sized } from "../../src/platform/testing/sized.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { KeyringInfo } from "../../src/replica/api/key-api.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
 import { startPeer } from "../support/peers.ts";
 import { program } from "../support/program.ts";
+import { type Key, QueueLoad, sqsAt } from "../support/queues.ts";
 import { Client } from "../support/resp.ts";
 import { freePort, Process, runProgram, temporaryFolder } from "../support/server.ts";
 
@@ -24,6 +26,7 @@ const names = Array.from({ length: 40 }, (_, n) => `key:${n}`);
 const startMsMax = 300_000;
 let cluster: LocalCluster;
 let client: Cluster;
+let sqsPorts: number[] = [];
 
 /** @param once - A write without a reply may have been executed, and is not sent again. */
 function connect(once = false): Cluster {
@@ -40,6 +43,9 @@ function connect(once = false): Cluster {
 }
 
 beforeAll(async () => {
+  while (sqsPorts.length < 4 || sqsPorts[3] !== sqsPorts[0] + 3)
+    sqsPorts = [...sqsPorts.slice(-3), await freePort()];
+  flags.push("--sqs-port", `${sqsPorts[0]}`);
   cluster = await LocalCluster.start(undefined, flags);
   client = connect();
 }, startMsMax);
@@ -268,6 +274,32 @@ test("groups: no acknowledged write is lost when leaders and then all processes 
     // An increment without a reply may have been executed.
     expect(Number(await client.get(name))).toBeGreaterThanOrEqual(value);
   }
+});
+
+test("groups: any node serves any queue, also while the leader of group 0 fails", async () => {
+  const far = cluster.nodes[3];
+  const key: Key = JSON.parse(await administer(far, "access-keys", "create", "default", "--json"));
+  const wrong = sqsAt(sqsPorts[3], { ...key, secret: "wrong" });
+  await expect(wrong.listQueues()).rejects.toThrow("does not match");
+  const clients = sqsPorts.map((port) => sqsAt(port, key));
+  await clients[2].createQueue({ QueueName: "plain" });
+  await clients[3].createQueue({ QueueName: "ordered.fifo", Attributes: { FifoQueue: "true" } });
+  let turn = 0;
+  const any = () => clients[turn++ % clients.length];
+  const loads = ["plain", "ordered.fifo"].map((name) => new QueueLoad(any, name, "m"));
+  const progress = async (): Promise<void> => {
+    const before = loads.map(({ deleted }) => deleted.size);
+    await until(() => loads.every(({ deleted }, n) => deleted.size > before[n] + 20));
+  };
+  for (let kills = sized(1, 10); kills > 0; kills--) {
+    await progress();
+    await cluster.kill(await cluster.leader(cluster.nodes.slice(0, 2)));
+  }
+  await progress();
+  await until(() => Promise.all(clients.map((one) => one.listQueues())).then(Boolean, () => false));
+  expect(await Promise.all(loads.map((load) => load.end()))).toEqual([[], []]);
+  expect(await administer(far, "queues", "list")).toMatch(/ordered.fifo +0 +0 +0/);
+  await until(() => ask(far, "doctor", "--deep").then(Boolean, () => false));
 });
 
 test("groups: a group is removed only after its slots have moved to an equal one", async () => {
