@@ -88,6 +88,7 @@ export interface QueueOperations {
   /** The only call that returns the secret. @throws ACCESS_KEY_REFUSED. */
   createAccessKey(owner: string): Promise<AccessKeyInfo & { readonly secret: string }>;
   accessKeys(): Promise<readonly AccessKeyInfo[]>;
+  hasAccessKey(id: string): Promise<boolean>;
   /** @throws ACCESS_KEY_REFUSED. */
   deleteAccessKey(id: string): Promise<null>;
 }

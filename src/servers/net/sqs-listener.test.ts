@@ -178,7 +178,7 @@ test("access: with a password, a request needs the right signature of a key", as
   const changes: ((request: Json) => void)[] = [
     (request) =>
       Object.assign(request, {
-        body: Buffer.from(Buffer.from(request.body).toString().replace("orders", "secret")),
+        body: new TextDecoder().decode(request.body).replace("orders", "secret"),
       }),
     (request) => Object.assign(request.headers, { "x-amz-target": "AmazonSQS.DeleteQueue" }),
     (request) => Object.assign(request, { query: { more: "1" } }),

@@ -11,7 +11,7 @@ import type { TlsOptions } from "node:tls";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { SqsError } from "../sqs/errors.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
-import { Room } from "../sqs/room.ts";
+import { freeBytesMax, Room } from "../sqs/room.ts";
 import type { SqsService } from "../sqs/service/service.ts";
 import { listenAt } from "./listen.ts";
 import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
@@ -20,8 +20,6 @@ import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
 const bodyBytesMax = 7 << 20;
 /** The bodies of all large requests together. */
 const requestBytesMax = 32 << 20;
-/** The body of a request that will be refused. A longer one is not kept. */
-const strangerBytesMax = 32 << 10;
 /** For a socket on which nothing moves. A receive waits up to 20 seconds. */
 const idleMsMax = 75_000;
 /** At a stop, requests under way get this time for their replies. */
@@ -144,7 +142,7 @@ export class SqsListener {
   }
 
   private begin(scheme: string, request: IncomingMessage, response: ServerResponse): void {
-    const { socket, headers } = request;
+    const { socket } = request;
     const last = this.last.get(socket);
     // No SDK sends a request before the last reply. Node would accept any number of them.
     if (last?.isAnswered === false) return void socket.destroy();
@@ -160,24 +158,46 @@ export class SqsListener {
       const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
       response.writeHead(status, { ...headers, "content-length": bytes }).end(body);
     };
-    const stated = Number(
-      headers["content-length"] ?? ("transfer-encoding" in headers ? Number.NaN : 0),
-    );
-    const isStranger = !(stated <= strangerBytesMax) && !this.service.mayAdmit(head);
-    const keptMax =
-      isStranger || stated > bodyBytesMax ? 0 : Number.isNaN(stated) ? bodyBytesMax : stated;
-    this.room.take(keptMax, exchange, () =>
-      readBody(request, keptMax, (body) => {
-        if (body === null && !isStranger)
-          return reply(this.service.refuse(head.headers, tooLarge()));
-        // A stranger gets the error of the missing or unknown key.
-        void this.service
-          .answer({ ...head, body: body ?? Buffer.alloc(0) }, exchange)
-          .then((answer) => {
-            if (!exchange.isClosed) reply(answer);
-          });
-      }),
-    );
+    this.readBody(request, head, exchange, (body) => {
+      if (!Buffer.isBuffer(body)) return reply(body);
+      void this.service.answer({ ...head, body }, exchange).then((answer) => {
+        if (!exchange.isClosed) reply(answer);
+      });
+    });
+  }
+
+  /**
+   * Reads a request to its end. A long one first needs an access key, and then room.
+   * @param done - Gets the body, or the reply that refuses it.
+   */
+  private readBody(
+    request: IncomingMessage,
+    head: Head,
+    exchange: Exchange,
+    done: (body: Buffer | SqsReply) => void,
+  ): void {
+    const stated = Number(head.headers["content-length"] ?? bodyBytesMax);
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    let refusal: SqsReply | null = null;
+    /** Resolves when a long request may continue. Its end may arrive before that. */
+    let admitted: Promise<void> | null = null;
+    const admit = async (): Promise<void> => {
+      request.pause();
+      refusal ??= await this.service.screen(head);
+      if (refusal === null) await new Promise<void>((go) => this.room.take(stated, exchange, go));
+      request.resume();
+    };
+    request.on("data", (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (Math.max(bytes, stated) > bodyBytesMax)
+        refusal ??= this.service.refuse(head.headers, tooLarge());
+      if (refusal === null) chunks.push(chunk);
+      if (bytes > freeBytesMax) admitted ??= admit();
+    });
+    const end = (): void =>
+      done(refusal ?? (chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)));
+    request.on("end", () => (admitted === null ? end() : void admitted.then(end)));
   }
 
   /** Stops listening, lets waiting receives return, and closes all connections. */
@@ -192,20 +212,4 @@ export class SqsListener {
     await Promise.all(closed);
     clearTimeout(timer);
   }
-}
-
-/**
- * Reads a request to its end.
- * @param done - Gets null for a body with more than `keptMax` bytes.
- */
-function readBody(request: IncomingMessage, keptMax: number, done: (body: Buffer | null) => void) {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  request.on("data", (chunk: Buffer) => {
-    bytes += chunk.length;
-    if (bytes <= keptMax) chunks.push(chunk);
-  });
-  request.on("end", () => {
-    done(bytes > keptMax ? null : chunks.length === 1 ? chunks[0] : Buffer.concat(chunks));
-  });
 }

@@ -8,12 +8,15 @@ import { isObject } from "./protocol/shapes.ts";
 import { notXml } from "./protocol/xml.ts";
 
 export const policyBytesMax = 20_480;
+const bracketsMax = 1000;
 const receivesDefault = 10;
 const receivesMax = 1000;
 const sourcesMax = 10;
 
 function objectIn(text: string): Record<string, unknown> | null {
   if (Buffer.byteLength(text) > policyBytesMax || notXml.test(text)) return null;
+  // JSON.stringify would run out of stack for a very deep document.
+  if (text.split(/[[{]/).length > bracketsMax) return null;
   try {
     const value: unknown = JSON.parse(text);
     return isObject(value) ? value : null;

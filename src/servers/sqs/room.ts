@@ -5,7 +5,7 @@
 import type { Exchange } from "./protocol/http.ts";
 
 /** Smaller ones never wait. The number of connections bounds them. */
-const freeBytesMax = 32 << 10;
+export const freeBytesMax = 32 << 10;
 
 export class Room {
   private left: number;

@@ -10,7 +10,7 @@ import type { User } from "../../../state/acl/user.ts";
 import type { Caller } from "../call.ts";
 import { SqsError } from "../errors.ts";
 import type { SqsRequest } from "../protocol/http.ts";
-import { claimOf, type Signatures } from "../protocol/signature.ts";
+import { type Claim, claimOf, type Signatures } from "../protocol/signature.ts";
 
 const advice = "Create one with `strongroom access-keys create USER`.";
 
@@ -21,11 +21,14 @@ function isFromBrowser({ method, headers }: SqsRequest): boolean {
   return method !== "POST" && !isLocal;
 }
 
-const unknownKey = (): SqsError =>
-  new SqsError(
-    "InvalidClientTokenId",
-    `The access key does not exist, or its user is off. ${advice}`,
-  );
+/** The error for a request without a usable access key. */
+export function strangerError(claim: Claim | null): SqsError {
+  const [code, text] =
+    claim === null
+      ? (["MissingAuthenticationToken", "The request is not signed with an access key."] as const)
+      : (["InvalidClientTokenId", "The access key does not exist, or its user is off."] as const);
+  return new SqsError(code, `${text} ${advice}`);
+}
 
 /** @throws SqsError. */
 export function authenticate(
@@ -40,16 +43,14 @@ export function authenticate(
     signatures.check(request, claim, key.secret, nowMs);
     const user = (): User => {
       const found = users.accessKey(key.id) === null ? undefined : users.get(key.user);
-      if (found?.enabled !== true || users.isLocked) throw unknownKey();
+      if (found?.enabled !== true || users.isLocked) throw strangerError(claim);
       return found;
     };
     return { keyId: key.id, user };
   }
   const user = (): User => {
     if (request.isOpen && users.isOpen && !isFromBrowser(request)) return users.default;
-    if (claim !== null) throw unknownKey();
-    const text = `The request needs a signature of version 4 with an access key. ${advice}`;
-    throw new SqsError("MissingAuthenticationToken", text);
+    throw strangerError(claim);
   };
   return { user };
 }

@@ -122,6 +122,7 @@ function accessKeyOperations({ store, host }: Parts) {
       store.read(() =>
         users.accessKeys.map(({ id, user, createdMs }) => ({ id, user: shown(user), createdMs })),
       ),
+    hasAccessKey: (id: string) => store.read(() => users.accessKey(id) !== null),
     deleteAccessKey: (id: string) => users.deleteAccessKey(id).then(() => null, refused),
   };
 }

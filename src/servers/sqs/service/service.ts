@@ -18,7 +18,7 @@ import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
 import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
 import { Room } from "../room.ts";
-import { authenticate } from "./authenticate.ts";
+import { authenticate, strangerError } from "./authenticate.ts";
 import { asSqsError } from "./failures.ts";
 import { queueOperations } from "./operations.ts";
 
@@ -88,17 +88,27 @@ export class SqsService {
     return this.options.engine.users.isOpen;
   }
 
-  /** False if the head of a request shows that it will be refused. Only the leader knows that. */
-  mayAdmit(head: Pick<SqsRequest, "url" | "headers" | "isOpen">): boolean {
+  /**
+   * Looks at the head of a long request, so that strangers cannot take the memory for bodies.
+   * @returns the reply if the request has no known access key, and needs one. Never throws.
+   */
+  async screen(head: Omit<SqsRequest, "body">): Promise<SqsReply | null> {
+    if (head.isOpen) return null;
     try {
-      const keyId = claimOf(head)?.keyId;
-      if (head.isOpen || keyId === undefined) return head.isOpen;
-      return (
-        this.options.engine.users.accessKey(keyId) !== null || this.options.relay?.isHome === false
-      );
-    } catch {
-      return false;
+      const claim = claimOf(head);
+      const isKnown = claim !== null && this.options.engine.users.accessKey(claim.keyId) !== null;
+      if (isKnown || (claim !== null && (await this.operations.hasAccessKey(claim.keyId))))
+        return null;
+      return this.refuseLogin(head, strangerError(claim));
+    } catch (error) {
+      return this.refuse(head.headers, error);
     }
+  }
+
+  private refuseLogin({ from, port, headers }: Omit<SqsRequest, "body">, cause: unknown): SqsReply {
+    const error = this.sqsError(cause);
+    this.options.audit.note({ event: "login", what: "sqs", code: error.queryCode, from, port });
+    return this.refuse(headers, error);
   }
 
   /** Answers a request at any node. Never throws. */
@@ -130,17 +140,14 @@ export class SqsService {
 
   /** Answers a request at the leader. Never throws. */
   async answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
-    const { engine, host, audit } = this.options;
+    const { engine, host } = this.options;
     let caller: Caller;
     let user: string;
     try {
       caller = authenticate(request, engine.users, this.signatures, host.clock.nowMs());
       user = caller.user()?.name as string;
-    } catch (cause) {
-      const error = this.sqsError(cause);
-      const { from, port } = request;
-      audit.note({ event: "login", what: "sqs", code: error.queryCode, from, port });
-      return this.refuse(request.headers, error);
+    } catch (error) {
+      return this.refuseLogin(request, error);
     }
     try {
       return await this.run(protocolOf(request.headers), request, caller, user, exchange);
