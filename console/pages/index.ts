@@ -7,6 +7,7 @@ import type { IconName } from "../ui/icon.tsx";
 import { Activity } from "./activity/activity.tsx";
 import { Data } from "./data/data.tsx";
 import { Overview } from "./overview/overview.tsx";
+import { Queues } from "./queues/queues.tsx";
 
 export interface PageEntry {
   /** The page has the address `#/NAME`. */
@@ -21,5 +22,6 @@ export interface PageEntry {
 export const pages: readonly PageEntry[] = [
   { name: "overview", title: "Overview", icon: "overview", needs: "status", view: Overview },
   { name: "data", title: "Data", icon: "data", needs: "user", view: Data },
+  { name: "queues", title: "Queues", icon: "queue", needs: null, view: Queues },
   { name: "activity", title: "Activity", icon: "list", needs: null, view: Activity },
 ];

@@ -24,7 +24,7 @@ test("data: a follower shows and changes the keys of all groups, under their rul
   const leaders = await Promise.all(groups.map((nodes) => cluster.leader(nodes)));
   const follower = groups[0].find((node) => node !== leaders[0]) as ListedProcess;
   // The slots of b and c belong to the first group, those of a and d to the second.
-  for (const line of ["acl setuser ann on >secret ~* +@all", "set b 1", "set c 2"])
+  for (const line of ["acl setuser ann on >secret ~* +@all -sqs", "set b 1", "set c 2"])
     await call(leaders[0], line);
   for (const line of ["acl setuser ann on >other ~a ~e +@all", "set a 3", "set d 4"])
     await call(leaders[1], line);
@@ -45,6 +45,10 @@ test("data: a follower shows and changes the keys of all groups, under their rul
   await visitor.press("Rename");
   await data.submit({ Name: "e" }, "Rename");
   expect([await call(leaders[0], "get b"), await call(leaders[1], "get e")]).toEqual([null, "one"]);
+
+  const elsewhere = { "strongroom-group": "1" };
+  const purged = await data.call("AdminService/PurgeQueue", { queue: "q" }, elsewhere);
+  expect(purged).toContain("QUEUE_FORBIDDEN");
 
   await visitor.go("Activity");
   await visitor.page

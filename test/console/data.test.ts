@@ -1,4 +1,4 @@
-// Goal: the pages Data and Activity show and change the right bytes, and only for the right user.
+// Goal: Data, Queues and Activity show and change the right bytes, and only for the right user.
 // Method: Chromium drives the pages of one real node, and a client checks the data.
 // @module-tag chromium
 import { readFileSync } from "node:fs";
@@ -8,7 +8,8 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { adminUrl, Visitor } from "../support/browser.ts";
 import { DataPage } from "../support/data-page.ts";
-import { Server, stateDir } from "../support/server.ts";
+import { sqsAt } from "../support/queues.ts";
+import { freePort, Server, stateDir } from "../support/server.ts";
 
 const server = new Server();
 const markup = '<img src=x onerror="window.hacked=1"><script>window.hacked=1</script>';
@@ -18,11 +19,21 @@ const binary = (text: string): Buffer => Buffer.from(text, "latin1");
 const allBytes = Buffer.from(Array.from({ length: 256 }, (_, n) => n));
 let redis: Redis;
 let root: DataPage;
+let sqs: ReturnType<typeof sqsAt>;
 
 async function fill(): Promise<void> {
   const batch = redis.pipeline();
   batch.acl("SETUSER", "root", "on", ">root-password", "~*", "&*", "+@all");
-  batch.acl("SETUSER", "shop", "on", ">shop-password", "~order:*", "+@read", "+@write");
+  batch.acl(
+    "SETUSER",
+    "shop",
+    "on",
+    ">shop-password",
+    "~order:*",
+    "~sqs:orders",
+    "+@read",
+    "+@write",
+  );
   for (let n = 1; n <= 130; n++) batch.set(`session:${n}`, "x", "EX", 3600 + 60 * n);
   for (const n of [1001, 1002, 1003]) batch.set(`order:${n}`, order, "EX", 86_400);
   batch.hset("user:7", { name: "Ada Lovelace", city: "Zürich", token: "t-1", about: markup });
@@ -40,7 +51,25 @@ async function fill(): Promise<void> {
     );
 }
 
+/** Two messages become dead letters. Of the others, one is in flight. */
+async function fillQueues(): Promise<void> {
+  const deadLetterTargetArn = "arn:aws:sqs:us-east-1:000000000000:orders-dead";
+  const RedrivePolicy = JSON.stringify({ deadLetterTargetArn, maxReceiveCount: 1 });
+  const QueueUrl = "orders";
+  await sqs.createQueue({ QueueName: "orders-dead", tags: { team: markup } });
+  await sqs.createQueue({ QueueName: "orders", Attributes: { RedrivePolicy } });
+  await sqs.createQueue({ QueueName: "mail.fifo", Attributes: { FifoQueue: "true" } });
+  for (const MessageBody of [markup, order]) await sqs.sendMessage({ QueueUrl, MessageBody });
+  for (const _ of [1, 2])
+    await sqs.receiveMessage({ QueueUrl, MaxNumberOfMessages: 10, VisibilityTimeout: 0 });
+  for (const n of [1, 2, 3]) await sqs.sendMessage({ QueueUrl, MessageBody: `{"order":${n}}` });
+  await sqs.receiveMessage({ QueueUrl, VisibilityTimeout: 3600 });
+}
+
 beforeAll(async () => {
+  const sqsPort = await freePort();
+  server.flags = ["--sqs-port", String(sqsPort)];
+  sqs = sqsAt(sqsPort);
   await server.start();
   redis = new Redis({
     port: server.port,
@@ -48,10 +77,22 @@ beforeAll(async () => {
     retryStrategy: () => null,
   });
   redis.on("error", () => {});
-  await fill();
+  await Promise.all([fill(), fillQueues()]);
   root = new DataPage(await Visitor.operator(server.dataDir));
 });
 afterAll(() => redis.disconnect());
+
+test("queues: an operator alone sees counts, but no message", async () => {
+  const { visitor, page } = root;
+  await visitor.go("Queues");
+  await visitor.sees(/^Dead letters2$/);
+  await visitor.press("orders-dead");
+  await visitor.sees("An operator sees no key names or values.");
+  expect(await page.content()).not.toContain("paid");
+  const peeked = await root.call("AdminService/PeekMessages", { queue: "orders" });
+  expect(peeked).toContain("QUEUE_FORBIDDEN");
+  expect(await root.call("DataService/RunCommands", {})).toContain("ADMIN_NOT_PERMITTED");
+});
 
 test("activity: an operator alone sees no data, and can end a client", async () => {
   const { visitor, page } = root;
@@ -220,12 +261,47 @@ test("activity: a user with the permission creates, edits and deletes users", as
   expect(await redis.acl("USERS")).not.toContain("bot");
 });
 
+test("queues: a user looks at dead letters, redrives them, sends and purges", async () => {
+  const { visitor, page } = root;
+  await visitor.go("Queues");
+  await visitor.press("orders-dead");
+  await visitor.sees(markup, page.getByRole("table", { name: "Messages" }));
+  await visitor.inspect("queues");
+  await page.getByRole("row", { name: "paid" }).getByRole("button").click();
+  await visitor.sees("Came from", visitor.dialog);
+  if (sized(false, true)) await visitor.inspect("queues-message");
+  await page.keyboard.press("Escape");
+  await visitor.press("Redrive");
+  await root.submit({}, "Redrive");
+  await visitor.sees("2 of 2");
+  await visitor.sees("The queue is empty.");
+  for (const name of ["mail.fifo", "Send a message"]) await visitor.press(name);
+  await root.submit({ Body: "héllo", "Message group": "g" }, "Send");
+  const { Messages } = await sqs.receiveMessage({ QueueUrl: "mail.fifo" });
+  expect(Messages).toMatchObject([{ Body: "héllo" }]);
+  await visitor.press("Purge");
+  await root.confirm("mail.fifo", "Purge");
+  await visitor.sees("Deleted 1 message.");
+  expect(await page.evaluate("window.hacked")).toBeUndefined();
+});
+
 test("data: a restricted user gets only his keys, and learns when the node is gone", async () => {
   const shop = new DataPage(await Visitor.at(adminUrl(server.dataDir)));
   const { visitor } = shop;
   await visitor.logIn("shop", "shop-password");
   await visitor.go("Activity");
   await visitor.sees("DATA_FORBIDDEN");
+  await visitor.go("Queues");
+  await visitor.press("orders");
+  await visitor.sees("in flight", shop.page.getByRole("table", { name: "Messages" }));
+  expect(await shop.page.content()).not.toContain("mail.fifo");
+  const forbidden = {
+    PurgeQueue: "orders",
+    PeekMessages: "mail.fifo",
+    RedriveQueue: "orders-dead",
+  };
+  for (const [method, queue] of Object.entries({ ...forbidden, SendMessage: "orders-dead" }))
+    expect(await shop.call(`AdminService/${method}`, { queue })).toContain("QUEUE_FORBIDDEN");
   await visitor.go("Data");
   await visitor.sees("Found: 3 keys");
   expect(await shop.run("keys *s*")).toBe("(empty array)");

@@ -61,6 +61,14 @@ export class DataPage {
     await this.submit({ [`Type “${name}” to confirm`]: name }, verb);
   }
 
+  /** Sends any call from the page, as a hostile user can. @returns the text of the response. */
+  call(method: string, request: object, headers: Record<string, string> = {}): Promise<string> {
+    const all = { ...headers, "content-type": "application/json" };
+    const options = JSON.stringify({ method: "POST", headers: all, body: JSON.stringify(request) });
+    const url = `location.pathname + "strongroom.admin.v1.${method}"`;
+    return this.page.evaluate(`fetch(${url}, ${options}).then((response) => response.text())`);
+  }
+
   /** Runs a line in the command line. @returns the text of its reply. */
   async run(line: string): Promise<string> {
     const replies = this.page.locator(".replies span");

@@ -36,7 +36,7 @@ function Cell({ cell }: { cell: Reply | string }) {
   if (cell.kind === "nil" || cell.kind === "error") return <span class="muted">–</span>;
   return (
     <span class="datum mono">
-      {cell.length > cellBytesMax && <span class="muted">{bytes(cell.length)} · </span>}
+      {cell.length >= 1024 && <span class="muted">{bytes(cell.length)} · </span>}
       <bdi>{shortened(cell.text, cellBytesMax)}</bdi>
     </span>
   );

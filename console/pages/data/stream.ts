@@ -10,7 +10,8 @@ import { fieldsOf, pairsOf, type Redis, type Reply, type Words } from "./redis.t
 
 /** The dialog of an entry shows so many fields, and the table the first of them. */
 const fieldsShownMax = 50;
-/** The last moment of the year 9999. A larger ID is no time. */
+/** An ID outside of the years 2001 to 9999 is no time. */
+const timeMsMin = 1e12;
 const timeMsMax = 253_402_300_799_999;
 
 const entryInputs: Input[] = [
@@ -58,8 +59,8 @@ function entryRow(redis: Redis, key: Bytes, entry: Reply): Row {
   return {
     id: id.text,
     cells: [
-      ms > timeMsMax ? id.text : `${id.text}\n${time(ms)}`,
-      { ...id, text, length: text.length },
+      ms < timeMsMin || ms > timeMsMax ? id.text : `${id.text}\n${time(ms)}`,
+      { ...id, text, length: 0 },
     ],
     actions: [open, removal("entry", id.text, ["XDEL"], running(["XDEL", key, id.text]))],
   };

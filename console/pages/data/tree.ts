@@ -22,6 +22,7 @@ const depthMax = 12;
 
 /**
  * The visible rows. A folder that is alone in its parent is open unless `shown` closes it.
+ * Below the top, a key takes the place of a folder in which it is alone.
  * @param names - Sorted.
  * @param shown - The number of visible rows by prefix; 0: closed. "" is the top.
  */
@@ -47,6 +48,7 @@ export function treeRows(
   const rowsMax = shown.get(prefix) || rowsPerStep;
   const rows = children.slice(0, rowsMax).flatMap(([path, inside]) => {
     if (inside === null) return [row("key", path)];
+    if (inside.length === 1 && depth > 0) return [row("key", inside[0])];
     const isOpen = shown.has(path) ? shown.get(path) !== 0 : children.length === 1;
     const below = isOpen ? treeRows(inside, shown, isFlat, path, depth + 1) : [];
     return [row("folder", path, inside.length, isOpen), ...below];

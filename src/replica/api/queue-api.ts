@@ -4,6 +4,7 @@
  * CLUSTER_NO_LEADER.
  * @module
  */
+import type { Login } from "../../state/acl/directory.ts";
 import type { MoveTask } from "../../state/commands/queues/catalog.ts";
 import type { QueueCounts } from "../../state/commands/queues/queue.ts";
 
@@ -52,7 +53,7 @@ export interface AccessKeyInfo {
 }
 
 /** The ACL user whose rules apply. Null: an operator, who may do everything but read messages. */
-export type Asker = string | null;
+export type Asker = Login | null;
 
 export interface QueueOperations {
   /** @returns up to 100 queues behind the name `after`. `next` is empty at the end. */

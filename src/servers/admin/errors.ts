@@ -18,6 +18,7 @@ const words: Partial<Record<ErrorCode, Code>> = {
   CONSOLE_LOGIN_REFUSED: Code.PermissionDenied,
   CONSOLE_LOGIN_LIMIT: Code.ResourceExhausted,
   DATA_FORBIDDEN: Code.PermissionDenied,
+  QUEUE_FORBIDDEN: Code.PermissionDenied,
   ADMIN_REQUEST_INVALID: Code.InvalidArgument,
   ADMIN_REQUEST_ID_REUSED: Code.InvalidArgument,
   ADMIN_INTERNAL: Code.Internal,

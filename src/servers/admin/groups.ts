@@ -11,6 +11,7 @@ import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { AdminService, type GetStatusResponse } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { QueueSchema } from "../../proto/strongroom/admin/v1/queues_pb.ts";
 import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import { toPlain } from "./convert.ts";
@@ -20,7 +21,10 @@ import { groupHeader } from "./find.ts";
 type Service = ServiceImpl<typeof AdminService>;
 type Unary = (request: Message) => Promise<Message>;
 
-const unaryMethods = AdminService.methods.filter(({ methodKind }) => methodKind === "unary");
+/** The calls for queues are not passed on: they need their caller, and any node answers them. */
+const unaryMethods = AdminService.methods.filter(
+  ({ methodKind, input }) => methodKind === "unary" && input.file !== QueueSchema.file,
+);
 
 const handlerOf = (service: Service, { localName }: DescMethod): Unary =>
   service[localName as keyof Service] as unknown as Unary;

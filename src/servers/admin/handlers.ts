@@ -28,7 +28,7 @@ import {
 } from "../../proto/strongroom/admin/v1/queues_pb.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
-import type { QueueOperations } from "../../replica/api/queue-api.ts";
+import type { Asker, QueueOperations } from "../../replica/api/queue-api.ts";
 import type { AdminBackend } from "./backend.ts";
 import {
   clusterMembers,
@@ -39,6 +39,7 @@ import {
   removeNode,
 } from "./cluster.ts";
 import { toMessage } from "./convert.ts";
+import { actorOf } from "./data/actor.ts";
 import type { DataDeps } from "./data/service.ts";
 import { wireError } from "./errors.ts";
 import { OtherGroups } from "./groups.ts";
@@ -174,10 +175,12 @@ type Reading = Pick<
 >;
 
 /** Converts the errors of a method to the wire format. */
-function answering<Request, Response>(work: (request: Request) => Response | Promise<Response>) {
-  return async (request: Request): Promise<Response> => {
+function answering<Request, Response>(
+  work: (request: Request, context: HandlerContext) => Response | Promise<Response>,
+) {
+  return async (request: Request, context: HandlerContext): Promise<Response> => {
     try {
-      return await work(request);
+      return await work(request, context);
     } catch (error) {
       throw wireError(error);
     }
@@ -344,33 +347,39 @@ function queueing({ queues: find, random }: HandlerDeps, changes: Changes): Queu
   };
   const change = <T>(request: Mutating, work: () => Promise<T>) =>
     changes.local(request, "free", work);
+  // An operator stays one when he logs in as a user. Only the messages need that user.
+  const askerOf = (context: HandlerContext): Asker => {
+    const { isOperator, user } = actorOf(context);
+    if (!isOperator && user === null) throw new StrongroomError("QUEUE_FORBIDDEN");
+    return isOperator ? null : user;
+  };
   return {
-    listQueues: answering(async ({ prefix, after }) =>
-      toMessage(ListQueuesResponseSchema, await queues().list(null, { prefix, after })),
+    listQueues: answering(async ({ prefix, after }, context) =>
+      toMessage(ListQueuesResponseSchema, await queues().list(askerOf(context), { prefix, after })),
     ),
-    peekMessages: answering(async ({ queue, count }) =>
+    peekMessages: answering(async ({ queue, count }, context) =>
       toMessage(PeekMessagesResponseSchema, {
-        messages: await queues().peek(null, { queue, count }),
+        messages: await queues().peek(actorOf(context).user, { queue, count }),
       }),
     ),
-    sendMessage: async (request) => {
+    sendMessage: async (request, context) => {
       const { queue, body, group } = request;
       const token = request.requestId || random.bytes(16).toString("hex");
       const { applied, value } = await change(request, () =>
-        queues().send(null, { queue, body, group, token }),
+        queues().send(askerOf(context), { queue, body, group, token }),
       );
       return { applied, messageId: value };
     },
-    purgeQueue: async (request) => {
+    purgeQueue: async (request, context) => {
       const { applied, value } = await change(request, () =>
-        queues().purge(null, { queue: request.queue }),
+        queues().purge(askerOf(context), { queue: request.queue }),
       );
       return { applied, deleted: BigInt(value) };
     },
-    redriveQueue: async (request) => {
+    redriveQueue: async (request, context) => {
       const { queue, destination, rate, cancel } = request;
       const { applied, value } = await change(request, () =>
-        queues().redrive(null, { queue, destination, rate, cancel }),
+        queues().redrive(askerOf(context), { queue, destination, rate, cancel }),
       );
       return { applied, count: BigInt(value) };
     },

@@ -29,6 +29,12 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     examineGroup: "admin",
     checkpoint: "admin",
     moveSlots: "admin",
+    // The rules of the user decide about each queue.
+    listQueues: "login",
+    peekMessages: "login",
+    sendMessage: "login",
+    purgeQueue: "login",
+    redriveQueue: "login",
   }),
   // The handlers also check the rules of the user.
   ...rightsOf(DataService, {

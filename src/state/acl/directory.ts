@@ -55,6 +55,9 @@ export interface AccessKey {
   readonly createdMs: number;
 }
 
+/** A user who has logged in with one of these passwords, which are digests. */
+export type Login = Pick<User, "name" | "passwords">;
+
 export interface Hasher {
   readonly sha256: (data: Uint8Array) => Buffer;
 }
@@ -206,6 +209,17 @@ export class UserDirectory {
     let fits = user.nopass;
     for (const known of user.passwords) if (isEqual(known, digest)) fits = true;
     return fits ? user : null;
+  }
+
+  /**
+   * The user for a login at any node. Each group has its own users, so the same name may mean
+   * another person there. Null unless each password of that login is right here, too.
+   */
+  resume({ name, passwords }: Login): User | null {
+    const user = this.users.get(name);
+    if (user === undefined || !user.enabled || this.isLocked) return null;
+    const fits = passwords.length > 0 && passwords.every((one) => user.passwords.includes(one));
+    return user.nopass || fits ? user : null;
   }
 
   /**

@@ -1,14 +1,12 @@
 /**
- * The caller of the data service, and his permissions. Hazard: each group has its own ACL users, so
- * the same name may mean another person there. A user counts in a group only if the passwords with
- * which he may have logged in are right there, too.
+ * The caller of a method that concerns data, and his permissions.
  * @module
  */
 import type { HandlerContext } from "@connectrpc/connect";
 import { StrongroomError } from "../../../base/errors.ts";
 import { reads } from "../../../state/acl/access.ts";
 import { findListed } from "../../../state/acl/catalog.ts";
-import type { UserDirectory } from "../../../state/acl/directory.ts";
+import type { Login, UserDirectory } from "../../../state/acl/directory.ts";
 import type { User } from "../../../state/acl/user.ts";
 import { callerKey } from "../auditing.ts";
 import { isOperator, permits, principalOf } from "../rights.ts";
@@ -16,8 +14,8 @@ import { isOperator, permits, principalOf } from "../rights.ts";
 /** It fits into JSON, for other nodes. */
 export interface Actor {
   readonly isOperator: boolean;
-  /** Null without an ACL user. `passwords` are digests; none: he has proven nothing. */
-  readonly user: { readonly name: string; readonly passwords: readonly string[] } | null;
+  /** Null without an ACL user. */
+  readonly user: Login | null;
   /** `HOST:PORT`. */
   readonly address: string;
 }
@@ -35,12 +33,7 @@ export function actorOf(context: HandlerContext): Actor {
 
 /** The user in this group; null if there is none. */
 export function userOf(users: UserDirectory, actor: Actor): User | null {
-  if (actor.user === null || users.isLocked) return null;
-  const { name, passwords } = actor.user;
-  const user = users.get(name);
-  if (user === undefined || !user.enabled) return null;
-  const fits = passwords.length > 0 && passwords.every((one) => user.passwords.includes(one));
-  return user.nopass || fits ? user : null;
+  return actor.user && users.resume(actor.user);
 }
 
 /** True if a selector has the command. @param name - "get", "client|list". */

@@ -136,9 +136,9 @@ export function queueOperations(parts: Parts): QueueOperations {
     run: (call: Call) => Promise<Result>,
   ): Promise<Result> {
     const user = (): User | null => {
-      const found = asker === null ? null : parts.store.engine.users.get(asker);
-      if (found === null || found?.enabled) return found;
-      throw new SqsError("AccessDeniedException", "The user does not exist, or is off.");
+      const found = asker && parts.store.engine.users.resume(asker);
+      if (asker === null || found !== null) return found;
+      throw new SqsError("AccessDeniedException", "Group 0 has no such user or password.");
     };
     const exchange = new Exchange();
     const call = new Call(parts, { user }, permission, { origin: "", region: "" }, exchange);

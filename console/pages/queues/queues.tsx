@@ -1,0 +1,120 @@
+/**
+ * The page Queues: the SQS queues with their counts, and the selected one.
+ * @module
+ */
+import { useState } from "preact/hooks";
+import type { Queue } from "../../../src/proto/strongroom/admin/v1/queues_pb.ts";
+import { admin } from "../../api/client.ts";
+import { usePoll } from "../../api/poll.ts";
+import { count, duration } from "../../ui/format.ts";
+import { Badge, Card, Page, Stat } from "../../ui/layout.tsx";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
+import { Pager, SearchField } from "../data/parts.tsx";
+import { messagesIn } from "./changes.tsx";
+import { QueueView } from "./queue.tsx";
+
+const ageOf = (ms: number): string => (ms === 0 ? "–" : duration(Math.max(ms, 1000)));
+const isDead = ({ sources }: Queue): boolean => sources.length > 0;
+
+function Totals({ queues, note }: { queues: readonly Queue[]; note: string }) {
+  const live = queues.filter((queue) => !isDead(queue));
+  const sum = (some: readonly Queue[], of: (queue: Queue) => bigint): string =>
+    count(some.reduce((all, queue) => all + of(queue), 0n));
+  const oldestMs = Math.max(0, ...live.map(({ oldestAgeMs }) => Number(oldestAgeMs)));
+  return (
+    <div class="stats">
+      <Stat label="Visible" value={sum(live, ({ visible }) => visible)} note={note} />
+      <Stat label="In flight" value={sum(live, ({ inFlight }) => inFlight)} note={note} />
+      <Stat label="Oldest message" value={ageOf(oldestMs)} note={note} />
+      <Stat label="Dead letters" value={sum(queues.filter(isDead), messagesIn)} note={note} />
+    </div>
+  );
+}
+
+function columnsOf(selected: string, select: (name: string) => void): Column<Queue>[] {
+  const named = (queue: Queue) => (
+    <div class="row queue-name">
+      <button
+        type="button"
+        aria-pressed={queue.name === selected}
+        onClick={() => select(queue.name)}
+      >
+        {queue.name}
+      </button>
+      {queue.fifo && <Badge>FIFO</Badge>}
+      {isDead(queue) && (
+        <Badge tone={messagesIn(queue) > 0n ? "warn" : "neutral"}>dead letters</Badge>
+      )}
+      {queue.tasks[0]?.status === "RUNNING" && <Badge tone="info">redrive runs</Badge>}
+    </div>
+  );
+  return [
+    { title: "Queue", cell: named },
+    { title: "Visible", kind: "number", cell: ({ visible }) => count(visible) },
+    { title: "In flight", kind: "number", cell: ({ inFlight }) => count(inFlight) },
+    { title: "Delayed", kind: "number", cell: ({ delayed }) => count(delayed) },
+    { title: "Oldest", kind: "number", cell: ({ oldestAgeMs }) => ageOf(Number(oldestAgeMs)) },
+    { title: "Dead letters go to", kind: "number", cell: (queue) => queue.deadLetterQueue || "–" },
+  ];
+}
+
+function NoQueues() {
+  return (
+    <div class="card">
+      <Empty icon="queue" title="No queues">
+        <p>
+          There are none that you may see. Start the node with <code>--sqs-port 9324</code>, and
+          create a queue with any client for Amazon SQS.
+        </p>
+      </Empty>
+    </div>
+  );
+}
+
+export function Queues() {
+  const [prefix, setPrefix] = useState("");
+  const [path, setPath] = useState<string[]>([]);
+  const [selected, select] = useState("");
+  const after = path.at(-1) ?? "";
+  const poll = usePoll(
+    (options) => admin.listQueues({ prefix, after }, options),
+    [prefix, after],
+    5000,
+  );
+  const search = (text: string) => {
+    setPrefix(text);
+    setPath([]);
+  };
+  const actions = <SearchField label="Prefix of the name" onSearch={search} />;
+  return (
+    <Page title="Queues" note="Queues for clients of Amazon SQS." actions={actions}>
+      <Loaded poll={poll}>
+        {({ queues, next }) => {
+          const isPaged = after !== "" || next !== "";
+          const queue = queues.find(({ name }) => name === selected);
+          if (queues.length === 0 && prefix + after === "") return <NoQueues />;
+          return (
+            <>
+              <Totals queues={queues} note={isPaged || prefix ? "in the queues below" : ""} />
+              <Card
+                title={prefix === "" ? "All queues" : "Found queues"}
+                note="Choose a queue to see its messages."
+              >
+                <Table
+                  label="Queues"
+                  columns={columnsOf(selected, select)}
+                  rows={queues}
+                  rowKey={({ name }) => name}
+                  empty="No queue has this prefix."
+                />
+                {isPaged && <Pager path={path} setPath={setPath} next={next || null} />}
+              </Card>
+              {queue && <QueueView key={selected} queue={queue} onDone={poll.reload} />}
+            </>
+          );
+        }}
+      </Loaded>
+    </Page>
+  );
+}
