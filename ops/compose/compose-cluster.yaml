@@ -36,35 +36,35 @@ x-etcd: &etcd
 services:
   node-1:
     <<: *node
-    command: serve --announce 127.0.0.1:7000 --announce-peer node-1:6382
+    command: serve --node-id node-1 --announce 127.0.0.1:7000 --announce-peer node-1:6382
     ports: ["127.0.0.1:7000:6380"]
     volumes: ["node-1:/var/lib/strongroom"]
   node-2:
     <<: *node
-    command: serve --announce 127.0.0.1:7001 --announce-peer node-2:6382
+    command: serve --node-id node-2 --announce 127.0.0.1:7001 --announce-peer node-2:6382
     ports: ["127.0.0.1:7001:6380"]
     volumes: ["node-2:/var/lib/strongroom"]
   node-3:
     <<: *node
-    command: serve --announce 127.0.0.1:7002 --announce-peer node-3:6382
+    command: serve --node-id node-3 --announce 127.0.0.1:7002 --announce-peer node-3:6382
     ports: ["127.0.0.1:7002:6380"]
     volumes: ["node-3:/var/lib/strongroom"]
   etcd-1:
     <<: *etcd
     command: >-
-      --name etcd-1 --advertise-client-urls http://etcd-1:2379
+      --name=etcd-1 --advertise-client-urls http://etcd-1:2379
       --initial-advertise-peer-urls http://etcd-1:2380
     volumes: ["etcd-1:/var/lib/etcd"]
   etcd-2:
     <<: *etcd
     command: >-
-      --name etcd-2 --advertise-client-urls http://etcd-2:2379
+      --name=etcd-2 --advertise-client-urls http://etcd-2:2379
       --initial-advertise-peer-urls http://etcd-2:2380
     volumes: ["etcd-2:/var/lib/etcd"]
   etcd-3:
     <<: *etcd
     command: >-
-      --name etcd-3 --advertise-client-urls http://etcd-3:2379
+      --name=etcd-3 --advertise-client-urls http://etcd-3:2379
       --initial-advertise-peer-urls http://etcd-3:2380
     volumes: ["etcd-3:/var/lib/etcd"]
 

@@ -10,7 +10,7 @@ import { type Arch, cache, processors, put, type Release, root, run } from "./to
 import { buildTree } from "./tree.ts";
 
 const basePackages = ["libc6", "libstdc++6", "libgcc-s1", "busybox"];
-const applets = "sh cat df du env id kill ls mkdir ps readlink rm tar wget".split(" ");
+const applets = "sh cat df du env id kill ls mkdir mv ps readlink rm sleep tar wget".split(" ");
 const secondNs = 1e9;
 
 /** Debian's packages in the images that were built, for the SBOM. */
@@ -78,7 +78,8 @@ export function buildEtcdImage(release: Release, arch: Arch): void {
   const folder = join(release.work, `etcd-${arch}`);
   const go = ["go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w"];
   const environment = { CGO_ENABLED: "0", GOOS: "linux", GOARCH: processors[arch].debian };
-  run([...go, "-o", join(folder, "bin/etcd"), "."], join(root, "scripts/etcd"), environment);
+  const sources = join(root, "scripts/etcd/image");
+  run([...go, "-o", join(folder, "bin/etcd"), "."], sources, environment);
   run(["cp", join(root, "LICENSE"), folder]);
   const config = { Entrypoint: ["/bin/etcd"], Env: ["ETCD_DATA_DIR=/var/lib/etcd/data"] };
   writeImage(release, { name: "strongroom-etcd", arch, folder, volume: "var/lib/etcd", config });

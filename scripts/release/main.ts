@@ -121,8 +121,9 @@ function main(work: string): void {
     cpSync(join(release.out, name), join(out, `${name}.partial`));
     renameSync(join(out, `${name}.partial`), join(out, name));
   }
-  const files = readdirSync(out, { withFileTypes: true }).filter((entry) => entry.isFile());
-  const names = files.map(({ name }) => name).filter((name) => name !== "SHA256SUMS");
+  // The folder may have other files, such as a user's key.
+  const isOurs = /^(strongroom.*\.(tar|gz|tgz|deb|json)|compose.*\.yaml)$/;
+  const names = readdirSync(out).filter((name) => isOurs.test(name));
   const sums = names.sort().map((name) => `${sha256Of(join(out, name))}  ${name}\n`);
   put(join(out, "SHA256SUMS"), sums.join(""));
   console.log(`wrote to ${out}:\n  ${[...readdirSync(release.out), "SHA256SUMS"].join("\n  ")}`);

@@ -1,7 +1,7 @@
 # Both files for Compose, with podman as the engine.
 . "$ROOT/test/packages/engine.sh"
 export DOCKER_HOST=unix:///run/podman.socket
-podman system service --time 0 "$DOCKER_HOST" &
+podman system service --time 0 "$DOCKER_HOST" 2>engine.log &
 soon test -S /run/podman.socket
 echo PASSWORD=password >.env
 cp "$FILES"/compose*.yaml .
@@ -24,4 +24,21 @@ for file in compose.yaml compose-cluster.yaml; do
   prints "Strongroom $NEW is ready" compose logs
   compose down
 done
+
+step "a node and a member of etcd have lost their volumes"
+podman volume rm compose-cluster_{node-1,etcd-3} >/dev/null
+compose up --detach
+keeps_data
+soon compose exec -T node-1 strongroom cluster doctor --deep
+compose stop etcd-1
+keeps_data
+compose down
+
+step "two empty members do not found an etcd while the third may have data"
+podman volume rm compose-cluster_etcd-{1,2} >/dev/null
+compose up --detach etcd-1 etcd-2
+for n in 1 2; do soon prints 'not all are empty.*not all are empty' compose logs etcd-$n; done
+compose down
+# The DNS server is silent about a container that has stopped, and a node must not wait for it.
+! grep 'resorting to SIGKILL' engine.log || fail "a container did not stop in time"
 no_plaintext lib/containers/storage/volumes

@@ -36,10 +36,44 @@ new_kek system/etc/strongroom/kek
 ! inside systemctl restart strongroom 2>/dev/null || fail "it started with a wrong KEK"
 prints '^78$' show ExecMainStatus
 prints '^failed$' show ActiveState
+step "nor does a missing one, and a new installation creates no other"
+rm system/etc/strongroom/kek
+inside dpkg --purge strongroom >/dev/null 2>&1
+prints 'is not ready' inside dpkg -i "/srv/strongroom_${OLD}_amd64.deb"
+[ ! -e system/etc/strongroom/kek ]
+prints '^243$' show ExecMainStatus
+prints '^failed$' show ActiveState
 mv kek system/etc/strongroom/kek
+
+step "restore a backup, as in docs/install.md"
+inside install -d -o strongroom -m 700 /var/backups/strongroom
+echo backup /var/backups/strongroom >>system/etc/strongroom/strongroom.conf
+inside systemctl start strongroom
+keeps_data
+task() {
+  inside systemd-run --quiet --pipe --collect --unit strongroom-task -p User=strongroom \
+    -p LoadCredential=kek:/etc/strongroom/kek \
+    -E STRONGROOM_KEK=file:/run/credentials/strongroom-task.service/kek strongroom "$@"
+}
+soon task backup verify
+inside systemctl stop strongroom
+mv system/var/lib/strongroom/data{,.old}
+task backup restore --data-dir /var/lib/strongroom/data >/dev/null
+inside systemctl start strongroom
+keeps_data
+
+step "the key as an encrypted credential, without a TPM"
+inside systemd-creds encrypt --with-key=host --name=kek /etc/strongroom/kek{,.cred} 2>/dev/null
+mkdir system/etc/systemd/system/strongroom.service.d
+sed -n '/^\[Service\]/,/^```/{/^```/q;p}' "$ROOT/docs/install.md" \
+  >system/etc/systemd/system/strongroom.service.d/override.conf
+rm system/etc/strongroom/kek
+inside systemctl daemon-reload
+inside systemctl restart strongroom
+keeps_data
 
 step "purge, install again"
 inside dpkg --purge strongroom >/dev/null 2>&1
-inside dpkg -i "/srv/strongroom_${NEW}_amd64.deb" >/dev/null
+inside dpkg -i "/srv/strongroom_${NEW}_amd64.deb" >/dev/null 2>&1
 keeps_data
-no_plaintext system/var/lib/strongroom system/var/log
+no_plaintext system/var/lib/strongroom system/var/{log,backups}

@@ -13,10 +13,14 @@ kubectl create -f - >/dev/null <<END
   spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } } }
 END
 
-# deploy VERSION VALUES: installs or upgrades the release `name`, and connects to its Service.
-deploy() {
+# apply VERSION VALUES [FLAG…]: installs or upgrades the release `name`.
+apply() {
   helm upgrade --install "$name" "$FILES/strongroom-chart-$1.tgz" \
-    --set "kek.existingSecret=kek,$2" --wait --timeout 10m >/dev/null
+    --set "kek.existingSecret=kek,$2" "${@:3}" >/dev/null
+}
+# deploy VERSION VALUES: also waits, and connects to the Service.
+deploy() {
+  apply "$@" --wait --timeout 5m
   REDISCLI_AUTH=$(kubectl get secret "$name" -o 'jsonpath={.data.password}' | base64 -d)
   address=(-h "$(kubectl get service "$name" -o 'jsonpath={.spec.clusterIP}')" -p 6380 "${tls[@]}")
   keeps_data
@@ -30,6 +34,13 @@ replace() {
   kubectl delete pod "$1" >/dev/null
   soon kubectl wait --for=condition=Ready "pod/$1" --timeout=10s
 }
+# Replaces the volumes of these pods by empty ones.
+wipe() {
+  kubectl delete pvc "${@/#/data-}" --wait=false >/dev/null
+  kubectl delete pod "$@" >/dev/null
+  soon kubectl wait --for=condition=Ready "${@/#/pod/}" --timeout=10s
+}
+run() { kubectl exec "$name-0" -- "$@"; }
 
 prints 'needs a key-encryption key' helm template "$FILES/strongroom-chart-$OLD.tgz"
 prints 'additional prop' helm template "$FILES/strongroom-chart-$OLD.tgz" --set cluster.node=3
@@ -48,11 +59,24 @@ keeps_data
 prints 'removed the access of the group' kubectl logs $name-0
 deploy "$NEW" backup.existingClaim=backup
 prints "Strongroom $NEW is ready.*backup " kubectl logs $name-0
+step "uninstall, install an older version on the same volume"
+helm uninstall $name --wait >/dev/null
+deploy "$OLD" backup.existingClaim=backup
+step "restore the backup on an empty volume"
+apply "$NEW" backup.existingClaim=backup,maintenance=true --wait
+wipe $name-0
+run strongroom backup restore --data-dir /var/lib/strongroom/data >/dev/null
+deploy "$NEW" backup.existingClaim=backup
 helm uninstall $name --wait >/dev/null
 
-step "a cluster with TLS"
+step "a cluster with TLS, after an installation with a wrong KEK"
 name=strongroom tls=(--tls --cacert tls.crt) count=0
 values=cluster.enabled=true,tls.existingSecret=tls
+apply "$OLD" $values,kek.existingSecret=missing
+soon kubectl get pod strongroom-0
+apply "$OLD" $values
+kubectl delete pods -l app.kubernetes.io/instance=strongroom,app.kubernetes.io/component=node \
+  >/dev/null
 deploy "$OLD" $values
 for pod in strongroom-{,etcd-}{0,1,2}; do
   step "delete $pod"
@@ -67,15 +91,43 @@ ready strongroom 3
 pkill -9 -f 'strongroom.js serve'
 keeps_data
 step "upgrade"
+prints 'cluster.enabled was true' apply "$NEW" tls.existingSecret=tls
 deploy "$NEW" $values
-soon kubectl exec strongroom-0 -- strongroom cluster doctor --deep
+soon run strongroom cluster doctor --deep
+
+step "a node and a member of etcd lose their volumes"
+wipe strongroom-1 strongroom-etcd-0
+keeps_data
+soon run strongroom cluster doctor --deep
+
+step "four nodes, and three again"
+deploy "$NEW" $values,cluster.nodes=4
+deploy "$NEW" $values
+kubectl delete pvc data-strongroom-3 >/dev/null
+run strongroom cluster remove strongroom-3 >/dev/null
+soon run strongroom cluster doctor
+
+step "uninstall, install on the same volumes"
+helm uninstall $name --wait >/dev/null
+deploy "$NEW" $values
+
+step "a second cluster with an existing etcd"
+(
+  name=strongroom-two tls=() count=0
+  url=https://strongroom-etcd-X.strongroom-etcd.default.svc:2379
+  etcd="etcd.tlsSecret=strongroom-etcd,etcd.endpoints={${url/X/0},${url/X/1},${url/X/2}}"
+  deploy "$NEW" "cluster.enabled=true,cluster.nodes=2,$etcd"
+  replace $name-0
+  keeps_data
+  helm uninstall $name --wait >/dev/null
+)
+keeps_data
 
 step "after etcd was wiped, no node founds a database, even with one empty node"
-kubectl scale statefulset strongroom --replicas 0 >/dev/null
-soon prints 'No resources' kubectl get pods -l app.kubernetes.io/component=node
-kubectl delete pvc data-strongroom-{2,etcd-{0,1,2}} --wait=false >/dev/null
-kubectl delete pods --all >/dev/null
-kubectl scale statefulset strongroom --replicas 3 >/dev/null
+kubectl scale statefulset strongroom{,-etcd} --replicas 0 >/dev/null
+soon prints 'No resources' kubectl get pods
+kubectl delete pvc data-strongroom-{2,etcd-{0,1,2}} >/dev/null
+kubectl scale statefulset strongroom{,-etcd} --replicas 3 >/dev/null
 for n in 0 1; do
   soon prints 'waiting.*LOG_LOST' kubectl exec strongroom-$n -- strongroom status
 done

@@ -26,9 +26,12 @@ tls:
   verifyClients: false
 
 cluster:
-  # Decide this before the first installation. docs/operations/attach-detach.md converts later.
+  # Decide this before the first installation. A later change needs `maintenance`.
   enabled: false
   nodes: 3
+
+# The pods run no node, so that commands can work on their volumes, such as a restore.
+maintenance: false
 
 etcd:
   # The https URLs of an existing etcd. Default: the chart runs its own.

@@ -92,6 +92,8 @@ spec:
   ingress:
     - ports: [{ port: 2379 }]
       from: [{ podSelector: { matchLabels: {{ include "strongroom.labels" (list . "node") | fromYaml | toJson }} } }]
-    - { ports: [{ port: 2380 }], from: [{ podSelector: { matchLabels: {{ $labels }} } }] }
+    # A member without data asks the others on the ports 2379 and 2382.
+    - ports: [{ port: 2379 }, { port: 2380 }, { port: 2382 }]
+      from: [{ podSelector: { matchLabels: {{ $labels }} } }]
 {{- end }}
 {{- end }}

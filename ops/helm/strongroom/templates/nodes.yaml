@@ -2,13 +2,18 @@
 {{- $node := list . "node" }}
 {{- $etcdSecret := and .Values.cluster.enabled (include "strongroom.etcdSecret" .) }}
 {{- if not (or .Values.kek.existingSecret .Values.kek.services) }}
-{{- fail "Strongroom needs a key-encryption key; nothing was installed. Create one with: head -c 32 /dev/urandom >kek; kubectl create secret generic strongroom-kek --from-file=kek. Keep a copy of the file, and pass --set kek.existingSecret=strongroom-kek" }}
+{{- fail "Strongroom needs a key-encryption key; nothing was installed. Create one with: (set -C; umask 077; head -c 32 /dev/urandom >kek); kubectl create secret generic strongroom-kek --from-file=kek. Keep a copy of the file, and pass --set kek.existingSecret=strongroom-kek" }}
 {{- end }}
 {{- if and .Values.backup.destination .Values.backup.existingClaim }}
 {{- fail "A backup has one destination; nothing was changed. Set only one of backup.destination and backup.existingClaim" }}
 {{- end }}
 {{- if and .Values.tls.verifyClients (not .Values.tls.existingSecret) }}
 {{- fail "tls.verifyClients needs certificates; nothing was changed. Set tls.existingSecret, too" }}
+{{- end }}
+{{- $clustered := toString .Values.cluster.enabled }}
+{{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "strongroom/cluster" $clustered }}
+{{- if and (ne $before $clustered) (not .Values.maintenance) }}
+{{- fail (printf "cluster.enabled was %s, and the nodes could not open their data; nothing was changed. Pass all values again, or --reset-then-reuse-values. To convert the data, set maintenance=true and follow docs/operations/attach-detach.md" $before) }}
 {{- end }}
 apiVersion: v1
 kind: ServiceAccount
@@ -22,6 +27,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "strongroom.labels" $node | nindent 4 }}
+  annotations: { strongroom/cluster: {{ quote $clustered }} }
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ ternary .Values.cluster.nodes 1 .Values.cluster.enabled }}
@@ -43,6 +49,9 @@ spec:
           # The settings are variables, so that commands in the pod have them, too.
           env:
             - { name: STRONGROOM_CONFIG, value: /etc/strongroom/config/strongroom.conf }
+            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            # With a random id, a lost volume would leave a node that blocks the retirement of keys.
+            - { name: STRONGROOM_NODE_ID, value: "$(POD)" }
             - name: STRONGROOM_REQUIREPASS
               valueFrom:
                 secretKeyRef: { name: {{ include "strongroom.passwordSecret" . }}, key: password }
@@ -58,7 +67,6 @@ spec:
             - { name: STRONGROOM_TLS_CA, value: /etc/strongroom/tls/ca.crt }
             {{- end }}
             {{- if .Values.cluster.enabled }}
-            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: STRONGROOM_ANNOUNCE, value: "$(POD).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:6380" }
             # A database is created only if all nodes are empty, so never after a loss of etcd alone.
             - { name: STRONGROOM_FOUNDERS, value: {{ .Values.cluster.nodes | quote }} }
@@ -92,6 +100,9 @@ spec:
             - { name: redis, containerPort: 6380 }
             - { name: peers, containerPort: 6382 }
             - { name: health, containerPort: 6383 }
+          {{- if .Values.maintenance }}
+          command: [sh, -c, "trap exit TERM; while :; do sleep 1; done"]
+          {{- else }}
           # /healthz answers while the node replays its log, waits, or is halted. A restart would not
           # help in these states.
           startupProbe:
@@ -108,6 +119,7 @@ spec:
             httpGet: { path: /readyz, port: health }
             periodSeconds: 3
             timeoutSeconds: 10
+          {{- end }}
           resources: {{ toJson .Values.resources }}
           {{- $secrets := dict "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "etcd" $etcdSecret }}
           volumeMounts:
