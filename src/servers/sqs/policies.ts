@@ -12,6 +12,13 @@ const bracketsMax = 1000;
 const receivesDefault = 10;
 const receivesMax = 1000;
 const sourcesMax = 10;
+/** AWS's grammar of policies needs six levels. JSON.stringify overflows the stack at thousands. */
+const depthMax = 32;
+
+function isShallow(value: unknown, levels: number): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return levels > 0 && Object.values(value).every((part) => isShallow(part, levels - 1));
+}
 
 function objectIn(text: string): Record<string, unknown> | null {
   if (Buffer.byteLength(text) > policyBytesMax || notXml.test(text)) return null;
@@ -19,7 +26,7 @@ function objectIn(text: string): Record<string, unknown> | null {
   if (text.split(/[[{]/).length > bracketsMax) return null;
   try {
     const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : null;
+    return isObject(value) && isShallow(value, depthMax) ? value : null;
   } catch {
     return null;
   }

@@ -93,6 +93,7 @@ const refusals: Record<string, [action: string, input: object][]> = {
       { KmsDataKeyReusePeriodSeconds: "59" },
       { FifoQueue: "yes" },
       { Policy: "{" },
+      { Policy: `{"Id":${"[".repeat(10_000)}${"]".repeat(10_000)}}` },
       { Policy: '{"Statement":{"Effect":"Deny"}}' },
     ].map((one): [string, object] => ["CreateQueue", created(one)]),
     ["SetQueueAttributes", { ...f, Attributes: { FifoQueue: "false" } }],
