@@ -30,8 +30,10 @@ export async function openSqs(
   settings: Settings,
   { node, peers, audit, report, tls, ...limits }: SqsParts,
 ): Promise<{ service: SqsService; listener: SqsListener | null }> {
-  const relay = peers === null || node.cluster === null ? null : new SqsRelay(peers, node.cluster);
-  const service = new SqsService({ engine: node.engine, host: nodeHost(report), audit, relay });
+  const { engine, cluster } = node;
+  const host = nodeHost(report);
+  const relay = peers && cluster && new SqsRelay(peers, cluster, host.clock);
+  const service = new SqsService({ engine, host, audit, relay });
   relay?.serve(service);
   if (!hasSqsPort(settings)) return { service, listener: null };
   const { "sqs-port": port, "sqs-tls-port": tlsPort } = settings;

@@ -26,7 +26,7 @@ function describe({ name, process, node, applied }: Machine): string {
 }
 
 /** Repeats `attempt` until it succeeds. @throws Finding. */
-async function need(group: Group, goal: string, attempt: () => Promise<boolean> | boolean) {
+export async function need(group: Group, goal: string, attempt: () => Promise<boolean> | boolean) {
   const { world } = group.cluster;
   const endMs = world.nowMs + healMsMax;
   world.note(`group ${group.number} needs ${goal}`);

@@ -3,6 +3,7 @@
  * `src/bin/cluster.ts` does. After each event of the process, the machine checks its store.
  * @module
  */
+import { noAudit } from "../../src/audit/event.ts";
 import { StrongroomError } from "../../src/base/errors.ts";
 import type { PeerService } from "../../src/cluster/peer-service.ts";
 import { LocalKek } from "../../src/crypto/kek/local.ts";
@@ -10,9 +11,12 @@ import { openNode, type StrongroomNode } from "../../src/node/open.ts";
 import { smallOptions } from "../../src/node/testing/harness.ts";
 import { loadPrimitives } from "../../src/platform/crypto/primitives.ts";
 import { type CrashVariant, MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
-import type { ClusterParts } from "../../src/replica/api/peer-api.ts";
+import type { ClusterParts, ClusterView } from "../../src/replica/api/peer-api.ts";
 import type { Replica } from "../../src/replica/replica.ts";
+import { nodeHost } from "../../src/servers/net/host.ts";
 import { PeerConnections } from "../../src/servers/peers/network.ts";
+import { SqsRelay } from "../../src/servers/peers/sqs.ts";
+import { SqsService } from "../../src/servers/sqs/service/service.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
 import { openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
 import { type EtcdRoot, openEtcdRoot } from "../../src/storage/log/etcd/open.ts";
@@ -34,6 +38,7 @@ export class NodeProcess extends Actor {
   /** Null during the start. */
   node: StrongroomNode | null = null;
   service: PeerService | null = null;
+  sqs: SqsService | null = null;
   isStopping = false;
   /** The last entry that is safe from the end of this process. */
   savedIndex = 0;
@@ -104,27 +109,37 @@ export class Machine {
     const { world, plan } = cluster;
     const ports = world.portsOf(process, () => this.skewMs);
     const options = { ...smallOptions, ...plan.node, nodeId: this.name, founders: machines.length };
+    const peers = new PeerConnections({ host: this.name, port: 1 });
     process.node = await openNode(options, {
       ...ports,
       disk: this.disk,
       build: { levelMin: 1, levelMax: this.levelMax, commandLevels },
-      cluster: await this.connect(process),
+      cluster: await this.connect(process, peers),
       openKek: async () => new LocalKek(kek, primitives, world.random),
       alarm: (event, detail) => this.alarm(process, event, detail),
       stopping: () => process.isStopping,
       shutdown: async () => void world.after(0, () => void this.stop()),
     });
+    if (plan.hasQueues) {
+      const { engine, cluster: view } = process.node;
+      const bug = (error: unknown): void => {
+        if (!process.mayThrow()) world.fail(error);
+      };
+      const relay = new SqsRelay(peers, view as ClusterView, ports.clock);
+      const host = { ...nodeHost(bug), ...ports };
+      process.sqs = new SqsService({ engine, host, audit: noAudit, relay });
+      relay.serve(process.sqs);
+    }
     await process.node.joined;
   }
 
-  private async connect(process: NodeProcess): Promise<ClusterParts> {
+  private async connect(process: NodeProcess, peers: PeerConnections): Promise<ClusterParts> {
     const { cluster, number: group } = this.group;
     const { world, etcd, plan } = cluster;
     const ports = {
       ...world.portsOf(process, () => this.skewMs),
       servers: etcd.serversOf(process),
     };
-    const peers = new PeerConnections({ host: this.name, port: 1 });
     const listen = peers.open.bind(peers);
     peers.open = (local) => {
       process.service = local.calls as PeerService;
@@ -223,7 +238,11 @@ export class Machine {
     if (process === null || process.isStopping) return;
     const { world } = this.group.cluster;
     process.isStopping = true;
-    const closing = node === null ? null : world.ask(process, () => node.close(), stopMsMax);
+    const close = async (): Promise<void> => {
+      process.sqs?.close();
+      await node?.close();
+    };
+    const closing = node === null ? null : world.ask(process, close, stopMsMax);
     const isClosed = await closing?.then(() => true).catch(() => false);
     if (!process.alive) return;
     this.note(isClosed ? "has stopped" : "is killed, because it does not stop");

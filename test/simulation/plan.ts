@@ -18,6 +18,7 @@ export interface Plan {
   readonly mode: Mode;
   /** Number of nodes of each group. */
   readonly sizes: readonly number[];
+  readonly hasQueues: boolean;
   readonly faultsMs: number;
   readonly quotaBytes: number;
   /** Size of the largest value. */
@@ -29,12 +30,14 @@ export interface Plan {
 /** The seed selects the mode, so that consecutive seeds have all of them. */
 export const modeOf = (seed: number): Mode => modes[seed % modes.length];
 
-export function drawPlan(world: World, mode: Mode): Plan {
+export function drawPlan(world: World, seed: number): Plan {
+  const mode = modeOf(seed);
   const validMs = world.pick([1000, 2000, 2000, 2000, 4000]);
   const isLarge = mode === "space" || mode === "slow";
   return {
     mode,
     sizes: world.pick([[3], [3], [3], [3], [3], [2], [4], [2, 2]]),
+    hasQueues: seed % (2 * modes.length) >= modes.length,
     faultsMs: Math.round(world.between(8000, 25_000)),
     quotaBytes: mode === "space" ? 2 << 20 : 2 ** 31,
     bulkBytes: isLarge ? 30_000 : world.pick([100, 6000]),

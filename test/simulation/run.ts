@@ -11,6 +11,7 @@ import { endFaults, needHealth, needLoneSurvivor, needSlowProgress } from "./hea
 import type { Machine } from "./machine.ts";
 import { type Action, commands, riskyCommands } from "./operator.ts";
 import { drawPlan, type Mode, modeOf } from "./plan.ts";
+import { QueueClients } from "./queue-clients.ts";
 import { replaceSockets } from "./sockets.ts";
 import { Finding, type Trace, World } from "./world.ts";
 
@@ -101,12 +102,15 @@ async function script(cluster: Cluster): Promise<void> {
   };
   for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
   await inAll(needHealth);
+  const queues = plan.hasQueues ? new QueueClients(cluster) : null;
+  await queues?.create();
   // Without any store, the loss of etcd is the loss of the database.
   for (const { process, node } of cluster.machines)
     if (process !== null && node !== null) await world.ask(process, () => node.checkpoint(), 5000);
   const working = clients.flatMap((one) =>
     Array.from({ length: clientsPerGroup }, () => one.work()),
   );
+  if (queues !== null) working.push(queues.work().catch((error) => world.fail(error)));
   const running = await inject(cluster);
   cluster.isFaulty = false;
   await endFaults(cluster);
@@ -122,6 +126,10 @@ async function script(cluster: Cluster): Promise<void> {
     for (const machine of group.machines) machine.compareState();
     await own.check();
   });
+  if (queues !== null) {
+    await queues.check();
+    for (const machine of cluster.machines) machine.compareState();
+  }
   for (const { name, disk } of cluster.machines)
     for (const [path, bytes] of disk.contents()) needSecrecy(`${name}:${path}`, bytes);
 }
@@ -130,7 +138,7 @@ async function script(cluster: Cluster): Promise<void> {
 export async function simulate(seed: number, trace: Trace | null = null): Promise<Outcome> {
   const world = new World(seed, trace);
   const mode = modeOf(seed);
-  const cluster = new Cluster(world, drawPlan(world, mode));
+  const cluster = new Cluster(world, drawPlan(world, seed));
   const restoreSockets = replaceSockets(world, cluster.network);
   const finding = await world
     .run(() => script(cluster))

@@ -60,6 +60,20 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   ],
   /** A follower asks for a smaller page after a time-out, and waits longer. */
   "smaller-pages": [[`${etcd}follow.ts`, "if (timeout.failed(error)) timedOut();", ""]],
+  /** A node passes a request for a queue on again only if the other node has done nothing. */
+  "relay-once": [
+    [
+      "servers/peers/sqs.ts",
+      "await send(link, bytes, exchange)",
+      "await send(link, bytes, exchange).catch(() => null)",
+    ],
+  ],
+  /** A FIFO queue removes the duplicate of a repeated send. */
+  deduplication: [["state/commands/queues/send.ts", "if (first !== null) return first;", ""]],
+  /** A step of a move task adds the messages that it removes. */
+  "move-whole": [
+    ["state/commands/queues/step-move.ts", "next.slice(0, count)", "next.slice(1, count)"],
+  ],
   /** A leader on a slow link waits longer for each retry, and hands over. */
   "slow-leader": [
     [`${etcd}leader/append.ts`, "timeout.failed(error);", ""],

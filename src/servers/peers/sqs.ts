@@ -7,6 +7,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
@@ -61,10 +62,12 @@ function send(link: PeerLink, bytes: Buffer, exchange: Exchange): Promise<Buffer
 export class SqsRelay implements QueueRelay {
   private readonly peers: PeerConnections;
   private readonly view: ClusterView;
+  private readonly clock: Clock;
 
-  constructor(peers: PeerConnections, view: ClusterView) {
+  constructor(peers: PeerConnections, view: ClusterView, clock: Clock) {
     this.peers = peers;
     this.view = view;
+    this.clock = clock;
   }
 
   private get isInHome(): boolean {
@@ -112,13 +115,13 @@ export class SqsRelay implements QueueRelay {
 
   private async forward(bytes: Buffer, exchange: Exchange): Promise<Buffer | null> {
     const group = this.isInHome ? undefined : homeGroup;
-    const endMs = performance.now() + leaderMsMax;
+    const endMs = this.clock.monotonicMs() + leaderMsMax;
     while (!this.isHome) {
       const { leader } = this;
       const link = leader && (await this.peers.linkTo(group, leader).catch(() => null));
       const reply = link === null || exchange.isClosed ? null : await send(link, bytes, exchange);
       if (reply !== null) return reply;
-      if (exchange.isClosed || performance.now() >= endMs)
+      if (exchange.isClosed || this.clock.monotonicMs() >= endMs)
         throw new StrongroomError(
           "CLUSTER_NO_LEADER",
           `of group ${homeGroup}, which has the queues`,

@@ -21,6 +21,18 @@ export const redrive = (target: string, maxReceiveCount: number) => ({
   RedrivePolicy: JSON.stringify({ deadLetterTargetArn: arnOf(target), maxReceiveCount }),
 });
 
+const plainRequest: SqsRequest = {
+  ...{ from: "127.0.0.1", port: 1, origin: "http://sqs.test", region: "us-east-1" },
+  ...{ method: "POST", url: "/", headers: {}, body: Buffer.alloc(0), isOpen: true },
+};
+
+/** In the JSON protocol, without a signature. */
+export const requestOf = (action: string, input: object): SqsRequest => ({
+  ...plainRequest,
+  headers: { "x-amz-target": `AmazonSQS.${action}` },
+  body: Buffer.from(JSON.stringify(input)),
+});
+
 export class TestQueues {
   /** Milliseconds by which the clock is ahead. */
   aheadMs = 0;
@@ -36,7 +48,13 @@ export class TestQueues {
   service!: SqsService;
 
   async open(options: Partial<NodeOptions> = {}): Promise<this> {
-    this.test = await openTestNode(this.disk, { valueBytesMax: 8 << 20, ...options }, this.clock);
+    const all = { valueBytesMax: 8 << 20, ...options };
+    return this.serve(await openTestNode(this.disk, all, this.clock));
+  }
+
+  /** Uses a node that is open already. */
+  serve(test: TestNode): this {
+    this.test = test;
     const host = { ...nodeHost((error) => this.bugs.push(error)), clock: this.clock };
     const audit = { note: (event: AuditEvent) => void this.audited.push(event) };
     this.service = new SqsService({ engine: this.test.node.engine, host, audit, relay: null });
@@ -50,15 +68,12 @@ export class TestQueues {
   }
 
   async raw(given: Partial<SqsRequest>, exchange = new Exchange()): Promise<SqsReply> {
-    const place = { from: "127.0.0.1", port: 1, origin: "http://sqs.test", region: "us-east-1" };
-    const plain = { method: "POST", url: "/", headers: {}, body: Buffer.alloc(0), isOpen: true };
-    return this.service.answer({ ...place, ...plain, ...given }, exchange).finally(exchange.close);
+    return this.service.answer({ ...plainRequest, ...given }, exchange).finally(exchange.close);
   }
 
   /** @returns the result, or `{ error: "STATUS CODE", message }`. */
   async ask(action: string, input: object = {}, exchange?: Exchange): Promise<Json> {
-    const headers = { "x-amz-target": `AmazonSQS.${action}` };
-    const reply = await this.raw({ headers, body: Buffer.from(JSON.stringify(input)) }, exchange);
+    const reply = await this.raw(requestOf(action, input), exchange);
     const result = JSON.parse(String(reply.body));
     if (reply.status === 200) return result;
     return { error: `${reply.status} ${result.__type.split("#")[1]}`, message: result.message };
