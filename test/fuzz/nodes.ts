@@ -7,6 +7,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
+import { noAudit } from "../../src/audit/event.ts";
 import { openNode, type StrongroomNode } from "../../src/node/open.ts";
 import { smallOptions } from "../../src/node/testing/harness.ts";
 import { nodePrimitives } from "../../src/platform/crypto/node.ts";
@@ -14,9 +15,13 @@ import { systemScheduler } from "../../src/platform/process/scheduler.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import type { ClusterView } from "../../src/replica/api/peer-api.ts";
 import type { Replica } from "../../src/replica/replica.ts";
+import { nodeHost } from "../../src/servers/net/host.ts";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
+import { SqsListener } from "../../src/servers/net/sqs-listener.ts";
 import { ClusterConnections } from "../../src/servers/peers/cluster.ts";
 import { PeerConnections } from "../../src/servers/peers/network.ts";
+import { SqsRelay } from "../../src/servers/peers/sqs.ts";
+import { SqsService } from "../../src/servers/sqs/service/service.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
 import { SharedStorage } from "../../src/storage/log/testing/shared-log.ts";
@@ -46,6 +51,8 @@ export interface FuzzNode {
   readonly peerPort: number;
   readonly cluster: ClusterConnections;
   readonly listening: Listening;
+  readonly queues: SqsService;
+  readonly sqs: SqsListener;
 }
 
 export interface NodesOptions extends Setup {
@@ -120,7 +127,8 @@ export class Nodes {
       if (refusal !== null) throw new Error(`${name}: ${refusal}`);
     }
     const replica: Replica = Reflect.get(node, "replica");
-    this.all[number] = { node, replica, peers, peerPort, cluster, listening };
+    const queues = await serveQueues(node, peers, report);
+    this.all[number] = { node, replica, peers, peerPort, cluster, listening, ...queues };
     this.measure(replica.machine);
   }
 
@@ -173,7 +181,22 @@ export class Nodes {
   }
 }
 
-async function closeNode({ cluster, listening, node }: FuzzNode): Promise<void> {
+async function serveQueues(
+  { engine, cluster }: StrongroomNode,
+  peers: PeerConnections,
+  report: (error: unknown) => void,
+): Promise<Pick<FuzzNode, "queues" | "sqs">> {
+  const host = nodeHost(report);
+  const relay = new SqsRelay(peers, cluster as ClusterView, host.clock);
+  const queues = new SqsService({ engine, host, audit: noAudit, relay });
+  relay.serve(queues);
+  const sockets = { bind: ["127.0.0.1"], port: 0, region: "us-east-1", connectionsMax: 1000 };
+  return { queues, sqs: await SqsListener.open(queues, { ...sockets, isProtected: () => true }) };
+}
+
+async function closeNode({ cluster, listening, node, queues, sqs }: FuzzNode): Promise<void> {
+  await sqs.close();
+  queues.close();
   cluster.close();
   await listening.close();
   await node.close();

@@ -158,6 +158,10 @@ export class Runner {
     for (let n = best.round.steps.length - 1; n >= 0; n--) {
       const { steps } = best.round;
       const step = steps.at(n);
+      if (step?.kind === "sqs")
+        await shrink(step.requests, async (requests) =>
+          (await attempt(steps.with(n, { ...step, requests }))) === null ? null : requests,
+        );
       if (step?.kind !== "session") continue;
       await shrink(step.commands, async (commands) =>
         (await attempt(steps.with(n, { ...step, commands }))) === null ? null : commands,

@@ -20,8 +20,34 @@ export interface Session {
   readonly stays?: true;
 }
 
+/** In a request to the SQS port, these words stand for values of the running round. */
+export const sqsMarks = {
+  /** A digit follows: 0 is the newest receipt handle. */
+  receipt: "_receipt_",
+  task: "_task_",
+  key: "_key_",
+  day: "_day_",
+  time: "_time_",
+} as const;
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+}
+
 export type Step =
   | Session
+  /** Requests to the SQS port: one after the other, or all at once on several connections. */
+  | {
+      readonly kind: "sqs";
+      readonly node: NodeNumber;
+      readonly requests: readonly HttpRequest[];
+      readonly isAtOnce: boolean;
+    }
+  /** Bytes for the SQS port, in several packets. */
+  | { readonly kind: "http"; readonly node: NodeNumber; readonly pieces: readonly string[] }
   /** Bytes for the port of clients, in several packets. */
   | { readonly kind: "bytes"; readonly node: NodeNumber; readonly pieces: readonly string[] }
   /** `strongroom import` of an RDB file. */
@@ -102,6 +128,15 @@ export function describeStep(step: Step): string[] {
       ];
     case "bytes":
       return [`a client of node ${step.node} sends bytes:`, line(step.pieces)];
+    case "sqs":
+      return [
+        `a client of the SQS port of node ${step.node} sends${step.isAtOnce ? " at once" : ""}:`,
+        ...step.requests.map(({ method, path, headers, body }) =>
+          line([method, path, ...Object.values(headers), body]),
+        ),
+      ];
+    case "http":
+      return [`a client of the SQS port of node ${step.node} sends bytes:`, line(step.pieces)];
     case "import":
       return ["import of the file:", line([step.file])];
     case "peer":

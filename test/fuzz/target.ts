@@ -24,6 +24,7 @@ import { encodeRequest } from "../differential/wire.ts";
 import { bytesOf } from "./generate/values.ts";
 import { Nodes, type NodesOptions } from "./nodes.ts";
 import { ReplyChecker } from "./replies.ts";
+import { SqsClient } from "./sqs-client.ts";
 import {
   type Command,
   type Finding,
@@ -81,6 +82,7 @@ const closed = (socket: Socket): Promise<void> =>
 export class Target {
   private readonly nodes: Nodes;
   private readonly found: NodesOptions["found"];
+  private readonly sqs: SqsClient;
   private readonly staying = new Set<Socket>();
   /** By node: its observers, and a client that behaves well. */
   private readonly watchers: Socket[][] = [[], []];
@@ -90,6 +92,7 @@ export class Target {
   constructor(options: NodesOptions) {
     this.nodes = new Nodes(options);
     this.found = options.found;
+    this.sqs = new SqsClient(this.nodes, options.found);
   }
 
   async open(): Promise<void> {
@@ -102,6 +105,7 @@ export class Target {
   async close(): Promise<void> {
     for (const socket of this.staying) socket.destroy();
     for (const client of this.bystanders) client?.close();
+    this.sqs.close();
     await this.nodes.close();
     if (this.nodes.folder !== null) rmSync(this.nodes.folder, { recursive: true });
   }
@@ -110,6 +114,7 @@ export class Target {
     const { nodes } = this;
     if (step.kind === "session") await this.session(step);
     else if (step.kind === "bytes") await this.exchange(step.node, step.pieces.map(bytesOf), true);
+    else if (step.kind === "sqs" || step.kind === "http") await this.sqs.take(step);
     else if (step.kind === "import") await this.import(step.file);
     else if (step.kind === "peer") await this.peer(step);
     else if (step.kind === "relayed") await this.relayed(step.messages);

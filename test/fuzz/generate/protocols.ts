@@ -108,6 +108,13 @@ export class Protocols {
         const to = c.of(["on nopass ~* +@all", "", "(", "+foo", "on #0 \u0100"]);
         return [this.json([{ name: c.of(["bob", "", "a b"]), from: "", to }])];
       }
+      case serviceNumbers.queues: {
+        const headers = { "x-amz-target": "AmazonSQS.ListQueues" };
+        const request = { method: "POST", url: "/", headers, from: "a", port: 1, isOpen: true };
+        const name = c.of(["list", "accessKeys", "constructor"]);
+        const head = this.json(c.once(2) ? { request } : { name, args: [this.anything()] });
+        return [`${bigEndian(head.length, 4)}${head}{}`];
+      }
       case serviceNumbers.slots:
         return [parts(c.of(["state", "change", "begin", "time", "write"]), integer(c), "0-5")];
       default:

@@ -8,8 +8,9 @@ import { Commands } from "./commands.ts";
 import { Scripts } from "./lua.ts";
 import { Payloads } from "./payloads.ts";
 import { Protocols } from "./protocols.ts";
+import { Queues } from "./queues.ts";
 
-export const inputs = ["commands", "server", "lua", "payloads", "resp", "peers"] as const;
+export const inputs = ["commands", "server", "lua", "payloads", "resp", "peers", "queues"] as const;
 export type Input = (typeof inputs)[number];
 
 /** One round in so many may create very large values. */
@@ -33,6 +34,7 @@ class Steps {
   private readonly scripts: Scripts;
   private readonly payloads: Payloads;
   private readonly protocols: Protocols;
+  private readonly queues: Queues;
 
   constructor(c: Choices, isLarge: boolean) {
     this.c = c;
@@ -40,6 +42,7 @@ class Steps {
     this.scripts = new Scripts(c, this.commands);
     this.payloads = new Payloads(c, this.commands, this.scripts);
     this.protocols = new Protocols(c, this.commands);
+    this.queues = new Queues(c);
   }
 
   private node(): NodeNumber {
@@ -80,6 +83,8 @@ class Steps {
         return this.session(this.payloads.restore());
       case "resp":
         return protocols.client(this.node());
+      case "queues":
+        return this.queues.next(this.node());
       default:
         return c.once(5) ? protocols.relayed() : protocols.peer(this.node());
     }
@@ -88,7 +93,7 @@ class Steps {
 
 /** How often each kind of input is chosen, compared with the others. */
 const weights: Readonly<Record<Input, number>> = {
-  ...{ commands: 5, server: 3, lua: 7, payloads: 4, resp: 1, peers: 1 },
+  ...{ commands: 5, server: 3, lua: 7, payloads: 4, resp: 1, peers: 1, queues: 3 },
 };
 
 /** @param chosen - The kinds of input to use. */
