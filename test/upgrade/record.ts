@@ -11,6 +11,7 @@ import { scriptCommands } from "../differential/generate/scripts.ts";
 import { Words } from "../differential/generate/words.ts";
 import { randomCommand } from "../differential/generator.ts";
 import { Choices } from "../differential/random.ts";
+import { queuesMs, useQueues } from "./queues.ts";
 import { pack, pathOf, serve } from "./stored-log.ts";
 
 const count = 12_000;
@@ -26,13 +27,17 @@ function next(): Buffer[] {
 }
 
 const disk = new MemoryDisk();
-const { node, client, close } = await serve(disk);
+let earlierMs = queuesMs;
+const { test, node, client, digests, close } = await serve(disk, () => earlierMs);
 await node.keys.raiseLevel(fresh(), thisBuild.levelMax);
+await useQueues(test, choices, (ms) => {
+  earlierMs -= ms;
+});
 for (let db = 0; db * perDatabase < count; db++) {
   const batch = choices.list(perDatabase, next).filter((words) => !/flushall/i.test(`${words}`));
   await Promise.all([["SELECT", `${db}`], ...batch].map((words) => client.send(...words)));
 }
-const digest = String(await client.call("DEBUG", "DIGEST"));
-writeFileSync(pathOf(thisBuild.levelMax), pack({ digest, disk: disk.fork({ kind: "kept" }) }));
+const stored = { ...(await digests()), disk: disk.fork({ kind: "kept" }) };
+writeFileSync(pathOf(thisBuild.levelMax), pack(stored));
 await close();
-console.log(`recorded level ${thisBuild.levelMax}, digest ${digest}`);
+console.log(`recorded level ${thisBuild.levelMax}, digest ${stored.digest}`);
