@@ -29,7 +29,10 @@ const needs: Readonly<Record<string, readonly [text: string, check: string]>> = 
   glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION"],
   go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults"],
   minio: ["MinIO (micromamba, scripts/conda.sh)", "test -f .conda/minio-server/installed"],
-  moto: ["moto (scripts/moto.sh)", "test -f .moto/installed"],
+  moto: [
+    "moto, the AWS CLI and Celery (scripts/moto.sh)",
+    "cmp test/support/moto.txt .moto/installed",
+  ],
   mounts: ["permission to mount in a namespace", `${unshare} --mount mount -t tmpfs tmpfs test`],
   networks: [
     "iproute2, /dev/net/tun and permission to create namespaces",
