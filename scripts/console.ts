@@ -13,13 +13,15 @@ export const consolePackages = ["preact", "@connectrpc/connect-web"];
 
 export async function buildConsole(folder: string): Promise<void> {
   const { build } = await import("rolldown");
+  const license = readFileSync(join(sources, "../node_modules/preact/LICENSE"), "utf8");
+  const postBanner = `/* Contains Connect and Protobuf-ES (Apache-2.0), and Preact:\n${license}*/`;
   await build({
     input: join(sources, "main.tsx"),
     platform: "browser",
     tsconfig: join(sources, "tsconfig.json"),
     // A missing package is only a warning.
     onLog: (level, log, report) => report(level === "warn" ? "error" : level, log),
-    output: { file: join(folder, "console.js"), format: "esm", minify: true },
+    output: { file: join(folder, "console.js"), format: "esm", minify: true, postBanner },
   });
   const styles = ["ui/tokens.css", "ui/*.css", "shell/*.css", "pages/**/*.css"].flatMap((pattern) =>
     globSync(pattern, { cwd: sources }).sort(),

@@ -5,7 +5,10 @@
 import type { ComponentType } from "preact";
 import type { IconName } from "../ui/icon.tsx";
 import { Activity } from "./activity/activity.tsx";
+import { Backups } from "./backups/backups.tsx";
+import { Cluster } from "./cluster/cluster.tsx";
 import { Data } from "./data/data.tsx";
+import { Encryption } from "./encryption/encryption.tsx";
 import { Overview } from "./overview/overview.tsx";
 import { Queues } from "./queues/queues.tsx";
 
@@ -21,6 +24,9 @@ export interface PageEntry {
 
 export const pages: readonly PageEntry[] = [
   { name: "overview", title: "Overview", icon: "overview", needs: "status", view: Overview },
+  { name: "cluster", title: "Cluster", icon: "cluster", needs: "status", view: Cluster },
+  { name: "encryption", title: "Encryption", icon: "lock", needs: "status", view: Encryption },
+  { name: "backups", title: "Backups", icon: "history", needs: "status", view: Backups },
   { name: "data", title: "Data", icon: "data", needs: "user", view: Data },
   { name: "queues", title: "Queues", icon: "queue", needs: null, view: Queues },
   { name: "activity", title: "Activity", icon: "list", needs: null, view: Activity },

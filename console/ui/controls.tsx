@@ -59,7 +59,7 @@ interface FieldProps<Value> {
 export function Field(
   props: FieldProps<string> &
     Pick<ComponentProps<"textarea">, "placeholder" | "required" | "rows" | "readOnly"> & {
-      type?: "password" | "number" | "search" | "datetime-local";
+      type?: "password" | "number" | "search";
       mono?: boolean;
     },
 ) {

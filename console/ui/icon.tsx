@@ -18,7 +18,7 @@ const paths = {
   bad: `${circle}M9 9l6 6M15 9l-6 6`,
   info: `${circle}M12 11v5M12 8v.2`,
   neutral: `${circle}M8 12h8`,
-  theme: `${circle}M12 3v18M12 8l6-2M12 13l8.5-3M12 18l8.5-3`,
+  theme: "M20 14.5A8.5 8.5 0 1 1 9.5 4a7 7 0 0 0 10.5 10.5z",
   exit: "M10 4H4v16h6M9 12h12M17 8l4 4-4 4",
   copy: "M9 9h11v11H9zM5 15H4V4h11v1",
   download: "M12 4v11M7 11l5 5 5-5M4 20h16",

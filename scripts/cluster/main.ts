@@ -90,5 +90,6 @@ if (!stopping) {
   for (const port of ports.nodes) console.log(`  redis-cli${several ? " -c" : ""} -p ${port}`);
   const place = `--data-dir ${dataDir}/node-1 --state-dir ${dataDir}/state/node-1`;
   console.log(`To see and manage its nodes:\n  npm run strongroom -- cluster status ${place}`);
+  console.log(`  npm run strongroom -- console ${place}`);
   console.log(`Logs, and the list of processes (cluster.json), are in ${dataDir}`);
 }

@@ -119,11 +119,11 @@ export class MemberView implements ClusterMembership {
     return this.to(member, group).position(others);
   }
 
-  async examine(): Promise<Examination> {
+  async examine(storageOnly = false): Promise<Examination> {
     const { scheduler } = this.own.replica.node;
     const [storage, nodes] = await Promise.all([
       this.parts.root.examine(),
-      examineNodes(this.newest, (member) => this.to(member), scheduler),
+      examineNodes(storageOnly ? [] : this.newest, (member) => this.to(member), scheduler),
     ]);
     return { storage, nodes };
   }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { BackupSource } from "../backup/read/source.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { KeyForwarding } from "../cluster/key-forwarding.ts";
@@ -48,6 +49,14 @@ export interface StrongroomNode {
    * @throws BACKUP_NOT_CONFIGURED, and as `GroupBackup.takeBase`.
    */
   takeBase(): Promise<BasePlace>;
+  /**
+   * The means to read the backup, and the specs of the KEKs that open it.
+   * @throws BACKUP_NOT_CONFIGURED.
+   */
+  openBackup(
+    signal: AbortSignal,
+    progress: BackupSource["progress"],
+  ): { readonly source: BackupSource; readonly keks: readonly string[] };
   /** Verifies store and log while the node serves. `bytesPerSecond` 0 means 64 MiB. */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
   /** The data for metrics. */
@@ -192,6 +201,14 @@ export class ServingNode implements StrongroomNode {
     const { backup } = this.replica;
     if (backup === null) throw new StrongroomError("BACKUP_NOT_CONFIGURED");
     return backup.takeBase();
+  }
+
+  openBackup(signal: AbortSignal, progress: BackupSource["progress"]) {
+    const objects = this.replica.backup?.objects;
+    if (objects === undefined) throw new StrongroomError("BACKUP_NOT_CONFIGURED");
+    const { kekSet, primitives, scheduler } = this.node;
+    const source = { objects, keks: kekSet.keks, primitives, scheduler, signal, progress };
+    return { source: { ...source, warn: () => {} }, keks: [...kekSet.named] };
   }
 
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress> {

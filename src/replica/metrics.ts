@@ -106,7 +106,10 @@ export function metricsOf(group: Replica): NodeMetrics {
     writes: proposer.durations,
     batches: proposer.batches,
     reads: engine.reads,
-    databases: engine.databases(),
+    // The count may need the disk, and most callers do not read it.
+    get databases() {
+      return engine.databases();
+    },
     disk: space.usage,
     cluster: clusterMetrics(group),
     hits: databases.hits,

@@ -134,6 +134,8 @@ export class Replica implements ApplyObserver {
   shareKeyring: () => Promise<void> = () => Promise.resolve();
   /** Null without `--backup`, and until the node serves. */
   backup: GroupBackup | null = null;
+  /** The move of slots that this node drives. */
+  move: { readonly scannedShare: number } | null = null;
   /** Lower limit for the time of new entries, from the log. */
   clockFloorMs = 0;
   phase: "starting" | "serving" | "stopping" = "starting";

@@ -53,6 +53,7 @@ export interface StatusSource {
   readonly cluster: ClusterLog | null;
   readonly reach: LeaderReach;
   readonly erasures?: { readonly summary: ErasureSummary | null };
+  readonly move: { readonly scannedShare: number } | null;
   readonly backup: Pick<GroupBackup, "status"> | null;
 }
 
@@ -132,6 +133,7 @@ function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
     cutOff: reach.loss?.explain() ?? null,
     leader: log.leader?.nodeId ?? null,
     incapable: incapacityOf(group),
+    ...(group.move && { movedShare: group.move.scannedShare }),
     kekIds: node.kekSet.keks.map(({ id }) => id),
     configuredKekIds: node.kekSet.configuredIds,
     peerKeyFloors: node.trust?.floors ?? {},

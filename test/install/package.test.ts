@@ -4,8 +4,10 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { findNode } from "../../src/servers/admin/find.ts";
 import { type Packages, servePackages } from "../support/installing.ts";
-import { Process, root, Server, temporaryFolder, writeKek } from "../support/server.ts";
+import { Process, root, Server, stateDir, temporaryFolder, writeKek } from "../support/server.ts";
 import { copyTree } from "../support/tree.ts";
 
 const folder = temporaryFolder();
@@ -69,6 +71,7 @@ test("package: contains only product files, and leaves the clone unchanged", () 
   const product = [
     /^package\/(package\.json|README\.md|LICENSE)$/,
     /^package\/dist\/[\w/-]+(\.d\.ts|\.js|\.json)$/,
+    /^package\/dist\/servers\/admin\/console\/web\/\w+\.(html|css|svg)$/,
     /^package\/native\/(build\.mjs|src\/[\w/]+\.[ch])$/,
   ];
   expect(list.filter((name) => !product.some((kind) => kind.test(name)))).toEqual([]);
@@ -98,6 +101,8 @@ test("package: the command line serves", async () => {
   const server = await new Server({ program }).start();
   const client = await server.client();
   expect(await client.call("SET", "k", "v")).toBe("OK");
+  const { url } = findNode(new NodeDisk(), stateDir, server.dataDir);
+  expect(await (await fetch(`${url}/console.js`)).text()).toContain("Strongroom");
   client.close();
   expect((await server.stop()).status).toBe(0);
   await server.start();

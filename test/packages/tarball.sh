@@ -15,6 +15,8 @@ start() {
 step "start, kill, upgrade"
 start
 prints 'native addon' "${bare[@]}" strongroom status
+prints '#token=' "${bare[@]}" strongroom console
+prints 'Strongroom' curl -sS http://127.0.0.1:6381/console.js
 kill -9 $! && wait $! 2>/dev/null || true
 start
 kill $! && wait $!

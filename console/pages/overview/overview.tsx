@@ -1,23 +1,179 @@
 /**
- * The state of the node at a glance.
+ * Answers three questions: is the database healthy, is its data protected, and can it be restored?
  * @module
  */
 import { admin } from "../../api/client.ts";
+import { type Alarm, alarmsIn, type Health, isCluster, useHealth } from "../../api/health.ts";
 import { usePoll } from "../../api/poll.ts";
-import { bytes } from "../../ui/format.ts";
-import { Page, Stat } from "../../ui/layout.tsx";
+import { Alarms } from "../../ui/alarms.tsx";
+import { bytes, count, duration, plural } from "../../ui/format.ts";
+import { Icon, type IconName } from "../../ui/icon.tsx";
+import { Card, Facts, Page, type Tone } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
+import { Load } from "./load.tsx";
+
+const useStatus = () => usePoll((options) => admin.getStatus({}, options), [], 10_000).data;
+type Status = ReturnType<typeof useStatus>;
+
+const toneOf = (alarms: readonly Alarm[]) =>
+  alarms.length === 0 ? "good" : alarms.some(({ isCritical }) => isCritical) ? "bad" : "warn";
+
+function headline(health: Health): string {
+  const { alarms } = health;
+  const needs = `${plural(alarms.length, "alarm")} need${alarms.length === 1 ? "s" : ""}`;
+  if (alarms.length === 0) return "The database is healthy, encrypted and backed up.";
+  if (toneOf(alarmsIn(health, "service")) === "bad")
+    return `The database does not work properly: ${needs} you now.`;
+  return toneOf(alarms) === "bad"
+    ? `The database serves its clients, but its data is at risk: ${needs} you now.`
+    : `The database serves its clients, but ${needs} your attention.`;
+}
+
+interface AnswerProps {
+  page: string;
+  icon: IconName;
+  question: string;
+  tone: Tone;
+  answer: string;
+  facts: string;
+}
+
+function Answer({ page, icon, question, tone, answer, facts }: AnswerProps) {
+  return (
+    <a class={`answer ${tone}`} href={`#/${page}`}>
+      <span class="emblem">
+        <Icon name={icon} />
+      </span>
+      <span>
+        <span class="muted">{question}</span>
+        <strong>{answer}</strong>
+        <small class="muted">{facts}</small>
+      </span>
+      <Icon name="right" />
+    </a>
+  );
+}
+
+function serviceFacts(health: Health): string {
+  const members = health.groups.flatMap((one) => one.members);
+  const serving = members.filter(({ state }) => state === "serving").length;
+  if (!isCluster(health)) return `One node, up for ${duration(health.uptimeMs)}`;
+  const groups = plural(health.groups.length, "group");
+  return `${serving} of ${plural(members.length, "node")} up, in ${groups}`;
+}
+
+function encryptionFacts(status: Status): string {
+  const { keks = [], keys = [], active } = status?.keyring ?? {};
+  const key = keys.find(({ id }) => id === active?.storage);
+  if (key === undefined || key.id === 0) return status === undefined ? "" : "There is no data key";
+  const age = duration(Math.max(1000, Date.now() - Number(key.createdMs)));
+  const working = keks.filter(({ healthy }) => healthy).length;
+  return `${working} of ${plural(keks.length, "KEK")} up, key is ${age} old`;
+}
+
+function backupFacts({ groups }: Health): string {
+  const all = groups.flatMap(({ backup }) => backup ?? []);
+  if (all.length === 0) return "The node has no --backup";
+  if (all.length < groups.length || all.some(({ oldestMs }) => oldestMs === 0))
+    return "No restorable time is known";
+  const lagMs = Math.max(...all.map((one) => one.lagMs));
+  const sinceMs = Math.max(...all.map((one) => one.oldestMs));
+  const lag = lagMs < 1000 ? "under 1 s" : duration(lagMs);
+  return `Reaches back ${duration(Math.max(0, Date.now() - sinceMs))}, ${lag} behind`;
+}
+
+function Answers({ health, status }: { health: Health; status: Status }) {
+  const [service, encryption, backup] = ["service", "encryption", "backup"].map((area) =>
+    toneOf(alarmsIn(health, area)),
+  );
+  const hasBackup = health.groups.some((one) => one.backup !== undefined);
+  const isKnown = health.groups.every((one) => one.answers && one.backup?.state !== "standby");
+  const isPlain = status?.node?.encryption === false;
+  return (
+    <div class="grid answers">
+      <Answer
+        page="cluster"
+        icon="overview"
+        question="Is it healthy?"
+        tone={service}
+        answer={{ good: "Healthy", warn: "Degraded", bad: "Failing" }[service]}
+        facts={serviceFacts(health)}
+      />
+      <Answer
+        page="encryption"
+        icon="lock"
+        question="Is the data protected?"
+        tone={encryption}
+        answer={
+          isPlain
+            ? "Not encrypted"
+            : { good: "Encrypted", warn: "Needs attention", bad: "At risk" }[encryption]
+        }
+        facts={encryptionFacts(status)}
+      />
+      <Answer
+        page="backups"
+        icon="history"
+        question="Can I get it back?"
+        tone={backup === "good" && !isKnown ? "neutral" : backup}
+        answer={
+          hasBackup
+            ? {
+                good: isKnown ? "Backed up" : "Not known",
+                warn: "Needs attention",
+                bad: "At risk",
+              }[backup]
+            : "No backup"
+        }
+        facts={backupFacts(health)}
+      />
+    </div>
+  );
+}
+
+function Summary({ health, status }: { health: Health; status: Status }) {
+  const keys = health.groups.reduce((sum, one) => sum + one.keys, 0);
+  const isComplete = health.groups.every(({ answers }) => answers);
+  const node = status?.node;
+  return (
+    <Card title="This node">
+      <Facts
+        rows={[
+          [health.groups.length > 1 ? "Keys, all groups" : "Keys", isComplete ? count(keys) : "–"],
+          ["Clients", count(health.connections)],
+          ["Cache limit", node && bytes(node.residentLimitBytes)],
+          ["Free disk", bytes(health.diskFreeBytes)],
+          [
+            "Writes",
+            node && (node.appendfsync === "" ? "durable before reply" : "durable within 1 s"),
+          ],
+          ["Uptime", duration(health.uptimeMs)],
+        ]}
+      />
+    </Card>
+  );
+}
 
 export function Overview() {
-  const poll = usePoll((options) => admin.getStatus({}, options), []);
+  const poll = useHealth();
+  const status = useStatus();
   return (
-    <Page title="Overview">
+    <Page title="Overview" actions={poll.data && <code class="muted">{poll.data.nodeId}</code>}>
       <Loaded poll={poll}>
-        {({ node }) => (
-          <div class="stats">
-            <Stat label="State" value={node?.state} />
-            <Stat label="Store" value={bytes(node?.storeBytes ?? 0)} />
-          </div>
+        {(health) => (
+          <>
+            {poll.problem === null && (
+              <p class={`headline ${toneOf(health.alarms)}`} role="status">
+                <Icon name={toneOf(health.alarms)} />
+                {headline(health)}
+              </p>
+            )}
+            <Answers health={health} status={status} />
+            <Alarms alarms={health.alarms} />
+            <Load groups={health.groups}>
+              <Summary health={health} status={status} />
+            </Load>
+          </>
         )}
       </Loaded>
     </Page>

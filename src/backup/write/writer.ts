@@ -77,6 +77,10 @@ export class BackupWriter implements GroupBackup {
     this.tick();
   }
 
+  get objects(): ObjectStore {
+    return this.writing.objects;
+  }
+
   private get leads(): boolean {
     const { following, cluster } = this.replica;
     return !this.isStopped && following === null && (cluster === null || cluster.leads);

@@ -45,6 +45,12 @@ export const peerErrors = {
     kept: "the node serves as before",
     todo: "run `strongroom cluster doctor --deep` again when there are fewer writes",
   },
+  CLUSTER_NO_SUCCESSOR: {
+    retryable: false,
+    what: "the group has no such follower that runs and can lead",
+    kept: "the leader has not changed",
+    todo: "start another node of the group, or name a follower from `strongroom cluster status`",
+  },
   CLUSTER_NO_LEADER: {
     retryable: true,
     what: "no node leads the cluster at the moment",

@@ -1,8 +1,8 @@
 // Goal: an operator sees each problem of a cluster, and nothing else.
 import { expect, test } from "vitest";
 import type { ClusterMember } from "../../servers/admin/client.ts";
-import { problemsOf } from "./doctor.ts";
-import { etcdProblems, nodeProblems } from "./findings.ts";
+import { etcdProblems, nodeProblems } from "../../servers/admin/doctor/findings.ts";
+import { problemsOf } from "../../servers/admin/doctor/members.ts";
 import { renderMembers } from "./status.ts";
 
 function member(nodeId: string, changes: Partial<ClusterMember> = {}): ClusterMember {

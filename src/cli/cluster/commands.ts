@@ -9,6 +9,7 @@ import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { diagnose, renderDiagnosis } from "./examine.ts";
+import { addFailover } from "./failover.ts";
 import { allMembers } from "./members.ts";
 import { addSlots } from "./slots.ts";
 import { renderMembers } from "./status.ts";
@@ -45,6 +46,7 @@ export function addCluster(
       end(diagnosis.problems.length === 0);
     });
   addSlots(cluster, context);
+  addFailover(cluster, context);
   addTarget(cluster.command("leave"))
     .summary("stop a node for good")
     .description(

@@ -7,13 +7,17 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Comparison } from "../../replica/api/doctor-api.ts";
 import type { AdminClient, EtcdReport } from "../../servers/admin/client.ts";
+import {
+  comparisonProblems,
+  etcdProblems,
+  hasQuorum,
+  nodeProblems,
+} from "../../servers/admin/doctor/findings.ts";
+import { groupsOf, problemsOf } from "../../servers/admin/doctor/members.ts";
 import { Progress } from "../admin/progress.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
-import { problemsOf } from "./doctor.ts";
-import { comparisonProblems, etcdProblems, hasQuorum, nodeProblems } from "./findings.ts";
 import { allMembers } from "./members.ts";
-import { groupsOf } from "./status.ts";
 
 /** A comparison gives up after this many steps without progress. */
 const stallsMax = 60;

@@ -5,7 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
 import { parseError, StrongroomError } from "../../base/errors.ts";
-import { difference, formatSlots, parseSlots } from "../../base/slots.ts";
+import { difference, formatSlots, parseSlots, slotCount } from "../../base/slots.ts";
 import type { AdminClient, SlotGroup, SlotMove } from "../../servers/admin/client.ts";
 import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
@@ -129,16 +129,28 @@ function addRemoveGroup(cluster: Command, context: CliContext): void {
     });
 }
 
+async function showSlots(context: CliContext, options: Options): Promise<void> {
+  const { groups } = await (await clientOf(context, options)).getSlots();
+  if (options.keys !== true) return print(context, options, { groups }, () => renderGroups(groups));
+  const ranges: { group: number; slots: string; keys: number }[] = [];
+  for (const { group } of groups) {
+    const { keys: counts } = await (await clientOf(context, { ...options, group })).sampleSlots();
+    const size = slotCount / counts.length;
+    for (const [n, keys] of counts.entries())
+      if (keys > 0) ranges.push({ group, slots: `${n * size}-${(n + 1) * size - 1}`, keys });
+  }
+  const rows = ranges.map(({ group, slots, keys }) => [group, slots, keys]);
+  print(context, options, { ranges }, () => renderTable([["group", "slots", "keys"], ...rows]));
+}
+
 export function addSlots(cluster: Command, context: CliContext): void {
   addRemoveGroup(cluster, context);
   addTarget(cluster.command("slots"))
     .summary("show which group owns which slots")
     .description("Shows the groups of the cluster, their hash slots and their last moves.")
+    .option("--keys", "instead: estimate the number of keys in each range of 64 slots")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster slots --data-dir rooms")
-    .action(async (options: Options) => {
-      const { groups } = await (await clientOf(context, options)).getSlots();
-      print(context, options, { groups }, () => renderGroups(groups));
-    });
+    .action((options: Options) => showSlots(context, options));
   addTarget(cluster.command("move"))
     .summary("move slots to another group")
     .description(

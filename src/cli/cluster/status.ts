@@ -3,26 +3,8 @@
  * @module
  */
 import type { ClusterMember } from "../../servers/admin/client.ts";
+import { groupsOf, lagOf } from "../../servers/admin/doctor/members.ts";
 import { renderTable } from "../table.ts";
-
-/** Number of log entries that the most advanced node has applied and this one has not. */
-export function lagOf(member: ClusterMember, members: readonly ClusterMember[]): number {
-  // A waiting node may have entries of another history.
-  const alike = members.filter(
-    ({ state }) => (state === "waiting") === (member.state === "waiting"),
-  );
-  return Math.max(...alike.map(({ appliedIndex }) => appliedIndex)) - member.appliedIndex;
-}
-
-/** The groups in order, each with its nodes. */
-export function groupsOf(
-  members: readonly ClusterMember[],
-): [group: number, nodes: readonly ClusterMember[]][] {
-  const groups = new Map<number, ClusterMember[]>();
-  for (const member of members)
-    groups.set(member.group, [...(groups.get(member.group) ?? []), member]);
-  return [...groups].sort(([one], [other]) => one - other);
-}
 
 function rowOf(member: ClusterMember, members: readonly ClusterMember[]): (string | number)[] {
   const { nodeId, clientAddress, leads, alive, state, appliedIndex, self } = member;

@@ -3,21 +3,19 @@
  * @module
  */
 import { createHash } from "node:crypto";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { StrongroomError } from "../../base/errors.ts";
 import { isPublicKey } from "../../crypto/signature.ts";
 import {
   type Certificate,
-  certificateOf,
   certificateText,
   checkCertificate,
   checkChain,
   type SignedStatement,
 } from "../../key-management/erasure/certificate.ts";
 import { print, save } from "../admin/print.ts";
-import { type Options, readText } from "../admin/target.ts";
+import { clientOf, type Options, readText } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderTable } from "../table.ts";
-import { askGroups } from "./groups.ts";
 
 const listed = (items: readonly (string | number)[]): string => items.join(", ") || "none";
 
@@ -54,21 +52,8 @@ export async function saveCertificate(
   options: Options,
   id: string,
 ): Promise<void> {
-  const isErasure = /^[0-9a-f]{32}$/.test(id);
-  const answers = await askGroups(context, options, (client) =>
-    client.getErasureStatement({ id }).catch((error) => {
-      // A group that came after an erasure has no part in it.
-      if (isErasure && isStrongroomError(error, "ERASE_UNKNOWN")) return null;
-      throw error;
-    }),
-  );
-  const statements = answers.flatMap((one): SignedStatement[] =>
-    one === null ? [] : [JSON.parse(one.statement)],
-  );
-  if (statements.length === 0) throw new StrongroomError("ERASE_UNKNOWN");
-  const certificate = certificateOf(statements);
-  if (isErasure && !certificate.erasures.includes(id))
-    throw new StrongroomError("ERASE_UNKNOWN", "a group of the erasure has no certificate of it");
+  const answer = await (await clientOf(context, options)).getCertificate({ id });
+  const certificate: Certificate = JSON.parse(answer.certificate);
   const { out } = options;
   if (typeof out !== "string") return context.out(certificateText(certificate).trimEnd());
   save(out, certificateText(certificate));

@@ -13,6 +13,7 @@ import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
+import { Overview } from "../../servers/admin/doctor/overview.ts";
 import { healthPages } from "../../servers/admin/health.ts";
 import { serveHealth } from "../../servers/admin/health-port.ts";
 import { doorLimits, type HttpServer, type HttpTls } from "../../servers/admin/http-server.ts";
@@ -124,6 +125,8 @@ function servicesOf(
   return {
     backend,
     random,
+    overview: new Overview(backend, commands, auditLog?.measures),
+    backupEndpoint: settings["backup-endpoint"],
     data: { redis, auditPage: auditLog?.page ?? null },
     queues,
     etcd: { etcdEndpoints: [...settings.etcd], etcdRoot: settings["etcd-root"] },

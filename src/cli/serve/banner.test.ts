@@ -7,7 +7,16 @@ import { type BannerFacts, banner } from "./banner.ts";
 const { settings } = resolveSettings({ flags: {}, environment: {} });
 const lines = (change: Partial<BannerFacts["status"]>): string[] => {
   const status = { ...nodeStatus, ...change };
-  return banner({ version: "1.2.3", settings, dataDir: "/d", port: 7, created: false, status });
+  const context = { environment: {}, home: "/h" };
+  return banner({
+    context,
+    version: "1.2.3",
+    settings,
+    dataDir: "/d",
+    port: 7,
+    created: false,
+    status,
+  });
 };
 
 test("banner: ready only if writes are served; else the reason and a way out", () => {

@@ -7,6 +7,7 @@
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
+import type { CliContext } from "../context.ts";
 import { hasPassword, type Settings } from "../settings/resolve.ts";
 import { everysecText } from "../settings/table.ts";
 
@@ -21,6 +22,7 @@ export interface BannerFacts {
     NodeStatus,
     "backup" | "primitives" | "encryption" | "state" | "haltReason" | "writesRefused"
   >;
+  readonly context: Pick<CliContext, "environment" | "home">;
   /** True if this start created the database. */
   readonly created: boolean;
 }
@@ -49,6 +51,13 @@ function connectLine({ settings, port }: BannerFacts): string {
   if (port > 0) return `redis-cli${host} -p ${port}${password}`;
   if (settings.unixsocket !== undefined) return `redis-cli -s ${settings.unixsocket}${password}`;
   return `redis-cli${host} -p ${settings["tls-port"]} --tls${password}`;
+}
+
+function consoleLine({ context, dataDir, settings }: BannerFacts): string {
+  const isClone = context.environment.npm_package_name === "strongroom";
+  const stateDir = settings["state-dir"];
+  const own = stateDir === `${context.home}/.strongroom` ? "" : ` --state-dir ${stateDir}`;
+  return `${isClone ? "npm run strongroom --" : "strongroom"} console --data-dir ${dataDir}${own}`;
 }
 
 /** For a member of a cluster that cannot join at its start. */
@@ -93,6 +102,7 @@ export function banner(facts: BannerFacts): string[] {
     ...stateLines(facts),
     `  connect   ${connectLine(facts)}`,
     ...sqsLines(settings),
+    `  console   ${consoleLine(facts)}`,
     `  data      ${facts.dataDir} (${sealed}${facts.created ? ", new and empty" : ""})`,
     ...(settings.appendfsync === "always" ? [] : [`  writes    ${everysecText}`]),
     `  state     ${settings["state-dir"]}`,

@@ -220,7 +220,7 @@ async function start<Node extends ServedNode>(
   closers.push(() => reload.end());
   const { version } = request;
   const now = await node.status();
-  return banner({ version, settings, dataDir, port: opened.port, status: now, created });
+  return banner({ context, version, settings, dataDir, port: opened.port, status: now, created });
 }
 
 /**

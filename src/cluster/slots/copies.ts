@@ -50,6 +50,8 @@ export class SlotCopies implements ChangeObserver {
   /** Null after the last step of the scan. */
   private cursor: bigint | null = 0n;
   private isScanned = false;
+  /** The keys of all slots: at the start of the scan, and those that it has passed. */
+  private readonly keys = { all: 0, passed: 0 };
 
   /** @param deletes - Find the keys without their values, to delete them. */
   constructor(deps: CopiesDeps, slots: SlotTable, deletes = false) {
@@ -67,6 +69,11 @@ export class SlotCopies implements ChangeObserver {
 
   allChanged(): void {
     this.isFlushed = true;
+  }
+
+  /** From 0 to 1. */
+  get scannedShare(): number {
+    return this.isScanned ? 1 : Math.min(1, this.keys.passed / Math.max(1, this.keys.all));
   }
 
   /** The work that is left for `nextChanged`, as a number of keys. 0: the copy is up to date. */
@@ -88,6 +95,8 @@ export class SlotCopies implements ChangeObserver {
       else {
         // A damaged record may belong to any key. It must not be left out of a move.
         const page = keyspace.directory.scan(db.number, this.cursor, scanStep, !this.deletes);
+        if (this.cursor === 0n) this.keys.all = keyspace.directory.count(db.number);
+        this.keys.passed += page.keys.length;
         this.cursor = page.cursor === 0n ? null : page.cursor;
         this.found = page.keys.filter((one) => this.slots[slotOf(one)] === 1);
       }

@@ -55,10 +55,12 @@ export class SlotMoves {
       watch: (slots) => {
         const copies = new SlotCopies(this.source, slots);
         changeObservers.add(copies);
+        replica.move = copies;
         return copies;
       },
       unwatch: (copies) => {
         changeObservers.delete(copies);
+        replica.move = null;
         copies.values.end();
       },
       hold: () => node.observers.hold(),

@@ -46,7 +46,7 @@ export class KekSet {
   readonly keks: KekProvider[] = [];
   broken: readonly BrokenKek[] = [];
   /** Specs in the configuration. */
-  private named: ReadonlySet<string> = new Set();
+  named: ReadonlySet<string> = new Set();
   /** The spec under which a KEK was opened, by KEK id. */
   private readonly specs = new Map<string, string>();
   private readonly healths = new Map<string, KekHealth>();

@@ -143,6 +143,8 @@ export interface ClusterStatus {
   readonly heldKeys: readonly number[];
   /** The reason why the node could not encrypt its data; null if it could. */
   readonly incapable: string | null;
+  /** While it moves slots to another group: the share of its keys that it has passed, 0 to 1. */
+  readonly movedShare?: number;
 }
 
 export interface RotateResult {

@@ -5,6 +5,7 @@
  */
 import type { KekProvider } from "../../crypto/kek/provider.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
+import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { ProofCount, Pruned } from "./key-api.ts";
 
 export interface BackupStatus {
@@ -50,6 +51,7 @@ export interface Leftovers {
 
 /** Calls that write throw NODE_NOT_LEADER unless this node leads, also if it ceases to. */
 export interface GroupBackup {
+  readonly objects: ObjectStore;
   /** The period of `--backup-keep`, in milliseconds. */
   readonly keepMs: number;
   /** Resolves once a restore will be able to reach the present time, or after 2 s. */

@@ -170,7 +170,7 @@ export interface ClusterMembership extends ClusterView {
   /** As `PeerCalls.position`, for any node, also this one. @throws PEER_UNREACHABLE. */
   positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport>;
   /** Asks etcd, and the nodes of this group. Takes a few seconds if some do not answer. */
-  examine(): Promise<Examination>;
+  examine(storageOnly?: boolean): Promise<Examination>;
   /** Takes the next step of a comparison of this group's nodes. Call it until it is done. */
   compare(): Promise<Comparison>;
   /**

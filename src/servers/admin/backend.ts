@@ -4,6 +4,7 @@
  */
 
 import type { VerifyProgress } from "../../key-management/verify-node.ts";
+import type { StrongroomNode } from "../../node/serving-node.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Engine } from "../../replica/api/engine-api.ts";
 import type { ErasureOperations } from "../../replica/api/erasure-api.ts";
@@ -22,9 +23,10 @@ export interface AdminBackend {
    * @param bytesPerSecond - 0: the node's default.
    */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
+  openBackup: StrongroomNode["openBackup"];
   /** The values for metrics. */
   metrics(): NodeMetrics;
   /** Null if the node is not a member of a cluster. */
   readonly cluster: ClusterMembership | null;
-  readonly engine: Pick<Engine, "shutdown" | "users" | "attach">;
+  readonly engine: Pick<Engine, "shutdown" | "users" | "attach" | "read">;
 }

@@ -24,13 +24,20 @@ import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AdminBackend } from "./backend.ts";
 import { toMessage } from "./convert.ts";
 import { kekWarnings } from "./health.ts";
+import { joinToken } from "./join-token.ts";
 
 type MemberInit = MessageInitShape<typeof ClusterMemberSchema>;
+
+/** Where the log of the cluster is. */
+export interface EtcdPlace {
+  readonly etcdEndpoints: string[];
+  readonly etcdRoot: string;
+}
 
 const answerMsMax = 2000;
 
 /** @throws CLUSTER_NONE. */
-function clusterOf({ cluster }: AdminBackend): ClusterMembership {
+export function clusterOf({ cluster }: AdminBackend): ClusterMembership {
   if (cluster === null) throw new StrongroomError("CLUSTER_NONE");
   return cluster;
 }
@@ -94,13 +101,16 @@ function problemOf({ haltReason, writesRefused, encryption, cluster }: NodeStatu
   return haltReason ?? writesRefused ?? waits ?? cluster?.cutOff ?? "";
 }
 
-/** @throws CLUSTER_NONE. */
+/** The nodes that run. @throws CLUSTER_NONE. */
 export async function clusterMembers(
   backend: AdminBackend,
-  runningOnly = false,
+  scope: "own group" | "all groups",
 ): Promise<MemberInit[]> {
   const cluster = clusterOf(backend);
-  const running = membersOf(cluster).map(async (found) => {
+  const wanted = membersOf(cluster).filter(
+    (one) => scope === "all groups" || one.otherGroup === undefined,
+  );
+  const running = wanted.map(async (found) => {
     const status = await statusOf(backend, cluster, found);
     const { nodeId, incarnation, clientAddress, peerAddress, synced, alive } = found.member;
     return {
@@ -118,13 +128,35 @@ export async function clusterMembers(
       featureLevelMax: status?.featureLevelMax ?? 0,
       ...(status?.backup && { backup: toMessage(BackupStatusSchema, status.backup) }),
       peerKeyFloors: status?.cluster?.peerKeyFloors ?? {},
+      movedShare: status?.cluster?.movedShare,
     };
   });
+  return Promise.all(running);
+}
+
+/** The nodes of this group that do not run. */
+export async function stoppedMembers(cluster: ClusterMembership): Promise<MemberInit[]> {
   const { group, slots } = ownGroup(cluster);
-  const stopped = (runningOnly ? [] : await cluster.stopped()).map(({ nodeId, clientAddress }) => ({
+  return (await cluster.stopped()).map(({ nodeId, clientAddress }) => ({
     ...{ nodeId, clientAddress, alive: false, state: "stopped", group, slots },
   }));
-  return [...(await Promise.all(running)), ...stopped];
+}
+
+/** @throws CLUSTER_NONE. */
+export async function describeCluster(
+  backend: AdminBackend,
+  runningOnly: boolean,
+  { etcdEndpoints, etcdRoot }: EtcdPlace = { etcdEndpoints: [], etcdRoot: "" },
+) {
+  const cluster = clusterOf(backend);
+  const [running, stopped, { clusterId, active }] = await Promise.all([
+    clusterMembers(backend, "all groups"),
+    runningOnly ? [] : stoppedMembers(cluster),
+    backend.status(),
+  ]);
+  const [group, peerKeyMin] = [String(ownGroup(cluster).group), String(active.peer)];
+  const token = joinToken({ clusterId, group, peerKeyMin, etcdRoot, etcd: etcdEndpoints });
+  return { members: [...running, ...stopped], etcdEndpoints, etcdRoot, joinToken: token };
 }
 
 /** @throws CLUSTER_NONE. */

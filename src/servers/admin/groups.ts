@@ -19,7 +19,8 @@ import { errorFromWire, wireError } from "./errors.ts";
 import { groupHeader } from "./find.ts";
 
 type Service = ServiceImpl<typeof AdminService>;
-type Unary = (request: Message) => Promise<Message>;
+/** A call from another node has no context. */
+type Unary = (request: Message, context?: HandlerContext) => Promise<Message>;
 
 /** The calls for queues are not passed on: they need their caller, and any node answers them. */
 const unaryMethods = AdminService.methods.filter(
@@ -53,7 +54,7 @@ export class OtherGroups {
       async (request: Message, context: HandlerContext): Promise<Message> => {
         try {
           const group = this.named(context);
-          if (group === null) return await handlerOf(own, method)(request);
+          if (group === null) return await handlerOf(own, method)(request, context);
           return await this.call(group, method, request);
         } catch (error) {
           throw wireError(error, (request as { requestId?: string }).requestId);
@@ -71,7 +72,8 @@ export class OtherGroups {
     return found === undefined ? null : (toPlain(found) as RewriteInfo);
   }
 
-  private async call(group: number, method: DescMethod, request: Message): Promise<Message> {
+  /** Calls a method at the leader of a group. */
+  async call(group: number, method: DescMethod, request: Message): Promise<Message> {
     if (this.cluster === null) throw new StrongroomError("CLUSTER_NONE");
     const writer = new ByteWriter().u8(method.name.length).bytes(Buffer.from(method.name));
     const bytes = writer.bytes(toBinary(method.input, request)).finish();

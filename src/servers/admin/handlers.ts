@@ -16,6 +16,7 @@ import {
   KekSchema,
   KeyEventSchema,
   KeyringSchema,
+  LoadSampleSchema,
   NodeStatusSchema,
   RewriteSchema,
   VerifyResponseSchema,
@@ -30,9 +31,13 @@ import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Applied, RewriteChanged } from "../../replica/api/key-api.ts";
 import type { Asker, QueueOperations } from "../../replica/api/queue-api.ts";
 import type { AdminBackend } from "./backend.ts";
+import { listBackup, verifyBackup } from "./backup.ts";
+import { gatherCertificate } from "./certificate.ts";
 import {
-  clusterMembers,
+  clusterOf,
   compareReplicas,
+  describeCluster,
+  type EtcdPlace,
   examineGroup,
   groupNumbers,
   recoverLog,
@@ -41,10 +46,14 @@ import {
 import { toMessage } from "./convert.ts";
 import { actorOf } from "./data/actor.ts";
 import type { DataDeps } from "./data/service.ts";
+import type { Overview } from "./doctor/overview.ts";
 import { wireError } from "./errors.ts";
+import { failOver } from "./failover.ts";
 import { OtherGroups } from "./groups.ts";
 import { type MutationLimits, Mutations } from "./mutations.ts";
 import { checkPreconditions, type GateKind, type KeyringFileProbe } from "./preconditions.ts";
+import { isOperator, principalOf } from "./rights.ts";
+import { sampleSlots } from "./slot-sample.ts";
 import { beginMove, removeGroup, slotGroups } from "./slots.ts";
 import { Streams, watchRewrite } from "./streams.ts";
 
@@ -53,11 +62,12 @@ export interface HandlerDeps {
   readonly random: Random;
   readonly probe: KeyringFileProbe;
   readonly limits?: MutationLimits;
+  readonly overview: Overview;
+  readonly etcd?: EtcdPlace;
+  readonly backupEndpoint?: string | undefined;
   readonly data?: DataDeps;
   /** Null until the node serves clients. */
   readonly queues?: () => QueueOperations | null;
-  /** Where the log of the cluster is. */
-  readonly etcd?: { readonly etcdEndpoints: string[]; readonly etcdRoot: string };
 }
 
 type Implementation = ServiceImpl<typeof AdminService>;
@@ -205,10 +215,7 @@ function reading({ backend, probe, etcd }: HandlerDeps): Reading {
       keyring: toMessage(KeyringSchema, keys.keyring()),
       groups: groupNumbers(backend),
     })),
-    getCluster: answering(async ({ runningOnly }) => ({
-      members: await clusterMembers(backend, runningOnly),
-      ...etcd,
-    })),
+    getCluster: answering(({ runningOnly }) => describeCluster(backend, runningOnly, etcd)),
     examineGroup: answering(() => examineGroup(backend)),
     compareReplicas: answering(() => compareReplicas(backend)),
     getSlots: answering(async () => ({ groups: await slotGroups(backend) })),
@@ -398,7 +405,46 @@ function queueing({ queues: find, random }: HandlerDeps, changes: Changes): Queu
   };
 }
 
-type Streaming = Pick<Implementation, "verify" | "watchRewrite">;
+/** Callers share the work that is under way, so that many of them cannot multiply it. */
+function shared<T>(work: () => Promise<T>): () => Promise<T> {
+  let running: Promise<T> | null = null;
+  return () =>
+    (running ??= work().finally(() => {
+      running = null;
+    }));
+}
+
+type Surveying = Pick<
+  Implementation,
+  "getHealth" | "getLoad" | "sampleSlots" | "listBackup" | "getCertificate"
+>;
+
+function surveying(
+  { backend, overview, backupEndpoint }: HandlerDeps,
+  groups: OtherGroups,
+): Surveying {
+  const list = shared(() => listBackup(backend));
+  return {
+    getHealth: answering(({ ownGroupOnly }) => overview.health(ownGroupOnly ? null : groups)),
+    getLoad: ({ afterMs }) => ({
+      samples: overview.history.samples
+        .filter(({ timeMs }) => timeMs > Number(afterMs))
+        .map((sample) => toMessage(LoadSampleSchema, sample)),
+    }),
+    sampleSlots: answering(shared(() => sampleSlots(backend))),
+    listBackup: answering(async (_request, context: HandlerContext | undefined) => {
+      const listed = await list();
+      return context !== undefined && isOperator(principalOf(context))
+        ? { ...listed, endpoint: backupEndpoint ?? "" }
+        : { ...listed, kekSpecs: [] };
+    }),
+    getCertificate: answering(async ({ id }) => ({
+      certificate: await gatherCertificate(backend, groups, id),
+    })),
+  };
+}
+
+type Streaming = Pick<Implementation, "verify" | "verifyBackup" | "watchRewrite">;
 
 function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
   const streams = new Streams();
@@ -411,6 +457,8 @@ function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
           yield toMessage(VerifyResponseSchema, progress);
       });
     },
+    verifyBackup: ({ full }, { signal }: HandlerContext) =>
+      streams.run("verify", signal, () => verifyBackup(backend, full, signal)),
     async *watchRewrite({ keyId }, context: HandlerContext) {
       const { signal } = context;
       yield* streams.run("watch", signal, async function* () {
@@ -437,6 +485,7 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
     ...erasing(deps, changes),
     ...queueing(deps, changes),
     ...streaming(deps, groups),
+    ...surveying(deps, groups),
     resyncSidecar: async (request) => {
       const kind = request.apply ? "keys" : "free";
       const { applied, result } = await changes.run(request, kind, (id) =>
@@ -456,6 +505,11 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
         await removeNode(backend, request.nodeId);
       });
       return { applied };
+    },
+    failover: async (request) => {
+      const handOver = () => failOver(clusterOf(backend), groups, request);
+      const { applied, value } = await changes.local(request, "free", handOver);
+      return { applied, leader: value };
     },
     recoverLog: answering((request) => recoverLog(backend, request)),
     removeGroup: async (request) => {

@@ -49,6 +49,10 @@ const holders = {
     (who) => who.credential === "read token" || hasStatus(who),
     "an operator, or a user who may run INFO",
   ],
+  inspect: [
+    (who) => who.credential === "read token" || hasAdmin(who),
+    "an operator, or a user who may run INFO and all of @admin",
+  ],
   status: [hasStatus, "an operator, or a user who may run INFO"],
   admin: [hasAdmin, "an operator, or a user who may run INFO and all of @admin"],
   operator: [isOperator, "an operator"],

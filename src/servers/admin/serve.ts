@@ -259,10 +259,14 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
   const limits = options.doorLimits ?? doorLimits;
   const door: HttpServer = await openHttpServer(desk.answer, { host, port, tls }, limits);
   const scheme = tls === undefined ? "http" : "https";
+  let attached: AdminServices | null = null;
   return {
     url: `${scheme}://${reachable(host)}:${door.port}`,
     pages: () => desk.pages,
-    attach: (services) => desk.attach(services),
+    attach: (services) => {
+      attached = services;
+      desk.attach(services);
+    },
     prepareTls: (next) => {
       const own = hostCheck({ host, certificate: next.cert });
       const renew = door.prepareTls(next);
@@ -271,6 +275,9 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
         renew();
       };
     },
-    close: () => door.close(),
+    close: () => {
+      attached?.overview.close();
+      return door.close();
+    },
   };
 }

@@ -16,17 +16,25 @@ import { type Right, rightsOf } from "./rights.ts";
 
 export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   ...rightsOf(AdminService, {
-    // The read token permits these. They write nothing and call no other service.
+    // The read token permits these. They change nothing.
     getStatus: "monitor",
+    getHealth: "monitor",
+    getLoad: "monitor",
     getKeyHistory: "monitor",
-    getProof: "monitor",
-    verify: "monitor",
     watchRewrite: "monitor",
     getErasures: "monitor",
     getErasureStatement: "monitor",
+    getCertificate: "monitor",
+    getProof: "inspect",
+    verify: "inspect",
+    // It permits none of these.
+    listBackup: "status",
+    sampleSlots: "status",
     getCluster: "status",
     getSlots: "status",
     examineGroup: "admin",
+    verifyBackup: "admin",
+    failover: "admin",
     checkpoint: "admin",
     moveSlots: "admin",
     // The rules of the user decide about each queue.

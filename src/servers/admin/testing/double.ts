@@ -21,7 +21,7 @@ import type {
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import { Histogram } from "../../../replica/counters/histogram.ts";
 import type { NodeMetrics } from "../../../replica/metrics.ts";
-import { UserDirectory } from "../../../state/acl/directory.ts";
+import { type SharedUsers, UserDirectory } from "../../../state/acl/directory.ts";
 import type { AdminBackend } from "../backend.ts";
 
 export const nodeStatus: NodeStatus = {
@@ -60,6 +60,25 @@ function keyInfo(id: number, purpose: KeyInfo["purpose"], state: KeyInfo["state"
   };
 }
 
+export function usersInMemory(): UserDirectory {
+  const all = new Map<string, string>();
+  const shared: SharedUsers = {
+    all,
+    onChange: () => {},
+    change: async (changes) => {
+      for (const { name, to } of changes) {
+        if (to === "") all.delete(name);
+        else all.set(name, to);
+        shared.onChange(name);
+      }
+      return true;
+    },
+  };
+  return new UserDirectory(shared, {
+    sha256: (data) => createHash("sha256").update(data).digest(),
+  });
+}
+
 const unknown = () => Promise.reject(new StrongroomError("ERASE_UNKNOWN"));
 
 export class NodeDouble implements AdminBackend, KeyOperations {
@@ -83,11 +102,9 @@ export class NodeDouble implements AdminBackend, KeyOperations {
   nodeState: NodeStatus = nodeStatus;
   cluster: ClusterMembership | null = null;
   readonly engine = {
-    users: new UserDirectory(
-      { all: new Map(), change: async () => true, onChange: () => {} },
-      { sha256: (data) => createHash("sha256").update(data).digest() },
-    ),
+    users: usersInMemory(),
     attach: () => () => {},
+    read: () => {},
     shutdown: async () => {
       this.calls.push(["shutdown"]);
     },
@@ -116,6 +133,10 @@ export class NodeDouble implements AdminBackend, KeyOperations {
       await this.gate;
       yield one;
     }
+  }
+
+  openBackup(): never {
+    throw new StrongroomError("BACKUP_NOT_CONFIGURED");
   }
 
   metrics(): NodeMetrics {

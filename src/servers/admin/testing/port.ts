@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { stateFolderOf } from "../../../node/state-directory.ts";
 import { systemRandom } from "../../../platform/crypto/random.ts";
 import { NodeDisk } from "../../../platform/disk/disk.ts";
+import { Overview } from "../doctor/overview.ts";
 import { healthPages } from "../health.ts";
 import { metricsPage } from "../metrics/page.ts";
 import { readTokenFile, tokenFile, writeRunFile } from "../run-file.ts";
@@ -43,6 +44,7 @@ export async function openTestPort(
   const readToken = keepToken(disk, systemRandom, readTokenFile(folder));
   const server = await serveAdmin({ token, readToken, host: "127.0.0.1", port: 0, ...options });
   server.attach({
+    overview: new Overview(node, () => null),
     backend: node,
     random: systemRandom,
     probe: async () => {},

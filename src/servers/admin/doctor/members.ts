@@ -3,13 +3,31 @@
  * @module
  */
 
-import { parseSlots, slotCount, union } from "../../base/slots.ts";
-import type { ClusterMember } from "../../servers/admin/client.ts";
-import { groupsOf, lagOf } from "./status.ts";
+import { parseSlots, slotCount, union } from "../../../base/slots.ts";
+import type { ClusterMember } from "../client.ts";
 
 /** A follower that is this far behind needs seconds to take over. */
 const lagMax = 10_000;
 const backupLagMsMax = 10_000;
+
+/** Number of log entries that the most advanced node has applied and this one has not. */
+export function lagOf(member: ClusterMember, members: readonly ClusterMember[]): number {
+  // A waiting node may have entries of another history.
+  const alike = members.filter(
+    ({ state }) => (state === "waiting") === (member.state === "waiting"),
+  );
+  return Math.max(...alike.map(({ appliedIndex }) => appliedIndex)) - member.appliedIndex;
+}
+
+/** The groups in order, each with its nodes. */
+export function groupsOf(
+  members: readonly ClusterMember[],
+): [group: number, nodes: readonly ClusterMember[]][] {
+  const groups = new Map<number, ClusterMember[]>();
+  for (const member of members)
+    groups.set(member.group, [...(groups.get(member.group) ?? []), member]);
+  return [...groups].sort(([one], [other]) => one - other);
+}
 
 function problemOf(member: ClusterMember, members: readonly ClusterMember[]): string | null {
   const { nodeId, clientAddress, peerAddress, alive, state, problem } = member;
@@ -50,7 +68,7 @@ function backupProblems(members: readonly ClusterMember[]): string[] {
   });
 }
 
-function problemsOfGroup(members: readonly ClusterMember[], copies: number): string[] {
+export function problemsOfGroup(members: readonly ClusterMember[], copies: number): string[] {
   const found = members.flatMap((member) => problemOf(member, members) ?? []);
   // A waiting node names the reason why nobody leads.
   if (!members.some(({ leads, state }) => leads || state === "waiting"))

@@ -1,6 +1,6 @@
 // Goal: a token gives the settings from which it was made, and an incomplete one is refused.
 import { expect, test } from "vitest";
-import { joinToken, settingsInToken } from "./token.ts";
+import { joinToken, settingsInToken } from "./join-token.ts";
 
 const settings = {
   clusterId: "ab",

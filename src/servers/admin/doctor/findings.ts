@@ -3,8 +3,8 @@
  * data. Each line names a problem and what to do.
  * @module
  */
-import type { Comparison } from "../../replica/api/doctor-api.ts";
-import type { ClusterMember, EtcdReport, ExaminedNode } from "../../servers/admin/client.ts";
+import type { Comparison } from "../../../replica/api/doctor-api.ts";
+import type { ClusterMember, EtcdReport, ExaminedNode } from "../client.ts";
 
 /** As in the alert `StrongroomEtcdAlmostFull`. */
 const usedShareMax = 0.4;

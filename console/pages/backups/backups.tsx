@@ -1,0 +1,140 @@
+/**
+ * The continuous backup: how far it is behind, its timelines, and its check.
+ * @module
+ */
+import { useEffect, useRef } from "preact/hooks";
+import { toPlain } from "../../../src/servers/admin/convert.ts";
+import { admin } from "../../api/client.ts";
+import { alarmsIn, type Group, type Health, isCluster, useHealth } from "../../api/health.ts";
+import { usePoll } from "../../api/poll.ts";
+import { Alarms } from "../../ui/alarms.tsx";
+import { Copyable } from "../../ui/controls.tsx";
+import { ago, bytes, duration, plural, time } from "../../ui/format.ts";
+import { Page, Stat } from "../../ui/layout.tsx";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { type Step, Verification } from "../../ui/verification.tsx";
+import { Restore, type Timeline } from "./restore.tsx";
+
+type Status = NonNullable<Group["backup"]>;
+
+const verify = (full: boolean) =>
+  async function* (signal: AbortSignal): AsyncGenerator<Step> {
+    for await (const one of admin.verifyBackup({ full }, { signal })) {
+      const parts = `${bytes(one.bytes)} of data ${full ? "were decrypted" : "are present"}`;
+      const checked = `The chain of ${plural(one.records, "record")} is authentic, and ${parts}.`;
+      yield { ...one, checked: one.isDone ? checked : null };
+    }
+  };
+
+/** The destination is read rarely. The leader tells how far its timeline has grown since. */
+function extended(timeline: Omit<Timeline, "isWritten">, statuses: readonly Status[]): Timeline {
+  const status = statuses.find((one) => one.timeline === timeline.timeline);
+  const { periods, problem } = timeline;
+  const last = periods.at(-1);
+  if (status?.state !== "current" || last === undefined || problem !== "")
+    return { ...timeline, isWritten: status !== undefined };
+  const toMs = Math.max(last.toMs, status.newestMs);
+  return { ...timeline, isWritten: true, periods: [...periods.slice(0, -1), { ...last, toMs }] };
+}
+
+function Totals({ statuses }: { statuses: readonly Status[] }) {
+  const all = (name: "lagMs" | "oldestMs" | "baseMs" | "baseBytesLeft" | "uploadedBytes") =>
+    statuses.map((one) => one[name]);
+  const sum = (values: number[]) => values.reduce((total, one) => total + one, 0);
+  const isKnown = statuses.every(({ state }) => state !== "standby");
+  const oldestMs = Math.min(...all("oldestMs")) && Math.max(...all("oldestMs"));
+  const left = sum(all("baseBytesLeft"));
+  return (
+    <div class="stats">
+      <Stat
+        label="Behind by"
+        value={isKnown ? duration(Math.max(...all("lagMs"))) : "–"}
+        note="writes that a restore would lack"
+      />
+      <Stat
+        label="Reaches back"
+        value={oldestMs === 0 ? "–" : duration(Math.max(0, Date.now() - oldestMs))}
+        note={time(oldestMs)}
+      />
+      <Stat
+        label="Newest base"
+        value={ago(Math.min(...all("baseMs")))}
+        note={left > 0 ? `the next one has ${bytes(left)} left` : "a full copy; the log follows it"}
+      />
+      <Stat
+        label="Uploaded"
+        value={bytes(sum(all("uploadedBytes")))}
+        note="since the leader has started"
+      />
+    </div>
+  );
+}
+
+function Configured({ health, statuses }: { health: Health; statuses: readonly Status[] }) {
+  const shape = statuses.map((one) => [
+    one.timeline,
+    one.state,
+    one.baseMs,
+    one.oldestMs,
+    one.gaps,
+    one.problem === "",
+  ]);
+  const poll = usePoll(async (options) => toPlain(await admin.listBackup({}, options)), [], null);
+  const listed = useRef(shape.join());
+  useEffect(() => {
+    if (listed.current !== shape.join()) poll.reload();
+    listed.current = shape.join();
+  });
+  return (
+    <>
+      <Alarms alarms={alarmsIn(health, "backup")} />
+      <Totals statuses={statuses} />
+      <Loaded poll={poll}>
+        {(found) => (
+          <Restore
+            backup={{ ...found, timelines: found.timelines.map((one) => extended(one, statuses)) }}
+            groups={health.groups.map(({ group }) => group)}
+            inCluster={isCluster(health)}
+          />
+        )}
+      </Loaded>
+      <Verification
+        title="Verification"
+        note="Finds missing or changed objects. The full check also decrypts all data."
+        checks={{ Verify: verify(false), "Verify in full": verify(true) }}
+      />
+    </>
+  );
+}
+
+export function Backups() {
+  const poll = useHealth();
+  const statuses = poll.data?.groups.flatMap(({ backup }) => backup ?? []) ?? [];
+  const note = statuses.length > 0 && (
+    <>
+      Each write goes to <code>{statuses[0].destination}</code>, encrypted.
+    </>
+  );
+  return (
+    <Page title="Backups" note={note}>
+      <Loaded poll={poll}>
+        {(health) =>
+          statuses.length > 0 ? (
+            <Configured health={health} statuses={statuses} />
+          ) : (
+            <div class="card">
+              <Empty icon="history" title="There is no backup">
+                <p>
+                  Add one of these flags to each node, and restart it. From then on, you can restore
+                  any moment.
+                </p>
+                <Copyable label="the flag for a directory" text="--backup /mnt/backup" />
+                <Copyable label="the flag for a bucket" text="--backup s3://BUCKET/PATH" />
+              </Empty>
+            </div>
+          )
+        }
+      </Loaded>
+    </Page>
+  );
+}

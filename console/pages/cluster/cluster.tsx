@@ -1,0 +1,61 @@
+/**
+ * The groups, nodes and slots of a cluster. A single node has only its feature level here.
+ * @module
+ */
+import { admin } from "../../api/client.ts";
+import { alarmsIn, isCluster, useHealth } from "../../api/health.ts";
+import { usePoll } from "../../api/poll.ts";
+import { Alarms } from "../../ui/alarms.tsx";
+import { Page } from "../../ui/layout.tsx";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { Picture } from "./picture.tsx";
+import { Slots } from "./slots.tsx";
+import { Upgrade } from "./upgrade.tsx";
+
+function SingleNode() {
+  const { data, reload } = usePoll((options) => admin.getStatus({}, options), [], null);
+  return (
+    <>
+      <div class="card">
+        <Empty icon="cluster" title="This node runs alone">
+          <p>
+            If it stops, clients have to wait for it. In a cluster, another node takes over within
+            seconds. docs/operations/attach-detach.md shows how this node becomes the first one of a
+            cluster.
+          </p>
+        </Empty>
+      </div>
+      {data?.node && <Upgrade nodes={[{ ...data.node, group: null }]} done={reload} />}
+    </>
+  );
+}
+
+export function Cluster() {
+  const poll = useHealth(2000);
+  return (
+    <Page
+      title="Cluster"
+      note="The nodes of a group hold the same data. Its leader executes the writes."
+    >
+      <Loaded poll={poll}>
+        {(health) => (
+          <>
+            <Alarms alarms={alarmsIn(health, "service")} />
+            {isCluster(health) ? (
+              <>
+                <Picture health={health} done={poll.reload} />
+                <Slots health={health} />
+                <Upgrade
+                  nodes={health.groups.flatMap(({ members }) => members)}
+                  done={poll.reload}
+                />
+              </>
+            ) : (
+              <SingleNode />
+            )}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,177 @@
+/**
+ * The picture of a cluster: each group with its leader above its followers, and etcd below all.
+ * @module
+ */
+import { admin, inGroup } from "../../api/client.ts";
+import type { Group, Health, Member } from "../../api/health.ts";
+import { usePoll } from "../../api/poll.ts";
+import { Copyable } from "../../ui/controls.tsx";
+import { ChangeDialog, Dialog, Opener } from "../../ui/dialog.tsx";
+import { bytes, compact, plural } from "../../ui/format.ts";
+import { Badge, type Tone } from "../../ui/layout.tsx";
+import { Loaded } from "../../ui/states.tsx";
+import { colourOf, sizeOf } from "./slots.tsx";
+
+function roleOf({ state, leads, alive, problem }: Member): [Tone, string] {
+  if (state !== "serving") return [state === "stopping" ? "warn" : "bad", state];
+  if (!alive) return ["warn", "silent"];
+  return [problem === "" ? (leads ? "info" : "good") : "warn", leads ? "leader" : "follower"];
+}
+
+function Failover({ member, close, done }: { member: Member; close(): void; done(): void }) {
+  const { nodeId, group, clientAddress } = member;
+  const run = async (requestId: string) => {
+    const { leader } = await admin.failover({ nodeId, requestId }, inGroup(group));
+    done();
+    return `Node ${leader} leads group ${group}.`;
+  };
+  return (
+    <ChangeDialog
+      title={`Let ${clientAddress} lead group ${group}?`}
+      verb="Fail over"
+      run={run}
+      onClose={close}
+    >
+      <p>
+        The leader finishes the writes in progress, and hands over. Clients wait for a moment, and
+        no write is lost.
+      </p>
+    </ChangeDialog>
+  );
+}
+
+function Node({ member, group, done }: { member: Member; group: Group; done(): void }) {
+  const { nodeId, clientAddress, state, self, leads, appliedIndex } = member;
+  const [tone, role] = roleOf(member);
+  const serving = group.members.filter((one) => one.state === "serving");
+  const lag = Math.max(...serving.map((one) => one.appliedIndex)) - appliedIndex;
+  const progress = leads
+    ? `entry ${compact(appliedIndex)}`
+    : lag === 0
+      ? "up to date"
+      : `${compact(lag)} behind`;
+  return (
+    <li class={`node ${tone}`} aria-label={clientAddress}>
+      <strong>{clientAddress}</strong>
+      <small class="muted mono">{nodeId}</small>
+      <div class="row">
+        <Badge tone={tone}>{role}</Badge>
+        {state === "serving" && <small class="muted">{progress}</small>}
+      </div>
+      {self && <small class="here">this node</small>}
+      {role === "follower" && (
+        <Opener
+          small
+          needs="admin"
+          label={`Make leader: ${clientAddress}`}
+          dialog={(close) => <Failover member={member} close={close} done={done} />}
+        >
+          Make leader
+        </Opener>
+      )}
+    </li>
+  );
+}
+
+function JoinToken({ group, close }: { group: number; close(): void }) {
+  const poll = usePoll(
+    (options) => admin.getCluster({ runningOnly: true }, inGroup(group, options)),
+    [group],
+    null,
+  );
+  return (
+    <Dialog title={`Add a node to group ${group}`} onClose={close}>
+      <p>
+        Run this on the new machine. The token is no secret: the node proves with a KEK of the
+        cluster that it may join.
+      </p>
+      <Loaded poll={poll}>
+        {({ joinToken }) => (
+          <Copyable
+            label="the command"
+            text={`strongroom cluster join ${joinToken} --data-dir DIRECTORY --kek KEK`}
+          />
+        )}
+      </Loaded>
+    </Dialog>
+  );
+}
+
+function GroupBox({ group, done }: { group: Group; done(): void }) {
+  const members = group.members.toSorted((one, other) =>
+    one.clientAddress.localeCompare(other.clientAddress),
+  );
+  const list = (leads: boolean) =>
+    members
+      .filter((one) => one.leads === leads)
+      .map((one) => (
+        <Node key={one.nodeId + one.incarnation} member={one} group={group} done={done} />
+      ));
+  const [leaders, followers] = [list(true), list(false)];
+  const slots = plural(sizeOf(members[0]?.slots ?? "none"), "slot");
+  const data = group.answers ? ` · ${compact(group.keys)} keys · ${bytes(group.storeBytes)}` : "";
+  return (
+    <section class={`card group ${colourOf(group.group)}`} aria-label={`Group ${group.group}`}>
+      <header class="heading">
+        <div>
+          <h2>Group {group.group}</h2>
+          <p class="muted">{slots + data}</p>
+        </div>
+        <Opener
+          small
+          icon="plus"
+          label={`Add node to group ${group.group}`}
+          dialog={(close) => <JoinToken group={group.group} close={close} />}
+        >
+          Add node
+        </Opener>
+      </header>
+      <div class="ranks">
+        <ul>{leaders.length > 0 ? leaders : <li class="node vacant">No node leads</li>}</ul>
+        {followers.length > 0 && (
+          <ul class={followers.length > 2 ? "many" : "followers"}>{followers}</ul>
+        )}
+      </div>
+    </section>
+  );
+}
+
+function Etcd({ etcd }: Pick<Health, "etcd">) {
+  return (
+    <section class="card etcd" aria-label="etcd">
+      <header>
+        <h2>etcd</h2>
+        <p class="muted">Carries the encrypted log of each group</p>
+      </header>
+      <ul>
+        {etcd?.endpoints.map(({ endpoint, name, failure, usedBytes, quotaBytes }) => (
+          <li key={endpoint} class={`node ${failure === "" ? "good" : "bad"}`}>
+            <strong>{name || "unknown"}</strong>
+            <small class="muted mono">{endpoint}</small>
+            <div class="row">
+              <Badge tone={failure === "" ? "good" : "bad"}>
+                {failure === "" ? "up" : "fails"}
+              </Badge>
+              {quotaBytes > 0 && (
+                <small class="muted">{`${bytes(usedBytes)} of ${bytes(quotaBytes)}`}</small>
+              )}
+            </div>
+          </li>
+        )) ?? <li class="node vacant">No answer yet</li>}
+      </ul>
+    </section>
+  );
+}
+
+export function Picture({ health, done }: { health: Health; done(): void }) {
+  return (
+    <div class="picture">
+      <div class="grid">
+        {health.groups.map((group) => (
+          <GroupBox key={group.group} group={group} done={done} />
+        ))}
+      </div>
+      <Etcd etcd={health.etcd} />
+    </div>
+  );
+}

@@ -1,0 +1,60 @@
+/**
+ * Raises the feature level once all nodes support a newer one. docs/operations/upgrade.md.
+ * @module
+ */
+import { admin, drawRequestId, inGroup } from "../../api/client.ts";
+import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
+import { Card } from "../../ui/layout.tsx";
+
+/** Both levels are 0 for a node that does not answer. */
+export interface Levels {
+  readonly nodeId: string;
+  /** Null for a single node. */
+  readonly group: number | null;
+  readonly featureLevel: number;
+  readonly featureLevelMax: number;
+}
+
+export function Upgrade({ nodes, done }: { nodes: readonly Levels[]; done(): void }) {
+  const level = Math.max(...nodes.map((one) => one.featureLevelMax));
+  const behind = nodes.filter(({ featureLevel }) => featureLevel > 0 && featureLevel < level);
+  const late = nodes.filter((one) => one.featureLevelMax < level).map(({ nodeId }) => nodeId);
+  const present = Math.min(level, ...behind.map((one) => one.featureLevel));
+  const state =
+    behind.length === 0
+      ? "It is the newest one of this version. Upgrade here after all nodes run a new version."
+      : late.length > 0
+        ? `Level ${level} needs these nodes to run the new version: ${late.join(", ")}.`
+        : `All nodes support level ${level}.`;
+  const run = async () => {
+    for (const group of new Set(behind.map((one) => one.group)))
+      await admin.raiseFeatureLevel({ level, requestId: drawRequestId() }, inGroup(group));
+    done();
+    return `The feature level is ${level}.`;
+  };
+  const dialog = (close: () => void) => (
+    <ChangeDialog
+      title={`Upgrade to level ${level}?`}
+      verb="Upgrade"
+      typed={`level ${level}`}
+      run={run}
+      onClose={close}
+    >
+      <p>
+        This turns on the features of the new version. Older versions cannot start afterwards, and
+        this cannot be undone.
+      </p>
+    </ChangeDialog>
+  );
+  return (
+    <Card
+      title="Upgrade"
+      note={`The feature level is ${present}. ${state}`}
+      actions={
+        <Opener needs="operator" disabled={behind.length === 0 || late.length > 0} dialog={dialog}>
+          Upgrade
+        </Opener>
+      }
+    />
+  );
+}

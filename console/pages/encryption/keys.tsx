@@ -1,0 +1,247 @@
+/**
+ * The data keys of a group. A key is rotated, its data is rewritten, and then it is retired.
+ * @module
+ */
+import { useState } from "preact/hooks";
+import type { Key, Keyring, Rewrite } from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
+import { toPlain } from "../../../src/servers/admin/convert.ts";
+import { admin, inGroup } from "../../api/client.ts";
+import { Button, download, Select, Tabs } from "../../ui/controls.tsx";
+import { attempt, ChangeDialog, Opener } from "../../ui/dialog.tsx";
+import { bytes, duration, plural, time } from "../../ui/format.ts";
+import { Badge, Card, Progress, type Tone } from "../../ui/layout.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
+
+export interface Ring {
+  readonly keyring: Keyring;
+  /** Null: that of this node. */
+  readonly group: number | null;
+  /** Call it after a change. */
+  readonly done: () => void;
+}
+
+interface KeyDialog {
+  ring: Ring;
+  subject: Key;
+  close(): void;
+}
+
+const speeds = [4, 16, 64, 0].map((mib) => [mib, mib === 0 ? "No limit" : `${mib} MiB/s`] as const);
+const tones: Record<string, Tone> = { active: "good", retired: "neutral", clear: "bad" };
+const isOpen = ({ state }: Rewrite): boolean => state === "running" || state === "paused";
+const nameOf = (keyId: number): string => (keyId === 0 ? "the plaintext" : `key ${keyId}`);
+
+function Rotate({ ring, subject: { id, purpose }, close }: KeyDialog) {
+  const run = async (requestId: string) => {
+    const { keyId } = await admin.rotateKey(
+      { requestId, purpose, ifActive: id },
+      inGroup(ring.group),
+    );
+    ring.done();
+    return `The active ${purpose} key is ${keyId}.`;
+  };
+  return (
+    <ChangeDialog title={`Rotate the ${purpose} key?`} verb="Rotate" run={run} onClose={close}>
+      <p>
+        A new key takes the place of key {id} at once. Clients do not wait, and all data stays
+        readable.
+      </p>
+    </ChangeDialog>
+  );
+}
+
+function StartRewrite({ ring, subject, close }: KeyDialog) {
+  const [mib, setMib] = useState(16);
+  const run = async (requestId: string) => {
+    const request = { requestId, keyId: subject.id, bytesPerSecond: BigInt(mib * 2 ** 20) };
+    await admin.startRewrite(request, inGroup(ring.group));
+    ring.done();
+    return `The rewrite of ${nameOf(subject.id)} has begun.`;
+  };
+  return (
+    <ChangeDialog title={`Rewrite ${nameOf(subject.id)}?`} verb="Rewrite" run={run} onClose={close}>
+      <p>
+        The node encrypts these {bytes(subject.bytes)} under the active key while it serves. It
+        continues after a restart.
+      </p>
+      <Select label="Speed" value={mib} onValue={setMib} options={speeds} />
+    </ChangeDialog>
+  );
+}
+
+function Retire({ ring, subject: { id }, close }: KeyDialog) {
+  const run = async (requestId: string) => {
+    await admin.retireKey({ requestId, keyId: id }, inGroup(ring.group));
+    ring.done();
+    return `Key ${id} is retired.`;
+  };
+  return (
+    <ChangeDialog
+      title={`Retire key ${id}?`}
+      verb="Retire"
+      typed={`key ${id}`}
+      run={run}
+      onClose={close}
+    >
+      <p>
+        This destroys the key, and cannot be undone. The node refuses while any of its data is still
+        under the key.
+      </p>
+    </ChangeDialog>
+  );
+}
+
+async function saveProof({ group }: Ring, keyId: number): Promise<string> {
+  const { proof } = toPlain(await admin.getProof({ keyId }, inGroup(group)));
+  download(`proof-key-${keyId}.json`, `${JSON.stringify(proof, null, 2)}\n`);
+  const left = proof?.counted.filter(({ count }) => count > 0).map(({ surface }) => surface);
+  return proof?.clean
+    ? `The proof is clean: nothing is left of ${nameOf(keyId)}.`
+    : `The proof is saved, but not clean. It has found: ${left?.join(", ") || "an active key"}.`;
+}
+
+function Actions({ ring, subject }: Omit<KeyDialog, "close">) {
+  const { id, purpose, state } = subject;
+  const opens = (verb: string, View: typeof Rotate) => (
+    <Opener
+      key={verb}
+      small
+      needs="operator"
+      label={`${verb} key ${id}`}
+      dialog={(close) => <View ring={ring} subject={subject} close={close} />}
+    >
+      {verb}
+    </Opener>
+  );
+  if (state === "active") return purpose === "index" ? null : opens("Rotate", Rotate);
+  if (purpose === "peer" && state === "retired") return null;
+  const isRewriting = ring.keyring.rewrites.some((one) => one.keyId === id && isOpen(one));
+  return (
+    <>
+      {state !== "retired" && purpose !== "peer" && !isRewriting && opens("Rewrite", StartRewrite)}
+      {state !== "retired" && id !== 0 && opens("Retire", Retire)}
+      <Button
+        small
+        needs="admin"
+        icon="download"
+        label={`Proof of key ${id}`}
+        onClick={() => attempt(() => saveProof(ring, id))}
+      >
+        Proof
+      </Button>
+    </>
+  );
+}
+
+function RewriteProgress({ ring, rewrite }: { ring: Ring; rewrite: Rewrite }) {
+  const { keyId, state, bytesDone, bytesTotal, etaMs } = rewrite;
+  const control = (verb: "Pause" | "Resume" | "Cancel") => {
+    const call = {
+      Pause: admin.pauseRewrite,
+      Resume: admin.resumeRewrite,
+      Cancel: admin.cancelRewrite,
+    };
+    const run = async (requestId: string) => {
+      const answer = await call[verb]({ requestId, keyId }, inGroup(ring.group));
+      ring.done();
+      return `The rewrite of ${nameOf(keyId)} is ${answer.rewrite?.state}.`;
+    };
+    return (
+      <Button small needs="operator" onClick={() => attempt(run)}>
+        {verb}
+      </Button>
+    );
+  };
+  const left = state === "paused" ? ", paused" : etaMs < 0 ? "" : `, ${duration(etaMs)} left`;
+  return (
+    <div class="rewrite">
+      <Progress
+        label={`Rewriting ${nameOf(keyId)}`}
+        part={Number(bytesDone) / Number(bytesTotal)}
+        note={`${bytes(bytesDone)} of ${bytes(bytesTotal)}${left}`}
+      />
+      {control(state === "paused" ? "Resume" : "Pause")}
+      {control("Cancel")}
+    </div>
+  );
+}
+
+function columnsOf(ring: Ring): Column<Key>[] {
+  const { keys, keks } = ring.keyring;
+  const most = Math.max(1, ...keys.map((one) => Number(one.bytes)));
+  const opening = ({ kekIds }: Key) => keks.filter(({ id }) => kekIds.includes(id)).length;
+  return [
+    { title: "Key", cell: ({ id }) => <strong>{id}</strong> },
+    { title: "Purpose", cell: ({ purpose }) => purpose },
+    {
+      title: "State",
+      cell: ({ state }) => (
+        <Badge tone={tones[state] ?? "info"}>{state === "clear" ? "plaintext" : state}</Badge>
+      ),
+    },
+    {
+      title: "Age",
+      kind: "number",
+      cell: ({ createdMs }) => (
+        <span title={time(createdMs)}>
+          {createdMs === 0n ? "–" : duration(Math.max(1000, Date.now() - Number(createdMs)))}
+        </span>
+      ),
+    },
+    {
+      title: "Data under it",
+      cell: (key) =>
+        key.purpose === "index" || key.purpose === "peer" ? (
+          <span class="muted">
+            {key.purpose === "index" ? "hides key names" : "links the nodes"}
+          </span>
+        ) : (
+          <span class="amount">
+            <span>{bytes(key.bytes)}</span>
+            <i style={{ width: `${(100 * Number(key.bytes)) / most}px` }} />
+          </span>
+        ),
+    },
+    {
+      title: "Wrapped by",
+      kind: "number",
+      cell: (key) =>
+        key.kekIds.length === 0 ? "–" : `${opening(key)} of ${plural(keks.length, "KEK")}`,
+    },
+    { title: "Actions", kind: "actions", cell: (key) => <Actions ring={ring} subject={key} /> },
+  ];
+}
+
+export function Keys({ ring }: { ring: Ring }) {
+  const [retired, setRetired] = useState(false);
+  const { keys, rewrites } = ring.keyring;
+  const order = ["storage", "log", "index", "peer"];
+  const rows = keys
+    .filter(({ state }) => (state === "retired") === retired)
+    .toSorted(
+      (one, other) =>
+        order.indexOf(one.purpose) - order.indexOf(other.purpose) || other.id - one.id,
+    );
+  const options = [
+    [false, "In use"],
+    [true, "Retired"],
+  ] as const;
+  return (
+    <Card
+      title="Data keys"
+      note="To replace a key: rotate it, rewrite its data, then retire it."
+      actions={<Tabs label="Keys" value={retired} onValue={setRetired} options={options} />}
+    >
+      {rewrites.filter(isOpen).map((one) => (
+        <RewriteProgress key={one.keyId} ring={ring} rewrite={one} />
+      ))}
+      <Table
+        label="Data keys"
+        columns={columnsOf(ring)}
+        rows={rows}
+        rowKey={({ id }) => id}
+        empty={retired ? "No key was retired yet." : "The database has no keys."}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,82 @@
+/**
+ * A check that runs on the node and sends its progress. It ends when the user leaves the page.
+ * @module
+ */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { type Problem, problemOf } from "../api/problem.ts";
+import { Button } from "./controls.tsx";
+import { plural } from "./format.ts";
+import { Banner, Card, Progress } from "./layout.tsx";
+import { ProblemBanner } from "./states.tsx";
+
+export interface Step {
+  /** From 0 to 1. */
+  readonly part: number;
+  /** In the last step: the amount that was checked. Otherwise null. */
+  readonly checked: string | null;
+  readonly failures: number;
+  readonly findings: readonly { readonly code: string; readonly place: string }[];
+}
+
+type Check = (signal: AbortSignal) => AsyncIterable<Step>;
+
+function Outcome({ step: { checked, failures, findings } }: { step: Step }) {
+  if (failures === 0)
+    return (
+      <Banner tone="good" title="No damage was found.">
+        {checked}
+      </Banner>
+    );
+  return (
+    <Banner tone="bad" title={`The check has found ${plural(failures, "fault")}.`}>
+      Delete nothing. docs/errors.md has the remedy for each code.
+      {findings.slice(0, 10).map(({ code, place }) => (
+        <p key={place}>
+          <code>
+            {code} {place}
+          </code>
+        </p>
+      ))}
+    </Banner>
+  );
+}
+
+/** @param props.checks - By the text of their buttons. */
+export function Verification(props: {
+  title: string;
+  note: string;
+  checks: Record<string, Check>;
+}) {
+  const [step, setStep] = useState<Step | null>(null);
+  const [problem, setProblem] = useState<Problem | null>(null);
+  const stop = useRef<AbortController | null>(null);
+  useEffect(() => () => stop.current?.abort(), []);
+  const run = async (check: Check) => {
+    stop.current = new AbortController();
+    const { signal } = stop.current;
+    setProblem(null);
+    setStep({ part: 0, checked: null, failures: 0, findings: [] });
+    try {
+      for await (const next of check(signal)) setStep(next);
+    } catch (error) {
+      setStep(null);
+      if (!signal.aborted) setProblem(problemOf(error));
+    }
+  };
+  const isRunning = step?.checked === null;
+  const starts = Object.entries(props.checks).map(([text, check]) => (
+    <Button key={text} needs="admin" onClick={() => run(check)}>
+      {text}
+    </Button>
+  ));
+  const cancel = <Button onClick={() => stop.current?.abort()}>Cancel</Button>;
+  return (
+    <Card title={props.title} note={props.note} actions={isRunning ? cancel : starts}>
+      {isRunning && (
+        <Progress label="Checking" part={step.part} note={`${Math.floor(100 * step.part)} %`} />
+      )}
+      {step !== null && !isRunning && <Outcome step={step} />}
+      {problem !== null && <ProblemBanner problem={problem} />}
+    </Card>
+  );
+}

@@ -1,0 +1,27 @@
+/**
+ * `health` lists the alarms of the database, as the overview of the console does.
+ * @module
+ */
+import type { Command } from "commander";
+import { print } from "./admin/print.ts";
+import { addTarget, clientOf, type Options } from "./admin/target.ts";
+import type { CliContext } from "./context.ts";
+
+/** @param end - Called with false if an alarm is critical. */
+export function addHealth(program: Command, context: CliContext, end: (well: boolean) => void) {
+  addTarget(program.command("health"))
+    .summary("list the alarms of the database, with their remedies")
+    .description(
+      "Checks service, encryption and backup of the node, or of all groups of its cluster. The " +
+        "exit status is 3 if an alarm is critical.",
+    )
+    .addHelpText("after", "\nExample:\n  $ strongroom health --data-dir rooms")
+    .action(async (options: Options) => {
+      const health = await (await clientOf(context, options)).getHealth();
+      const lines = health.alarms.map(
+        ({ isCritical, what, todo }) => `${isCritical ? "CRITICAL" : "warning "}  ${what}: ${todo}`,
+      );
+      print(context, options, health, () => (lines.length === 0 ? ["no alarm"] : lines));
+      end(!health.alarms.some(({ isCritical }) => isCritical));
+    });
+}

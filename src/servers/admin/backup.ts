@@ -1,0 +1,88 @@
+/**
+ * Lists and verifies the backup with the node's own destination and KEKs, as `backup list` and
+ * `backup verify` do without a node.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { timelinesAt } from "../../backup/read/source.ts";
+import { listTimelines } from "../../backup/read/summary.ts";
+import { Timelines } from "../../backup/read/timeline.ts";
+import { verifyTimeline } from "../../backup/read/verify.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { VerifyBackupResponseSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import type { AdminBackend } from "./backend.ts";
+
+type Verification = MessageInitShape<typeof VerifyBackupResponseSchema>;
+
+const listMsMax = 12_000;
+const progressMs = 250;
+const findingsMax = 100;
+
+const msOf = ({ time }: { readonly time: string }): bigint => BigInt(Date.parse(time));
+
+/** @throws BACKUP_NOT_CONFIGURED, DESTINATION_*, KEK_*. */
+export async function listBackup(backend: AdminBackend) {
+  const { source, keks } = backend.openBackup(AbortSignal.timeout(listMsMax), () => {});
+  await using all = new Timelines(source);
+  const { timelines } = await listTimelines(all).catch((cause) => {
+    if (!source.signal.aborted) throw cause;
+    throw new StrongroomError("DESTINATION_UNREACHABLE", "no answer in time", { cause });
+  });
+  return {
+    destination: source.objects.url,
+    kekSpecs: [...keks],
+    timelines: timelines.map(({ group, timeline, periods, gaps, bases, bytes, problem }) => ({
+      ...{ group, timeline, problem, baseBytes: BigInt(bytes), baseMs: bases.map(msOf) },
+      periods: periods.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
+      gaps: gaps.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
+    })),
+  };
+}
+
+async function verifyAll(all: Timelines, full: boolean, begins: (nth: number, of: number) => void) {
+  const names = await timelinesAt(all.source);
+  const results = [];
+  for (const [nth, name] of names.entries()) {
+    begins(nth, names.length);
+    results.push(await verifyTimeline(all.of(name), full));
+  }
+  const problems = results.flatMap((one) => one.problems);
+  if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
+    throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base");
+  return {
+    ...{ isDone: true, part: 1, failures: problems.length },
+    records: BigInt(results.reduce((sum, { records }) => sum + records, 0)),
+    bytes: BigInt(results.reduce((sum, { bytes }) => sum + bytes, 0)),
+    findings: problems.slice(0, findingsMax).map(({ code, detail }) => ({ code, place: detail })),
+  };
+}
+
+/** @throws BACKUP_NOT_CONFIGURED, BACKUP_NOT_FOUND, DESTINATION_*, KEK_*. */
+export async function* verifyBackup(
+  backend: AdminBackend,
+  full: boolean,
+  signal: AbortSignal,
+): AsyncGenerator<Verification> {
+  let [before, count, part] = [0, 1, 0];
+  const { source } = backend.openBackup(signal, (_step, own) => {
+    part = (before + own) / count;
+  });
+  await using all = new Timelines(source);
+  const work = verifyAll(all, full, (nth, of) => {
+    [before, count] = [nth, of];
+  });
+  // The keys stay until the work has ended, also after the client has gone.
+  await using _ended = {
+    [Symbol.asyncDispose]: () =>
+      work.then(
+        () => {},
+        () => {},
+      ),
+  };
+  for (;;) {
+    const done = await Promise.race([work, delay(progressMs, null)]);
+    yield done ?? { part };
+    if (done !== null) return;
+  }
+}

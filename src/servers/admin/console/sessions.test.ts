@@ -1,0 +1,76 @@
+// Goal: tokens, sessions and attempts to log in end at their limits. Method: a clock of the test.
+import { beforeEach, expect, test } from "vitest";
+import { systemRandom } from "../../../platform/crypto/random.ts";
+import type { UserDirectory } from "../../../state/acl/directory.ts";
+import type { User } from "../../../state/acl/user.ts";
+import { usersInMemory } from "../testing/double.ts";
+import { sessionLimits as limits, Sessions } from "./sessions.ts";
+
+let nowMs: number;
+let users: UserDirectory;
+let sessions: Sessions;
+
+beforeEach(async () => {
+  nowMs = 0;
+  users = usersInMemory();
+  sessions = new Sessions(systemRandom, { sinceBootMs: () => nowMs });
+  sessions.users = users;
+  users.onChange = () => sessions.review();
+  await users.set("ann", ["on", ">secret"]);
+});
+
+const check = (password: string, source: string | null) => () =>
+  sessions.checkPassword("ann", Buffer.from(password), source);
+
+/** @returns a function that uses the session. */
+function begin(isOperator: boolean) {
+  const { session, cookie } = sessions.begin(isOperator, users.get("ann") as User);
+  return () => sessions.find(session.path, ["of another program", cookie]);
+}
+
+test("sessions: a token works once, and not after its time", () => {
+  const [used, late] = [sessions.createToken(), sessions.createToken()];
+  sessions.useToken(used);
+  expect(() => sessions.useToken(used)).toThrow(/CONSOLE_TOKEN_INVALID/);
+  nowMs += limits.tokenMsMax + 1;
+  expect(() => sessions.useToken(late)).toThrow(/CONSOLE_TOKEN_INVALID/);
+});
+
+test("sessions: an idle one ends, and a busy one ends later", () => {
+  const [idle, busy] = [begin(true), begin(true)];
+  for (; nowMs <= limits.ageMsMax; nowMs += limits.idleMsMax) {
+    expect(busy()).not.toBeNull();
+    if (nowMs > limits.idleMsMax) expect(idle()).toBeNull();
+  }
+  expect(busy()).toBeNull();
+});
+
+test.each([["off"], ["reset"], [">another"], ["nopass"]])(
+  "sessions: the rule %s ends a login for good, but not the operator's session",
+  async (rule) => {
+    const [alone, operator] = [begin(false), begin(true)];
+    await users.set("ann", ["+info"]);
+    expect(alone()).not.toBeNull();
+    await users.set("ann", [rule]);
+    await users.set("ann", ["reset", "on", ">secret"]);
+    expect([alone(), operator()?.login]).toEqual([null, null]);
+  },
+);
+
+test("sessions: many logins of a user end only that user's sessions", () => {
+  const [operator, first] = [begin(true), begin(false)];
+  for (let n = 0; n < limits.countMax; n++) begin(false);
+  expect([first(), operator()?.isOperator]).toEqual([null, true]);
+});
+
+test("sessions: guesses are limited for each address and for all, and block no operator", () => {
+  for (let n = 0; n < limits.failuresMax; n++) expect(check("guess", "a")).toThrow(/REFUSED/);
+  expect(check("secret", "a")).toThrow(/CONSOLE_LOGIN_LIMIT/);
+  expect(check("secret", "b")).not.toThrow();
+  for (let n = limits.failuresMax; n < limits.allFailuresMax; n++)
+    expect(check("guess", `address ${n}`)).toThrow(/REFUSED/);
+  expect(check("secret", "b")).toThrow(/CONSOLE_LOGIN_LIMIT/);
+  expect(check("secret", null)).not.toThrow();
+  nowMs += limits.windowMs;
+  expect(check("secret", "a")).not.toThrow();
+});

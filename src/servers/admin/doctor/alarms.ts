@@ -1,0 +1,154 @@
+/**
+ * Finds the problems of one node that need an operator, each with its remedy. The limits are those
+ * of the rules in ops/alerts.
+ * @module
+ */
+import { errorTable, isErrorCode } from "../../../base/errors.ts";
+import type { Alarm as AlarmMessage } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
+import type { BackupStatus } from "../../../replica/api/backup-api.ts";
+import type { Plain } from "../convert.ts";
+import { kekWarnings } from "../health.ts";
+import type { Snapshot } from "../metrics/family.ts";
+
+export type Alarm = Plain<AlarmMessage>;
+type Area = "service" | "encryption" | "backup";
+type Row = readonly [isCritical: boolean, what: string, todo: string];
+
+const backupLagMsMax = 30_000;
+const reservesMin = 4;
+
+export const alarmOf = (area: Area, [isCritical, what, todo]: Row): Alarm => ({
+  area,
+  isCritical,
+  what,
+  todo,
+});
+
+/** The facts and the remedy in a text that contains a coded error; null for any other text. */
+function explained(text: string): [what: string, todo: string] | null {
+  const [, before, code = "", rest] = /^(.*?)\[([A-Z_]+)\] (.*)$/s.exec(text) ?? [];
+  if (!isErrorCode(code)) return null;
+  const { what, kept, todo } = errorTable[code];
+  const [told] = rest.split(`; ${kept};`);
+  return [before + (told.startsWith(what) ? told : `${what} (${told})`), todo];
+}
+
+/** Divides a line of the form "problem: remedy", as `cluster doctor` and `/readyz` have them. */
+export function alarmIn(area: Area, isCritical: boolean, line: string): Alarm {
+  const at = line.search(/: (?![^(]*\))/);
+  const plain = at < 0 ? ([line, ""] as const) : ([line.slice(0, at), line.slice(at + 2)] as const);
+  return alarmOf(area, [isCritical, ...(explained(line) ?? plain)]);
+}
+
+const verifyBackup = "verify the backup, and look for a clone, or a rule that expires objects";
+
+/** Events of the node's log that leave no other sign. They count for ten minutes. */
+const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
+  "backup-damaged": ["backup", true, "the backup has lost an object", verifyBackup],
+  "backup-new-timeline": ["backup", false, "the backup has begun a new timeline", verifyBackup],
+  "flush-failed": ["service", false, "a flush to the store has failed", "check the disk"],
+  "lock-soon": [
+    ...(["encryption", true, "no KEK opens the data keys, so the node will stop"] as const),
+    "repair a KEK before --lock-without-kek has passed",
+  ],
+  "record-damaged": [
+    ...(["service", true, "a stored record is damaged"] as const),
+    "run `strongroom verify`, compare the data with a backup, and delete nothing",
+  ],
+  "rotation-failed": ["encryption", false, "a key rotation has failed", "read the node's log"],
+};
+
+/** The doctor of a cluster reports the state of its members. */
+function stateAlarms({ status }: Snapshot["node"]): Alarm[] {
+  const { cluster, state, haltReason, writesRefused } = status;
+  if (cluster !== undefined) return [];
+  if (state === "halted") return [alarmIn("service", true, `the node has halted: ${haltReason}`)];
+  if (writesRefused === undefined) return [];
+  return [alarmIn("service", true, `the node refuses writes: ${writesRefused}`)];
+}
+
+function serviceRows({ node: { disk, store }, audit }: Facts): (Row | false)[] {
+  return [
+    disk.freeBytes < reservesMin * disk.reserveBytes && [
+      false,
+      "the disk is almost full, so the node will soon refuse writes",
+      "enlarge the disk, or delete keys or other files on it",
+    ],
+    store.damage.length > 0 && [
+      true,
+      "segments of the store are damaged or unreadable",
+      "keep the directory, restore a backup to another one, and compare them",
+    ],
+    audit?.failing === true && [
+      false,
+      "the audit log cannot be written",
+      "free disk space, or correct the permissions of the file",
+    ],
+  ];
+}
+
+function encryptionRows({ node: { status }, keyring, capability }: Facts): (Row | false)[] {
+  const { encryption, erasure } = status;
+  return [
+    !encryption && [
+      true,
+      "the node writes data that is not encrypted",
+      "follow docs/operations/plaintext-to-sealed.md, from `strongroom encryption bootstrap` on",
+    ],
+    encryption &&
+      keyring.keys.some(({ id, bytes }) => id === 0 && bytes > 0) && [
+        false,
+        "the store still has data that is not encrypted",
+        "run `strongroom keys rewrite 0`",
+      ],
+    keyring.bootstrapped &&
+      !capability.sidecarUsable && [
+        false,
+        "the keyring file is not up to date",
+        "check space and permissions of the data directory, then run `strongroom keys resync`",
+      ],
+    erasure !== undefined &&
+      (erasure.problem !== "" || erasure.late) && [
+        erasure.late,
+        erasure.late ? "erasure may miss its deadline" : "an erasure cannot continue",
+        "`strongroom erase status` shows the reason",
+      ],
+  ];
+}
+
+export type Facts = Pick<Snapshot, "node" | "keyring" | "capability" | "audit">;
+
+/** @param events - Names of the events of the last ten minutes. */
+export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
+  const inArea = (area: Area, rows: (Row | false)[]) =>
+    rows.flatMap((row) => (row === false ? [] : [alarmOf(area, row)]));
+  return [
+    ...stateAlarms(facts.node),
+    ...inArea("service", serviceRows(facts)),
+    ...inArea("encryption", encryptionRows(facts)),
+    ...kekWarnings(facts.keyring).map((line) => alarmIn("encryption", /^no KEK/.test(line), line)),
+    ...Object.entries(eventAlarms)
+      .filter(([event]) => events.includes(event))
+      .map(([, [area, ...row]]) => alarmOf(area, row)),
+  ];
+}
+
+/** @param backup - That of the leader. */
+export function backupAlarms(
+  backup: Pick<BackupStatus, "problem" | "lagMs"> & { readonly state: string },
+): Alarm[] {
+  const { state, problem, lagMs } = backup;
+  const isLate = lagMs > backupLagMsMax;
+  const wait = "wait for the next base; the node uploads it now";
+  if (problem !== "")
+    return [alarmIn("backup", isLate || state !== "current", `the backup fails: ${problem}`)];
+  if (state === "gap")
+    return [alarmOf("backup", [true, "the newest writes cannot be restored", wait])];
+  return state === "starting" ? [alarmOf("backup", [isLate, "the backup is not ready", wait])] : [];
+}
+
+export const noBackup = alarmOf("backup", [
+  false,
+  "there is no backup",
+  "restart each node with `--backup DIRECTORY` or `--backup s3://BUCKET/PATH`",
+]);

@@ -1,0 +1,198 @@
+/**
+ * Describes the health of the whole database in one answer. Each group describes itself, and a part
+ * that does not answer in time becomes an alarm.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import type { AuditMetrics } from "../../../audit/log.ts";
+import { formatSlots } from "../../../base/slots.ts";
+import {
+  AdminService,
+  BackupStatusSchema,
+  ClusterMemberSchema,
+  type EtcdReport,
+  EtcdReportSchema,
+  type GetHealthResponse,
+  GetHealthResponseSchema,
+  type GroupHealthSchema,
+} from "../../../proto/strongroom/admin/v1/admin_pb.ts";
+import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
+import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import type { AdminBackend } from "../backend.ts";
+import { clusterMembers, groupNumbers, stoppedMembers } from "../cluster.ts";
+import { toMessage, toPlain } from "../convert.ts";
+import type { OtherGroups } from "../groups.ts";
+import { History, sampleEveryMs } from "../history.ts";
+import { type Alarm, alarmIn, alarmOf, backupAlarms, noBackup, nodeAlarms } from "./alarms.ts";
+import { etcdProblems, hasQuorum } from "./findings.ts";
+import { problemsOfGroup } from "./members.ts";
+
+/** A group waits up to 2 seconds for its nodes and for etcd. */
+const waitsMs = { etcd: 2000, group: 3000 } as const;
+const etcdAgeMsMax = 10_000;
+/** Of the node's time. */
+const countingShareMax = 0.002;
+
+type GroupInit = MessageInitShape<typeof GroupHealthSchema>;
+interface Part {
+  readonly groups: readonly GroupInit[];
+  readonly alarms: readonly Alarm[];
+}
+
+/** Null if the work fails or takes too long. */
+const within = <T>(ms: number, work: Promise<T>): Promise<T | null> =>
+  Promise.race([work.catch(() => null), delay(ms, null, { ref: false })]);
+
+export class Overview {
+  readonly history = new History();
+  readonly #backend: AdminBackend;
+  readonly #commands: () => CommandMetrics | null;
+  readonly #audit: AuditMetrics | null;
+  readonly #timer: NodeJS.Timeout;
+  #keys = { count: 0, untilMs: 0 };
+  #etcd: EtcdReport | null = null;
+  #etcdAskedMs = Number.NEGATIVE_INFINITY;
+
+  /** Takes samples until `close`. */
+  constructor(
+    backend: AdminBackend,
+    commands: () => CommandMetrics | null,
+    audit: AuditMetrics | null = null,
+  ) {
+    this.#backend = backend;
+    this.#commands = commands;
+    this.#audit = audit;
+    this.#timer = setInterval(() => this.#sample(), sampleEveryMs).unref();
+    this.#sample();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  #sample(): void {
+    try {
+      this.history.add(Date.now(), this.#backend.metrics(), this.#commands());
+    } catch {
+      // The node is replacing its store. The charts get a gap.
+    }
+  }
+
+  /** @param others - Null: leave out etcd and the other groups. */
+  async health(others: OtherGroups | null): Promise<GetHealthResponse> {
+    const { cluster } = this.#backend;
+    const own = cluster?.groups?.own ?? 0;
+    const node = this.#backend.metrics();
+    const numbers = others === null ? [] : groupNumbers(this.#backend);
+    const [etcd, ...parts] = await Promise.all([
+      cluster === null || others === null ? null : this.#examineEtcd(cluster),
+      ...(numbers.length > 1 ? numbers : [own]).map((group) =>
+        group === own || others === null ? this.#ownPart(own) : this.#otherPart(others, group),
+      ),
+    ]);
+    const inGroups = parts.flatMap(({ alarms, groups: [{ group }] }) =>
+      alarms.map((one) =>
+        parts.length > 1 ? { ...one, what: `group ${group}: ${one.what}` } : one,
+      ),
+    );
+    const report = etcd && toPlain(etcd);
+    const shared = report === null ? [] : etcdProblems(report);
+    const isEtcdDown = report !== null && (!hasQuorum(report) || report.alarms.length > 0);
+    const groups = parts.flatMap((part) => part.groups);
+    const hasBackup = node.status.backup !== undefined || groups.some((one) => one.backup);
+    const alarms = [
+      ...shared.map((line) => alarmIn("service", isEtcdDown, line)),
+      ...inGroups,
+      ...(hasBackup || others === null ? [] : [noBackup]),
+    ];
+    return create(GetHealthResponseSchema, {
+      alarms: alarms.toSorted((one, other) => +other.isCritical - +one.isCritical),
+      groups,
+      ...(etcd === null ? {} : { etcd }),
+      nodeId: node.status.nodeId,
+      uptimeMs: BigInt(Math.round(node.uptimeMs)),
+      connections: this.#commands()?.connections ?? 0,
+      diskFreeBytes: BigInt(Math.round(node.disk.freeBytes)),
+    });
+  }
+
+  /** A count takes long while many keys are not flushed. It is then repeated less often. */
+  #countKeys(node: NodeMetrics): number {
+    const beganMs = performance.now();
+    if (beganMs < this.#keys.untilMs) return this.#keys.count;
+    const count = node.databases.reduce((sum, { keys }) => sum + keys, 0);
+    this.#keys = { count, untilMs: beganMs + (performance.now() - beganMs) / countingShareMax };
+    return count;
+  }
+
+  /** Asks etcd once in a while. Only the first call waits for the answer. */
+  async #examineEtcd(cluster: ClusterMembership): Promise<EtcdReport | null> {
+    const ageMs = performance.now() - this.#etcdAskedMs;
+    if (ageMs < etcdAgeMsMax) return this.#etcd;
+    this.#etcdAskedMs = performance.now();
+    const asking = cluster.examine(true).then(({ storage }) => {
+      this.#etcd = toMessage(EtcdReportSchema, storage);
+    });
+    if (ageMs > 3 * etcdAgeMsMax) this.#etcd = null;
+    await within(this.#etcd === null ? waitsMs.etcd : 0, asking);
+    return this.#etcd;
+  }
+
+  async #ownPart(group: number): Promise<Part> {
+    const backend = this.#backend;
+    const { keys, cluster } = backend;
+    const found = await Promise.all([
+      cluster && clusterMembers(backend, "own group"),
+      cluster && within(waitsMs.etcd, stoppedMembers(cluster)),
+    ]);
+    const members = found
+      .flatMap((some) => some ?? [])
+      .map((one) => create(ClusterMemberSchema, one));
+    const node = backend.metrics();
+    const { status, uptimeMs } = node;
+    const facts = {
+      node,
+      keyring: keys.keyring(),
+      capability: keys.capability(),
+      audit: this.#audit,
+    };
+    const leader = members.find(({ leads }) => leads);
+    const backup =
+      leader?.backup ?? (status.backup && toMessage(BackupStatusSchema, status.backup));
+    const isDown = leader === undefined || leader.problem !== "" || leader.state !== "serving";
+    const lines =
+      cluster === null ? [] : problemsOfGroup(toPlain(members), this.#etcd?.copies ?? 1);
+    const alarms = [
+      ...lines.map((line) => alarmIn("service", isDown, line)),
+      ...nodeAlarms(facts, this.history.eventsAt(uptimeMs)),
+      ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),
+    ];
+    const described = {
+      ...{ group, members, answers: true, ...(backup && { backup }) },
+      keys: BigInt(this.#countKeys(node)),
+      storeBytes: BigInt(status.store.bytes),
+    };
+    return { groups: [described], alarms };
+  }
+
+  async #otherPart(others: OtherGroups, group: number): Promise<Part> {
+    const method = AdminService.method.getHealth;
+    const call = others.call(group, method, create(method.input, { ownGroupOnly: true }));
+    const answer = (await within(waitsMs.group, call)) as GetHealthResponse | null;
+    if (answer !== null && answer.groups.length === 1) {
+      for (const member of answer.groups[0].members) member.self = false;
+      return { groups: answer.groups, alarms: toPlain(answer.alarms) };
+    }
+    const known = this.#backend.cluster?.groups?.all.find((one) => one.group === group);
+    const members = (known?.members ?? []).map(({ nodeId, clientAddress, alive }) => {
+      const slots = known === undefined ? "none" : formatSlots(known.slots);
+      return { nodeId, clientAddress, alive, group, slots, state: "unreachable" };
+    });
+    const todo = "start its nodes, and check the network; `strongroom cluster doctor` tells more";
+    return {
+      groups: [{ group, members }],
+      alarms: [alarmOf("service", [true, "its leader does not answer", todo])],
+    };
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * Lets another node of a group lead. The leader first answers the writes in progress.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { create } from "@bufbuild/protobuf";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import {
+  AdminService,
+  type FailoverRequest,
+  type FailoverResponse,
+} from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import type { ClusterMembership } from "../../replica/api/peer-api.ts";
+import type { OtherGroups } from "./groups.ts";
+
+const pollMs = 50;
+const pollsMax = 300;
+/** A node may have an old view of the leader, and a slow successor may miss its turn. */
+const attemptsMax = 3;
+const retryMs = 500;
+
+async function askLeader(
+  cluster: ClusterMembership,
+  groups: OtherGroups,
+  request: FailoverRequest,
+) {
+  const method = AdminService.method.failover;
+  const passed = create(method.input, { ...request, onlyHere: true });
+  for (let attempt = 1; ; attempt++)
+    try {
+      const answer = await groups.call(cluster.groups?.own ?? 0, method, passed);
+      return (answer as FailoverResponse).leader;
+    } catch (error) {
+      if (attempt === attemptsMax || !isStrongroomError(error, "NODE_NOT_LEADER")) throw error;
+      await delay(retryMs);
+    }
+}
+
+/** The id of the next leader, which may be this node again. @throws CLUSTER_NO_LEADER. */
+async function nextLeader(cluster: ClusterMembership): Promise<string> {
+  for (let polls = 0; polls < pollsMax; polls++) {
+    await delay(pollMs);
+    const { leader, leads, self } = cluster;
+    if (leader !== null && (leads || leader.nodeId !== self.nodeId)) return leader.nodeId;
+  }
+  throw new StrongroomError("CLUSTER_NO_LEADER");
+}
+
+/**
+ * @returns the id of the node that leads afterwards.
+ * @throws CLUSTER_NO_SUCCESSOR, CLUSTER_NO_LEADER, NODE_NOT_LEADER, PEER_UNREACHABLE.
+ */
+export async function failOver(
+  cluster: ClusterMembership,
+  groups: OtherGroups,
+  request: FailoverRequest,
+): Promise<string> {
+  const [own, { nodeId, onlyHere }] = [cluster.self.nodeId, request];
+  if (!cluster.leads && onlyHere) throw new StrongroomError("NODE_NOT_LEADER");
+  if (!cluster.leads) return askLeader(cluster, groups, request);
+  if (nodeId === own) return own;
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const successor = cluster.members
+      .filter((one) => one.alive && one.waits !== true && one.nodeId !== own)
+      .find((one) => nodeId === "" || one.nodeId === nodeId);
+    if (successor === undefined) break;
+    await cluster.resign(nodeId === "" ? undefined : successor.incarnation);
+    const leader = await nextLeader(cluster);
+    if (leader !== own) return leader;
+  }
+  throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
+}

@@ -1,0 +1,31 @@
+// Goal: the samples are rates and percentiles of their own period, in order and bounded.
+import { expect, test } from "vitest";
+import { History } from "./history.ts";
+import { NodeDouble } from "./testing/double.ts";
+
+const node = new NodeDouble();
+const at = (uptimeMs: number, more: object = {}) => ({ ...node.metrics(), uptimeMs, ...more });
+
+test("history: a sample describes only the time since the last one", () => {
+  const history = new History();
+  node.writes.add(2000, 1000);
+  history.add(1000, at(0, { hits: 500 }), null);
+  node.writes.add(0.7, 98);
+  node.writes.add(40, 2);
+  history.add(3000, at(2000, { hits: 700 }), null);
+  history.add(5000, at(4000, { hits: 0 }), null);
+  const [busy, idle] = history.samples;
+  expect(busy).toMatchObject({ writes: 50, hits: 100, writeSlowMs: expect.closeTo(37.5) });
+  expect(busy.writeMedianMs).toBeCloseTo(0.75, 1);
+  expect(idle).toMatchObject({ writes: 0, hits: 0, writeSlowMs: undefined });
+});
+
+test("history: it has one hour, stays in order, and forgets events after ten minutes", () => {
+  const history = new History();
+  const alarms = new Map([["flush-failed", 1]]);
+  for (let ms = 0; ms < 4_000_000; ms += 2000) history.add(ms + 1, at(ms, { alarms }), null);
+  expect(history.samples).toHaveLength(1800);
+  expect([history.eventsAt(599_000), history.eventsAt(600_000)]).toEqual([["flush-failed"], []]);
+  history.add(3_000_000, at(4_000_000), null);
+  expect(history.samples.slice(-2).map(({ timeMs }) => timeMs)).toEqual([2_998_001, 3_000_000]);
+});

@@ -1,0 +1,81 @@
+/**
+ * Keeps the load of the last hour in memory, so that a chart has a past when somebody opens it.
+ * @module
+ */
+import type { LoadSample } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { durationBounds } from "../../replica/counters/histogram.ts";
+import type { CommandMetrics, NodeMetrics } from "../../replica/metrics.ts";
+import type { Plain } from "./convert.ts";
+
+export const sampleEveryMs = 2000;
+const samplesMax = 1800;
+const eventMsMax = 600_000;
+
+/** A duration in ms that this share of the counted ones does not exceed; undefined without any. */
+function quantileMs(counts: Float64Array, share: number): number | undefined {
+  let left = share * counts.reduce((sum, count) => sum + count, 0);
+  if (left <= 0) return undefined;
+  for (const [at, bound] of durationBounds.entries()) {
+    const lower = durationBounds[at - 1] ?? 0;
+    if (counts[at] >= left) return 1000 * (lower + ((bound - lower) * left) / counts[at]);
+    left -= counts[at];
+  }
+  return 1000 * durationBounds[durationBounds.length - 1];
+}
+
+function countersOf(node: NodeMetrics, commands: CommandMetrics | null) {
+  return {
+    atMs: node.uptimeMs,
+    commands: commands?.commands.reduce((sum, { calls }) => sum + calls, 0) ?? 0,
+    writes: node.writes.count,
+    hits: node.hits,
+    misses: node.misses,
+    writeCounts: node.writes.counts.slice(),
+    readCounts: node.reads.counts.slice(),
+    events: new Map(node.alarms),
+  };
+}
+
+export class History {
+  /** Oldest first. */
+  readonly samples: Plain<LoadSample>[] = [];
+  #last: ReturnType<typeof countersOf> | null = null;
+  /** By the name of an alarm event: the node's uptime when it was last seen. */
+  readonly #events = new Map<string, number>();
+
+  /** The events of the last ten minutes. */
+  eventsAt(uptimeMs: number): string[] {
+    return [...this.#events].flatMap(([name, ms]) => (uptimeMs - ms < eventMsMax ? [name] : []));
+  }
+
+  add(timeMs: number, node: NodeMetrics, commands: CommandMetrics | null): void {
+    const [last, now] = [this.#last, countersOf(node, commands)];
+    this.#last = now;
+    for (const [name, count] of now.events)
+      if (count > (last?.events.get(name) ?? 0)) this.#events.set(name, now.atMs);
+    if (last === null || now.atMs <= last.atMs) return;
+    // CONFIG RESETSTAT and a new copy of the data set counters back.
+    const rate = (name: "commands" | "writes" | "hits" | "misses"): number =>
+      (Math.max(0, now[name] - last[name]) * 1000) / (now.atMs - last.atMs);
+    const since = (name: "writeCounts" | "readCounts") =>
+      now[name].map((count, at) => Math.max(0, count - last[name][at]));
+    const { store, log, resident } = node.status;
+    // The samples stay in order after the clock was set back.
+    while ((this.samples.at(-1)?.timeMs ?? 0) >= timeMs) this.samples.pop();
+    this.samples.push({
+      timeMs,
+      commands: rate("commands"),
+      writes: rate("writes"),
+      hits: rate("hits"),
+      misses: rate("misses"),
+      writeMedianMs: quantileMs(since("writeCounts"), 0.5),
+      writeSlowMs: quantileMs(since("writeCounts"), 0.99),
+      readSlowMs: quantileMs(since("readCounts"), 0.99),
+      processBytes: process.memoryUsage.rss(),
+      residentBytes: resident.bytes,
+      storeBytes: store.bytes,
+      logBytes: log.bytes,
+    });
+    if (this.samples.length > samplesMax) this.samples.shift();
+  }
+}

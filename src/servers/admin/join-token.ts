@@ -1,0 +1,41 @@
+/**
+ * The token with which a new node finds its group. Hazard: a node with a mistyped `--etcd-root`
+ * would create a new, empty cluster. So the token also has the id of the group, and that of its
+ * peer key, so that etcd cannot show the node an older key. It contains no secret: the new node
+ * proves with a KEK that it may join.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+
+const prefix = "join1.";
+
+/** As the flags of `serve`. */
+interface JoinSettings {
+  readonly clusterId: string;
+  readonly group: string;
+  readonly peerKeyMin: string;
+  readonly etcdRoot: string;
+  readonly etcd: readonly string[];
+}
+
+export function joinToken({ clusterId, group, peerKeyMin, etcdRoot, etcd }: JoinSettings): string {
+  const text = JSON.stringify([clusterId, group, peerKeyMin, etcdRoot, ...etcd]);
+  return prefix + Buffer.from(text).toString("base64url");
+}
+
+/** @throws CONFIG_INVALID. */
+export function settingsInToken(token: string): JoinSettings {
+  const fields = token.startsWith(prefix) ? parsed(token.slice(prefix.length)) : null;
+  if (!Array.isArray(fields) || fields.length < 5 || fields.some((one) => typeof one !== "string"))
+    throw new StrongroomError("CONFIG_INVALID", "copy the whole token from `cluster token`");
+  const [clusterId, group, peerKeyMin, etcdRoot, ...etcd] = fields;
+  return { clusterId, group, peerKeyMin, etcdRoot, etcd };
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(Buffer.from(text, "base64url").toString());
+  } catch {
+    return null;
+  }
+}

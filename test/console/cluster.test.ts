@@ -1,0 +1,99 @@
+// Goal: the console of one node shows and manages a whole cluster, also when a leader dies.
+// Method: Chromium drives the pages of a real cluster: group 0 has two nodes, and group 1 has one.
+// @module-tag chromium
+// @module-tag etcd
+import { join } from "node:path";
+import { beforeAll, expect, test } from "vitest";
+import { until } from "../../src/platform/testing/wait.ts";
+import { settingsInToken } from "../../src/servers/admin/join-token.ts";
+import { Visitor } from "../support/browser.ts";
+import { EtcdCluster } from "../support/etcd.ts";
+import { freePort, Server, temporaryFolder, writeKek } from "../support/server.ts";
+
+const folder = temporaryFolder();
+const kek = join(folder, "kek");
+let [own, other, alone] = [] as Server[];
+let etcd: EtcdCluster;
+let operator: Visitor;
+
+async function call(server: Server, ...words: string[]): Promise<unknown> {
+  const client = await server.client();
+  return client.call(...words).finally(() => client.close());
+}
+
+const address = ({ port }: Server): string => `127.0.0.1:${port}`;
+const tile = (server: Server) => operator.page.getByRole("listitem", { name: address(server) });
+const leads = async (server: Server) => ((await call(server, "ROLE")) as string[])[0] === "master";
+const isLeader = (server: Server) => operator.sees(/^leader$/, tile(server));
+
+beforeAll(async () => {
+  etcd = await EtcdCluster.start();
+  writeKek(kek);
+  const start = async (group: number, founders: number): Promise<Server> => {
+    const settings = {
+      etcd: etcd.endpoints[0],
+      backup: join(folder, "backup"),
+      groups: 2,
+      copies: 1,
+    };
+    const all = { ...settings, group, founders, "peer-port": await freePort() };
+    const flags = Object.entries(all).flatMap(([name, value]) => [`--${name}`, String(value)]);
+    return new Server({ kek, flags }).start();
+  };
+  [own, other, alone] = await Promise.all([start(0, 2), start(0, 2), start(1, 1)]);
+  await until(async () => (await leads(own)) || leads(other));
+  if (await leads(own)) [own, other] = [other, own];
+  // Slot 3300.
+  const write = () => call(other, "MSET", "{b}1", "x", "{b}2", "x", "{b}3", "x");
+  await until(() => write().then(Boolean, () => false));
+  operator = await Visitor.operator(own.dataDir);
+});
+
+test("cluster: a follower shows all groups, their backups and keys, and a join token", async () => {
+  await operator.sees("The database is healthy, encrypted and backed up.");
+  await operator.sees("3 of 3 nodes up, in 2 groups");
+  await operator.go("Backups");
+  await operator.sees("Group 1");
+  await operator.sees("--cluster");
+  await operator.go("Encryption");
+  await operator.press("Group 1");
+  await operator.press("Rotate key 1");
+  await operator.press("Rotate", operator.dialog);
+  await operator.page.getByRole("button", { name: "Rotate key 4" }).waitFor();
+  expect((await alone.status()).active).toMatchObject({ storage: 4 });
+  await operator.go("Cluster");
+  await operator.sees(/Fullest: slots 3264-3327 of group 0, (about )?3 keys/);
+  await operator.press("Add node to group 1");
+  const [token] = /join1\S+/.exec(await operator.dialog.getByRole("figure").innerText()) ?? [""];
+  expect(settingsInToken(token)).toMatchObject({ group: "1", etcd: etcd.endpoints });
+  await operator.press("Close", operator.dialog);
+});
+
+test("cluster: slots move with their keys", async () => {
+  await operator.press("Move slots");
+  await operator.dialog.getByLabel("From").selectOption("Group 0");
+  await operator.dialog.getByLabel("Slots").fill("3264-3327");
+  await operator.press("Move", operator.dialog);
+  await operator.sees("Fullest: slots 3264-3327 of group 1");
+  await expect.poll(() => call(alone, "GET", "{b}2")).toBe("x");
+  const { output } = await own.run("cluster", "slots", "--keys");
+  expect(output).toMatch(/1 +3264-3327 +3\n/);
+});
+
+test("cluster: the lead is handed over and back, and a killed leader is replaced", async () => {
+  await operator.press(`Make leader: ${address(own)}`);
+  await operator.press("Fail over", operator.dialog);
+  await isLeader(own);
+  const nodeId = await tile(other).locator(".mono").innerText();
+  const { output } = await alone.run("cluster", "failover", nodeId);
+  expect(output).toContain(`node ${nodeId} leads group 0`);
+  await isLeader(other);
+  await other.kill();
+  await isLeader(own);
+  await operator.sees(`(${address(other)}) does not run`);
+  await operator.inspect("cluster");
+  await alone.kill();
+  await operator.go("Overview");
+  await operator.sees("Group 1: its leader does not answer.");
+  await operator.sees("Failing");
+});
