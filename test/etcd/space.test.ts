@@ -52,7 +52,7 @@ test("half full: a lone node refuses writes, until a second one joins", async ()
   expect(await a.run("strlen", "k")).toBe(`:${value.length}\r\n`);
   expect(await x.run("set", "other", "group")).toBe("+OK\r\n");
   const readiness = healthPages(a.node, () => true)["/readyz"];
-  await until(async () => /"ready".*LOG_NOT_TRUNCATED/.test((await readiness()).text));
+  await until(async () => /"ready".*LOG_NOT_TRUNCATED/.test(`${(await readiness()).text}`));
   const b = await lone.open("b", options);
   await until(() => isWritten(a));
   await closeAll([a, b, x]);

@@ -128,8 +128,10 @@ export function Backups() {
                   Add one of these flags to each node, and restart it. From then on, you can restore
                   any moment.
                 </p>
-                <Copyable label="the flag for a directory" text="--backup /mnt/backup" />
-                <Copyable label="the flag for a bucket" text="--backup s3://BUCKET/PATH" />
+                <div class="row">
+                  <Copyable label="the flag for a directory" text="--backup /mnt/backup" />
+                  <Copyable label="the flag for a bucket" text="--backup s3://BUCKET/PATH" />
+                </div>
               </Empty>
             </div>
           )

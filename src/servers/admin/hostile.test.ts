@@ -1,7 +1,8 @@
 // Goal: clients without credentials use little memory, for seconds only, and do not block other
 // clients.
 
-import { connect as connectHttp2, constants } from "node:http2";
+import { once } from "node:events";
+import { type ClientHttp2Session, connect as connectHttp2, constants } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcTransport } from "@connectrpc/connect-node";
@@ -179,6 +180,19 @@ test("hostile: an HTTP/2 connection is closed after a wrong token", async () => 
   });
   expect(statuses.every((status) => status === 401 || status === 415)).toBe(true);
   expect(port.node.calls).toEqual([]);
+  await answers();
+});
+
+test("hostile: the login page keeps an HTTP/2 connection, but only for seconds", async () => {
+  const ask = (session: ClientHttp2Session) =>
+    once(session.request({ ":path": "/" }).resume().end(), "close");
+  const browser = connectHttp2(port.url);
+  for (let n = 0; n < 3; n++) await ask(browser);
+  expect(browser.closed).toBe(false);
+  browser.destroy();
+  await shortenLimits();
+  const endless = connectHttp2(port.url).on("error", () => {});
+  while (!endless.closed && !endless.destroyed) await ask(endless).catch(() => {});
   await answers();
 });
 

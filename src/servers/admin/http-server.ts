@@ -52,8 +52,12 @@ export interface HttpTls {
 
 export type AdminRequest = IncomingMessage | Http2ServerRequest;
 export type DoorResponse = ServerResponse | Http2ServerResponse;
-/** `stranger`: no valid credential. `reader`: read token or ACL user. `operator`: all calls. */
-export type Access = "stranger" | "reader" | "operator";
+/**
+ * `stranger`: no valid credential. `visitor`: the same, in a request that needs none.
+ * `reader`: the read token, or an ACL user. `operator`: all calls.
+ */
+export type Access = "stranger" | "visitor" | "reader" | "operator";
+const isKnown = (access: Access): boolean => access === "reader" || access === "operator";
 /** @returns the access of the client. The connection of a stranger ends with the answer. */
 export type HttpListener = (request: AdminRequest, response: DoorResponse) => Access;
 
@@ -88,12 +92,22 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
     streamResetRate: 20,
     settings: { maxConcurrentStreams: limits.streamsMax, maxHeaderListSize: limits.headerBytesMax },
   });
-  const strangers = new WeakMap<object, NodeJS.Timeout>();
+  const strangers = new WeakMap<object, { leaveSoon(): void; stay(): void }>();
   server.on("session", (session: ServerHttp2Session) => {
     // Only an authenticated request stops the timer, not a ping.
     const late = setTimeout(() => session.destroy(), limits.requestMsMax);
-    strangers.set(session, late);
-    session.once("close", () => clearTimeout(late));
+    let leaving: NodeJS.Timeout | undefined;
+    const leaveSoon = (): void => {
+      if (leaving !== undefined) return;
+      late.refresh();
+      leaving = setTimeout(() => session.close(), limits.requestMsMax / 2);
+    };
+    const stay = (): void => {
+      clearTimeout(late);
+      clearTimeout(leaving);
+    };
+    strangers.set(session, { leaveSoon, stay });
+    session.once("close", stay);
     session.setTimeout(limits.idleMsMax, () => session.close());
     session.on("error", () => session.destroy());
   });
@@ -102,8 +116,13 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
     const { session } = request.stream;
     const access = bounded(request, limits, () => listener(request, response));
     if (session === undefined) return;
-    if (access !== "stranger") clearTimeout(strangers.get(session));
-    else session.close();
+    if (access === "stranger") session.close();
+    // A browser loses requests if its new connection ends at once.
+    else if (access === "visitor") strangers.get(session)?.leaveSoon();
+    else {
+      strangers.get(session)?.stay();
+      strangers.delete(session);
+    }
   });
   return server;
 }
@@ -125,7 +144,7 @@ function firstVersion(
 ): Server {
   const answer = (request: IncomingMessage, response: ServerResponse): Access => {
     const access = bounded(request, limits, () => listener(request, response));
-    if (access === "stranger") endAfter(response);
+    if (!isKnown(access)) endAfter(response);
     return access;
   };
   const options = {
@@ -239,7 +258,7 @@ class Guests {
   admit(from: Pick<Socket, "remoteAddress" | "remotePort">, access: Access): void {
     const peer = peerOf(from);
     const socket = this.#strangers.get(peer) ?? this.#readers.get(peer);
-    if (socket === undefined || access === "stranger") return;
+    if (socket === undefined || !isKnown(access)) return;
     this.#strangers.delete(peer);
     if (access === "reader") this.#readers.set(peer, socket);
     else this.#readers.delete(peer);

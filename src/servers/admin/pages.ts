@@ -9,7 +9,7 @@ import type { DoorResponse } from "./http-server.ts";
 export interface Page {
   readonly status: number;
   readonly type: string;
-  readonly text: string;
+  readonly text: string | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
 }
 

@@ -216,7 +216,11 @@ class Desk {
         (answer) => sendPage(response, answer),
         () => sendError(response, 500, new StrongroomError("ADMIN_INTERNAL")),
       );
-    return accessOf(who);
+    const route = this.#routes.get(visit.path);
+    const isOpen = route
+      ? methodRights.get(route.method) === "anyone"
+      : Object.hasOwn(consoleFiles, visit.path);
+    return isOpen && accessOf(who) === "stranger" ? "visitor" : accessOf(who);
   };
 
   #call(request: AdminRequest, response: DoorResponse, visit: Visit, who: Principal): void {

@@ -24,15 +24,26 @@ const headers = {
   "x-content-type-options": "nosniff",
 };
 
-const file = (name: string, type: string) => async (): Promise<Page> => {
+async function read(name: string, type: string): Promise<Page> {
   try {
-    const text = await readFile(join(import.meta.dirname, "web", name), "utf8");
+    const text = await readFile(join(import.meta.dirname, "web", name));
     return { status: 200, type: `${type}; charset=utf-8`, text, headers };
   } catch {
     const text = `${new StrongroomError("CONSOLE_NOT_BUILT").explain()}\n`;
     return { status: 404, type: "text/plain; charset=utf-8", text, headers };
   }
-};
+}
+
+/** All responses share one copy, so a stranger cannot fill the memory with requests. */
+function file(name: string, type: string): () => Promise<Page> {
+  let kept: Promise<Page> | null = null;
+  return async () => {
+    kept ??= read(name, type);
+    const page = await kept;
+    if (page.status !== 200) kept = null;
+    return page;
+  };
+}
 
 export const consoleFiles: Pages = {
   "/": file("index.html", "text/html"),
