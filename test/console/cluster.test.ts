@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { settingsInToken } from "../../src/servers/admin/join-token.ts";
-import { Visitor } from "../support/browser.ts";
+import { adminUrl, Visitor } from "../support/browser.ts";
+import { DataPage } from "../support/data-page.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { freePort, Server, temporaryFolder, writeKek } from "../support/server.ts";
 
@@ -15,6 +16,7 @@ const kek = join(folder, "kek");
 let [own, other, alone] = [] as Server[];
 let etcd: EtcdCluster;
 let operator: Visitor;
+let data: DataPage;
 
 async function call(server: Server, ...words: string[]): Promise<unknown> {
   const client = await server.client();
@@ -80,6 +82,41 @@ test("cluster: slots move with their keys", async () => {
   expect(output).toMatch(/1 +3264-3327 +3\n/);
 });
 
+test("cluster: a user of a follower reaches the keys of each group, under its rules", async () => {
+  // The slots of c and f belong to group 0, those of a, d and e to group 1.
+  for (const line of ["acl setuser ann on >secret ~* +@all -sqs", "set f 1", "set c 2"])
+    await call(other, ...line.split(" "));
+  for (const line of ["acl setuser ann on >another ~a ~e +@all", "set a 3", "set d 4"])
+    await call(alone, ...line.split(" "));
+  await expect.poll(() => call(own, "ACL", "USERS")).toContain("ann");
+  const visitor = await Visitor.at(adminUrl(own.dataDir));
+  data = new DataPage(visitor);
+  await visitor.logIn("ann", "secret");
+  await visitor.go("Data");
+  await visitor.sees("group 1 has no such user or password");
+  await visitor.sees("So far: 2 keys");
+  await call(alone, "ACL", "SETUSER", "ann", ">secret");
+  await visitor.press("Refresh keys");
+  await visitor.sees("Found: 3 keys");
+  expect(await data.run("get d")).toContain("NOPERM");
+  await data.choose("f");
+  await data.save("1", "one");
+  await visitor.press("Rename");
+  await data.submit({ Name: "e" }, "Rename");
+  expect([await call(other, "EXISTS", "f"), await call(alone, "GET", "e")]).toEqual([0, "one"]);
+  const elsewhere = { "strongroom-group": "1" };
+  const purged = await data.call("AdminService/PurgeQueue", { queue: "q" }, elsewhere);
+  expect(purged).toContain("QUEUE_FORBIDDEN");
+
+  await visitor.go("Activity");
+  await visitor.page.getByLabel("Node").selectOption(`${address(alone)}, group 1, leader`);
+  for (const name of ["Users", "New user"]) await visitor.press(name);
+  await data.submit({ Name: "bot", "New password": "secret" }, "Save");
+  for (const leader of [other, alone]) expect(await call(leader, "ACL", "USERS")).toContain("bot");
+  await visitor.sees("~a ~e");
+  await visitor.go("Data");
+});
+
 test("cluster: the lead is handed over and back, and a killed leader is replaced", async () => {
   await operator.press(`Make leader: ${address(own)}`);
   await operator.press("Fail over", operator.dialog);
@@ -89,6 +126,9 @@ test("cluster: the lead is handed over and back, and a killed leader is replaced
   expect(output).toContain(`node ${nodeId} leads group 0`);
   await isLeader(other);
   await other.kill();
+  // A call waits for the new leader, but a slow machine may need longer.
+  await expect.poll(() => data.run("get c")).toBe('"2"');
+  expect(await data.run("incr c")).toBe("(integer) 3");
   await isLeader(own);
   await operator.sees(`(${address(other)}) does not run`);
   await operator.inspect("cluster");

@@ -309,5 +309,9 @@ test("data: a restricted user gets only his keys, and learns when the node is go
   await server.kill();
   await shop.choose("1003");
   await visitor.sees("The node does not answer.");
+  for (const title of ["Queues", "Activity"]) {
+    await visitor.go(title);
+    await visitor.sees("The node does not answer.");
+  }
   expect([...visitor.faults, ...root.visitor.faults]).toEqual([]);
 });

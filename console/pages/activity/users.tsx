@@ -136,7 +136,7 @@ const columns: Column<UserInfo>[] = [
   },
   {
     title: "Rules",
-    cell: ({ rules }) => <bdi class="datum mono">{shortened(fromArray(rules), 400)}</bdi>,
+    cell: ({ rules }) => <bdi class="rules mono">{shortened(fromArray(rules), 2000)}</bdi>,
   },
   { title: "Clients", kind: "number", cell: ({ clients }) => count(clients) },
 ];
@@ -165,7 +165,7 @@ export function Users({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   );
   const note = mayEdit
     ? redis.info.groups.length > 1 && "Each group has its own users. A change goes to all groups."
-    : "Only an ACL user with the permission can change users, or see patterns in place of ?.";
+    : "A change needs an ACL user who may run ACL SETUSER. A ? stands for a hidden pattern.";
   const cell = (user: UserInfo) => <UserActions {...shared} user={user} mayEdit={mayEdit} />;
   if (logsIn) return <UserLogin />;
   return (

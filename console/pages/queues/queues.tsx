@@ -2,7 +2,7 @@
  * The page Queues: the SQS queues with their counts, and the selected one.
  * @module
  */
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { Queue } from "../../../src/proto/strongroom/admin/v1/queues_pb.ts";
 import { admin } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
@@ -77,11 +77,11 @@ export function Queues() {
   const [path, setPath] = useState<string[]>([]);
   const [selected, select] = useState("");
   const after = path.at(-1) ?? "";
-  const poll = usePoll(
-    (options) => admin.listQueues({ prefix, after }, options),
-    [prefix, after],
-    5000,
-  );
+  const [isMoving, setMoving] = useState(false);
+  const load = (options: object) => admin.listQueues({ prefix, after }, options);
+  const poll = usePoll(load, [prefix, after], isMoving ? 2000 : 5000);
+  const shown = poll.data?.queues.find(({ name }) => name === selected);
+  useEffect(() => setMoving(shown?.tasks[0]?.status === "RUNNING"), [shown]);
   const search = (text: string) => {
     setPrefix(text);
     setPath([]);
@@ -92,7 +92,6 @@ export function Queues() {
       <Loaded poll={poll}>
         {({ queues, next }) => {
           const isPaged = after !== "" || next !== "";
-          const queue = queues.find(({ name }) => name === selected);
           if (queues.length === 0 && prefix + after === "") return <NoQueues />;
           return (
             <>
@@ -110,7 +109,7 @@ export function Queues() {
                 />
                 {isPaged && <Pager path={path} setPath={setPath} next={next || null} />}
               </Card>
-              {queue && <QueueView key={selected} queue={queue} onDone={poll.reload} />}
+              {shown && <QueueView key={selected} queue={shown} onDone={poll.reload} />}
             </>
           );
         }}
