@@ -51,6 +51,20 @@ test("disk: makeDirectory accepts a link to a directory", () => {
   cleanUp();
 });
 
+test("disk: makeDirectory accepts a directory that another process has just created", () => {
+  const { directory, cleanUp } = realDirectory();
+  const path = join(directory, "state");
+  class Overtaken extends NodeDisk {
+    override makeDirectory(asked: string): void {
+      if (asked === path) super.makeDirectory(asked);
+      else new NodeDisk().makeDirectory(path);
+    }
+  }
+  new Overtaken().makeDirectory(path);
+  expect(new NodeDisk().status(path)?.kind).toBe("directory");
+  cleanUp();
+});
+
 test("disk: readMany does not read a closed file whose descriptor was reused", () => {
   const { directory, cleanUp } = realDirectory();
   const disks = [

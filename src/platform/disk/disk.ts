@@ -111,10 +111,16 @@ export class NodeDisk implements Disk {
 
   makeDirectory(path: string): void {
     // A link to a directory counts: data directories are often moved to another disk that way.
-    if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) return;
+    const exists = (): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+    if (exists()) return;
     const parent = dirname(path);
     if (parent !== path) this.makeDirectory(parent);
-    mkdirSync(path, { mode: directoryMode });
+    try {
+      mkdirSync(path, { mode: directoryMode });
+    } catch (error) {
+      // Nodes that start together may share a state directory.
+      if (codeOf(error) !== "EEXIST" || !exists()) throw error;
+    }
     try {
       this.syncDirectory(parent);
     } catch (error) {
