@@ -24,8 +24,8 @@ export const nodeErrors = {
     what: "the disk is almost full, so only commands that free space are executed",
     kept: "this write was not executed, all acknowledged writes are durable, and reads still work",
     todo:
-      "delete keys (DEL, UNLINK, GETDEL, FLUSHDB, FLUSHALL) or other files on the disk; writes " +
-      "then continue automatically",
+      "delete keys (DEL, UNLINK, GETDEL, FLUSHDB, FLUSHALL), messages of queues, or other " +
+      "files on the disk; writes then continue automatically",
   },
   NODE_RECORD_NEEDED: {
     retryable: false,
@@ -187,7 +187,7 @@ export const nodeErrors = {
     retryable: false,
     what: "the server cannot listen on a socket",
     kept: "no data was changed, and all other sockets were closed",
-    todo: "free the address, or choose another with --port, --bind or --unixsocket",
+    todo: "free the address, or choose another with --port, --sqs-port, --bind or --unixsocket",
   },
   SERVER_DESCRIPTORS_FEW: {
     retryable: false,

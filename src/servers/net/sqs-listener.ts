@@ -18,7 +18,7 @@ import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
 
 /** A message has up to 1 MiB. JSON may write a byte as six characters. */
 const bodyBytesMax = 7 << 20;
-/** The bodies of all large requests together. */
+/** The bodies of the large requests from one address with one access key. */
 const requestBytesMax = 32 << 20;
 /** For a socket on which nothing moves. A receive waits up to 20 seconds. */
 const idleMsMax = 75_000;
@@ -184,8 +184,12 @@ export class SqsListener {
     let admitted: Promise<void> | null = null;
     const admit = async (): Promise<void> => {
       request.pause();
-      refusal ??= await this.service.screen(head);
-      if (refusal === null) await new Promise<void>((go) => this.room.take(stated, exchange, go));
+      const key = refusal ?? (await this.service.screen(head));
+      if (typeof key !== "string") refusal = key;
+      else
+        await new Promise<void>((go) =>
+          this.room.take(`${head.from} ${key}`, stated, exchange, go),
+        );
       request.resume();
     };
     request.on("data", (chunk: Buffer) => {

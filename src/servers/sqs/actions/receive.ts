@@ -152,10 +152,10 @@ function describer(call: Call, name: string, given: Given) {
 
 /** The contents of messages, once there is room for them. Null for one that is gone by then. */
 export async function contentsOf(call: Call, name: string, messages: readonly Message[]) {
-  const { exchange, parts } = call;
+  const { exchange, parts, caller } = call;
   const bytes = messages.reduce((sum, message) => sum + message.bytes, 0);
   await new Promise<void>((resolve) => {
-    parts.room.take(bytes, exchange, resolve);
+    parts.room.take(caller.user()?.name ?? "", bytes, exchange, resolve);
     exchange.onClose(resolve);
   });
   if (exchange.isClosed) return [];

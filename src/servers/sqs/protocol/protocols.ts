@@ -43,7 +43,7 @@ const json: Protocol = {
     const action = target.startsWith(targetPrefix)
       ? target.slice(targetPrefix.length)
       : `.${target}`;
-    return { action, input: (shape) => shape.fromJson(parseJson(textOf(body)), "body") };
+    return { action, input: (shape) => shape.fromJson(parseJson(body), "body") };
   },
   result: (_, result, requestId) => ({
     status: 200,
@@ -61,7 +61,25 @@ const json: Protocol = {
   }),
 };
 
-function parseJson(text: string): unknown {
+const [quote, backslash, comma, bracket, brace, plus, space] = Buffer.from('"\\,[{+ ');
+
+/** Counts the members, items and containers of a JSON text, without checking it. */
+function countValues(body: Buffer): number {
+  let [count, isInText] = [0, false];
+  for (let at = 0; at < body.length; at++) {
+    const byte = body[at];
+    if (byte === backslash) at++;
+    else if (byte === quote) isInText = !isInText;
+    else if (!isInText && (byte === comma || byte === bracket || byte === brace)) count++;
+  }
+  return count;
+}
+
+/** Hazard: millions of small values take seconds, and a hundred times their size in memory. */
+function parseJson(body: Buffer): unknown {
+  if (body.length > 2 * parametersMax && countValues(body) > parametersMax)
+    throw new SqsError("SerializationException", "The request has too many parameters.");
+  const text = textOf(body);
   try {
     return text === "" ? {} : JSON.parse(text);
   } catch {
@@ -69,12 +87,20 @@ function parseJson(text: string): unknown {
   }
 }
 
+/** `replaceAll` needs a second for a request that is full of spaces. */
+function withSpaces(text: string): string {
+  if (!text.includes("+")) return text;
+  const bytes = Buffer.from(text);
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] === plus) bytes[at] = space;
+  return bytes.toString();
+}
+
 /** The pairs of a query string or a form. @throws MalformedQueryString. */
 export function parsePairs(text: string): [name: string, value: string][] {
   const pairs = text.split("&", parametersMax + 1).filter((pair) => pair !== "");
   if (pairs.length > parametersMax)
     throw new SqsError("MalformedQueryString", "The request has too many parameters.");
-  const decode = (part: string): string => decodeURIComponent(part.replaceAll("+", " "));
+  const decode = (part: string): string => decodeURIComponent(withSpaces(part));
   try {
     return pairs.map((pair) => {
       const at = `${pair}=`.indexOf("=");

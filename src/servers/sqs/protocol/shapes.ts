@@ -51,7 +51,8 @@ export const integer: Shape<number> = {
 };
 
 function decodeBase64(value: string, name: string): Buffer {
-  if (!/^[A-Za-z0-9+/\r\n]*={0,2}\s*$/.test(value)) wrongType(name, "base64");
+  // A pattern that also accepts white space at the end takes quadratic time for line feeds.
+  if (!/^[A-Za-z0-9+/\r\n]*={0,2}$/.test(value.trimEnd())) wrongType(name, "base64");
   return Buffer.from(value, "base64");
 }
 

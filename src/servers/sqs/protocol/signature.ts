@@ -73,6 +73,9 @@ function checkForm({ scope, signedHeaders, signature, date }: Claim, { headers }
   if (service !== "sqs") throw mismatch("Credential should be scoped to correct service: 'sqs'.");
   if (!date.startsWith(day)) throw mismatch("The date in Credential differs from X-Amz-Date.");
   const signed = signedHeaders.split(";");
+  // A long header could otherwise be hashed thousands of times.
+  if (new Set(signed).size < signed.length)
+    throw incomplete("SignedHeaders must name each header only once.");
   for (const name of ["host", "x-amz-target"])
     if (headers[name] !== undefined && !signed.includes(name))
       throw incomplete(`The header '${name}' must be among the SignedHeaders.`);

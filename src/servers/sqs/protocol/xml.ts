@@ -26,15 +26,30 @@ const maps: Readonly<Record<string, readonly [pair: string, key: string]>> = {
 /** Characters that XML 1.0 (section 2.2) does not have, and that SQS refuses in a message. */
 export const notXml = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/u;
 
-/** A parser would turn a carriage return into a line feed. */
-const entities: Readonly<Record<string, string>> = {
-  "&": "&amp;",
-  "<": "&lt;",
-  ">": "&gt;",
-  '"': "&quot;",
-  "\r": "&#xD;",
-};
-const special = new RegExp(`[&<>"\\r]|${notXml.source}`, "gu");
+/** By byte. A parser would turn a carriage return into a line feed. */
+const entities = Array.from({ length: 256 }, (_, byte) => {
+  const name = { "&": "amp", "<": "lt", ">": "gt", '"': "quot", "\r": "#xD" }[
+    String.fromCharCode(byte)
+  ];
+  return name === undefined ? null : Buffer.from(`&${name};`);
+});
+const entityBytesMax = 6;
+const allNotXml = new RegExp(notXml, "gu");
+
+/** It copies bytes, because `replace` needs seconds for the millions of entities of a reply. */
+function escaped(given: string): string {
+  const text = given.replace(allNotXml, "\uFFFD");
+  if (!/[&<>"\r]/.test(text)) return text;
+  const from = Buffer.from(text);
+  const to = Buffer.allocUnsafe(entityBytesMax * from.length);
+  let end = 0;
+  for (let at = 0; at < from.length; at++) {
+    const entity = entities[from[at]];
+    if (entity === null) to[end++] = from[at];
+    else for (let n = 0; n < entity.length; n++) to[end++] = entity[n];
+  }
+  return to.toString("utf8", 0, end);
+}
 
 const tag = (name: string, content: string): string => `<${name}>${content}</${name}>`;
 
@@ -44,11 +59,7 @@ function element(name: string, value: unknown, action: string): string {
     const item = lists[name] ?? `${action}ResultEntry`;
     return value.map((one) => element(item, one, action)).join("");
   }
-  if (typeof value !== "object")
-    return tag(
-      name,
-      String(value).replace(special, (one) => entities[one] ?? "\uFFFD"),
-    );
+  if (typeof value !== "object") return tag(name, escaped(String(value)));
   const pairs = Object.entries(value as object);
   if (!(name in maps))
     return tag(name, pairs.map(([member, one]) => element(member, one, action)).join(""));

@@ -22,7 +22,7 @@ import { authenticate, strangerError } from "./authenticate.ts";
 import { asSqsError } from "./failures.ts";
 import { queueOperations } from "./operations.ts";
 
-/** The contents of the messages in replies that clients have not read yet. */
+/** The contents of the messages in replies that one user has not read yet. */
 const replyBytesMax = 32 << 20;
 
 export type OperationName = keyof QueueOperations;
@@ -90,15 +90,16 @@ export class SqsService {
 
   /**
    * Looks at the head of a long request, so that strangers cannot take the memory for bodies.
-   * @returns the reply if the request has no known access key, and needs one. Never throws.
+   * @returns the access key that the request names, or "". Or the reply, if it has no known key
+   *   and needs one. Never throws.
    */
-  async screen(head: Omit<SqsRequest, "body">): Promise<SqsReply | null> {
-    if (head.isOpen) return null;
+  async screen(head: Omit<SqsRequest, "body">): Promise<SqsReply | string> {
     try {
       const claim = claimOf(head);
+      if (head.isOpen) return claim?.keyId ?? "";
       const isKnown = claim !== null && this.options.engine.users.accessKey(claim.keyId) !== null;
       if (isKnown || (claim !== null && (await this.operations.hasAccessKey(claim.keyId))))
-        return null;
+        return claim.keyId;
       return this.refuseLogin(head, strangerError(claim));
     } catch (error) {
       return this.refuse(head.headers, error);

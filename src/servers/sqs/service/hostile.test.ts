@@ -1,0 +1,54 @@
+// Goal: no request keeps the node busy for long, and no user takes the memory of the others.
+// Method: requests of the greatest size in the worst form, and replies that nobody reads.
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { Exchange } from "../protocol/http.ts";
+import { Room } from "../room.ts";
+import { TestQueues, urlOf } from "../testing/harness.ts";
+
+const sqs = new TestQueues();
+beforeAll(async () => {
+  await sqs.open();
+  await sqs.create("q");
+});
+afterAll(() => sqs.close());
+
+const message = { QueueUrl: urlOf("q"), MessageBody: "m" };
+
+test("hostile: a binary value of line feeds is checked in one pass", async () => {
+  const send = (BinaryValue: string) =>
+    sqs.ask("SendMessage", {
+      ...message,
+      MessageAttributes: { a: { DataType: "Binary", BinaryValue } },
+    });
+  // A quadratic check would take hours.
+  expect((await send(`${"\n".repeat(3e6)}!`)).error).toBe("400 SerializationException");
+  expect(await send("AA\r\nAAAA==\n")).toHaveProperty("MessageId");
+});
+
+test("hostile: JSON with too many values is not parsed, but a text may have any", async () => {
+  const MessageBody = '[{\\",'.repeat(5000);
+  expect(await sqs.ask("SendMessage", { ...message, MessageBody })).toHaveProperty("MessageId");
+  const ignored = { text: "\\", values: Array(5000).fill(0) };
+  expect((await sqs.ask("SendMessage", { ...message, ignored })).message).toContain("too many");
+});
+
+test("hostile: a signature cannot name a header twice", async () => {
+  const { id } = await sqs.service.operations.createAccessKey("default");
+  const credential = `Credential=${id}/20260101/eu/sqs/aws4_request`;
+  const authorization = `AWS4-HMAC-SHA256 ${credential}, SignedHeaders=a;a, Signature=0`;
+  const { body } = await sqs.raw({ headers: { authorization, "x-amz-date": "20260101T000000Z" } });
+  expect(body).toContain("each header only once");
+});
+
+test("hostile: an owner that keeps its room delays only itself", () => {
+  const room = new Room(4 << 20);
+  const admitted: string[] = [];
+  const [first] = [..."aaaaaabcd"].map((owner) => {
+    const exchange = new Exchange();
+    room.take(owner, 1 << 20, exchange, () => admitted.push(owner));
+    return exchange;
+  });
+  expect(admitted.join("")).toBe("aaaabc");
+  first.close();
+  expect(admitted.join("")).toBe("aaaabcd");
+});
