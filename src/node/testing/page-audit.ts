@@ -64,16 +64,22 @@ export interface PageCounts {
   readonly leaked: number;
 }
 
-/** Damages all pages in the store. The pages must not be in memory. */
-export function damagePages(node: StrongroomNode, disk: MemoryDisk): void {
+/**
+ * Damages pages in the store. The pages must not be in memory.
+ * @param picks - Gets the place of each page in the index. @returns the number of all pages.
+ */
+export function damagePages(node: StrongroomNode, disk: MemoryDisk, picks = (_: number) => true) {
   const { state } = partsOf(node);
+  let pages = 0;
   new IndexCursor(state.index).walk(Number.POSITIVE_INFINITY, (words, at) => {
     const flags = words[at + wordFlags];
     if ((flags & (slotPlaced | slotTombstone | slotRoot)) !== slotPlaced) return false;
+    if (!picks(pages++)) return false;
     const { path } = state.segment(words[at + wordSegment]);
     disk.rot(path, words[at + wordOffset] + frameHeaderBytes + sealedPutOverhead);
     return false;
   });
+  return pages;
 }
 
 /**

@@ -127,9 +127,14 @@ export const GetQueueAttributes = action(
   },
 );
 
-/** @returns the number of deleted messages. */
-export const purge = async ({ parts }: Call, name: string): Promise<number> =>
-  (await parts.store.write(purgeQueue.spec, purgeQueue.args(name, {}))) as number;
+/** @returns the number of messages just before; 0 if a damaged page hides it. */
+export async function purge(call: Call, name: string): Promise<number> {
+  const count = await call
+    .read(name, (_, { counts }) => counts.visible + counts.inFlight + counts.delayed)
+    .catch(() => 0);
+  await call.parts.store.write(purgeQueue.spec, purgeQueue.args(name, {}));
+  return count;
+}
 
 export const PurgeQueue = action("PurgeQueue", { QueueUrl: text }, async (call, { QueueUrl }) => {
   await purge(call, call.queueAt(QueueUrl));

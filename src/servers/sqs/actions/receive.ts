@@ -159,9 +159,17 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
     exchange.onClose(resolve);
   });
   if (exchange.isClosed) return [];
-  return parts.store.read((db) => {
-    const queue = new Queue(db, name);
-    return messages.map((message) => queue.content(message));
+  const read = (some: readonly Message[]) =>
+    parts.store.read((db) => {
+      const queue = new Queue(db, name);
+      return some.map((message) => queue.content(message));
+    });
+  return read(messages).catch(async (error) => {
+    if (isFifoName(name)) throw error;
+    // These messages would return together again and again, so a damaged one is left out.
+    const singles = await Promise.all(messages.map((one) => read([one]).catch(() => [null])));
+    if (singles.every(([content]) => content === null)) throw error;
+    return singles.flat();
   });
 }
 

@@ -7,11 +7,20 @@ import { noQueue } from "../../../state/commands/queues/queue.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { noSuchQueue, SqsError } from "../errors.ts";
 
+const damaged =
+  "A stored page of the queue is damaged, and `strongroom verify` names its file. Restore that " +
+  "file, or give up the messages: purge the queue, or delete it if that fails, too.";
+
+export const isDamage = (error: unknown): boolean =>
+  error instanceof CommandError &&
+  /\[(STORE_RECORD_DAMAGED|NODE_RECORD_NEEDED)\]/.test(error.message);
+
 /** @returns null for a bug. */
 export function asSqsError(error: unknown): SqsError | null {
   if (error instanceof SqsError) return error;
   if (error instanceof StrongroomError) return new SqsError("ServiceUnavailable", error.explain());
   if (!(error instanceof CommandError)) return null;
   if (error.message === noQueue) return noSuchQueue();
+  if (isDamage(error)) return new SqsError("ServiceUnavailable", damaged);
   return new SqsError("ServiceUnavailable", error.message.replace(/^[A-Z]+ /, ""));
 }

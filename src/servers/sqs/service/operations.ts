@@ -30,7 +30,7 @@ import { isQueueName } from "../names.ts";
 import { redriveOf } from "../policies.ts";
 import { Exchange } from "../protocol/http.ts";
 import { parseSettings } from "../settings.ts";
-import { asSqsError } from "./failures.ts";
+import { asSqsError, isDamage } from "./failures.ts";
 
 const listedMax = 100;
 const peekedMax = 100;
@@ -159,8 +159,13 @@ export function queueOperations(parts: Parts): QueueOperations {
         const from = isQueueName(after) ? after : "";
         const { names, isCut } = await permittedNames(call, withPrefix(prefix), from, listedMax);
         const queues: QueueInfo[] = [];
-        for (const name of names)
-          queues.push(...(await parts.store.read((db) => infoOf(call, db, name))));
+        for (const name of names) {
+          const failed = (error: unknown): never => {
+            if (!isDamage(error)) throw error;
+            throw new StrongroomError("QUEUE_REFUSED", `${name}: ${asSqsError(error)?.message}`);
+          };
+          queues.push(...(await parts.store.read((db) => infoOf(call, db, name)).catch(failed)));
+        }
         return { queues, next: isCut ? names[listedMax - 1] : "" };
       }),
     peek: (user, { queue, count }) =>

@@ -4,7 +4,7 @@
  * @module
  */
 import { queueCommand } from "./define.ts";
-import { Queue } from "./queue.ts";
+import { Queue, receivedMax } from "./queue.ts";
 
 /** A few milliseconds of work. */
 const recordsMax = 250;
@@ -18,7 +18,9 @@ export const expireMessages = queueCommand({
   run({ internal }, { name, fields: { retentionMs } }, reply) {
     const queue = Queue.open(internal, name);
     const old = queue.oldest(recordsMax, queue.nowMs - retentionMs);
-    queue.change(old.map((from) => ({ from, to: null })));
+    const changes = old.map((from) => ({ from, to: null }));
+    queue.loadNext(queue.isFifo ? Math.min(old.length, receivedMax) : old.length);
+    queue.change(changes);
     queue.forget(recordsMax);
     reply.ok();
   },

@@ -1,6 +1,6 @@
 /**
  * Deletes all messages of a queue in constant time. The node frees their pages in the background.
- * Reply: the number of the messages.
+ * Of the old pages it needs only that of the settings, so it also removes damaged ones. Reply: OK.
  * @module
  */
 import { queueCommand } from "./define.ts";
@@ -13,12 +13,12 @@ export const purgeQueue = queueCommand({
   frees: true,
   run({ internal }, { name }, reply) {
     const old = Queue.open(internal, name);
-    const { sequence, counts } = old;
+    const { sequence } = old;
     const settings = Buffer.from(old.settings);
     internal.delete(treeKey(name));
     const queue = new Queue(internal, name);
     queue.sequence = sequence;
     queue.settings = settings;
-    reply.integer(counts.visible + counts.inFlight + counts.delayed);
+    reply.ok();
   },
 });

@@ -4,6 +4,8 @@
  *
  * Hazard: a rehearsal does not see its own changes, so it would load the wrong pages for a command
  * that reads after a change. A command therefore reads first, and passes all changes to `change`.
+ * It does not see those of pending writes either. `loadNext` and `loadGroups` load the pages that
+ * the command may need after them, so that a damaged one refuses it and does not halt the node.
  * @module
  */
 import type { Database } from "../../keyspace/api.ts";
@@ -70,6 +72,11 @@ const sectionOf = ({ receives }: Message): number =>
 
 const memberKey = ({ group, sequence }: Message): Buffer =>
   Buffer.concat([latin1(`${group}\0`), u48(sequence)]);
+
+/** The most messages of one receive. */
+export const receivedMax = 10;
+/** One receive may move dead letters, the next one takes as many, and then one is the oldest. */
+const aheadInGroup = 2 * receivedMax + 1;
 
 /** Valid for one command. */
 export class Queue {
@@ -189,6 +196,44 @@ export class Queue {
       }
     }
     return found;
+  }
+
+  /**
+   * For a command that takes up to `count` of the next messages. It does nothing outside of a
+   * rehearsal. Each call covers the places behind those of the pending calls.
+   * @param targetOf - The queue to which the command would move a message.
+   */
+  loadNext(count: number, targetOf: (message: Message) => Queue | null = () => null): void {
+    this.tree.loadAhead?.(count, (taken) => {
+      for (const section of this.dueSections)
+        for (const { key } of recordsIn(this.tree, section, noBytes, null, count, taken)) {
+          const first = this.message(decodeKey(key, 6)) as Message;
+          for (const one of this.isFifo ? this.members(first.group, aheadInGroup) : [first]) {
+            this.load(one);
+            const target = targetOf(one);
+            if (target === null) continue;
+            this.tree.get(sections.contents, encodeKey(one));
+            // A moved message keeps its time or gets a new one.
+            for (const sentMs of [one.sentMs, this.nowMs])
+              target.add([{ message: { ...one, sentMs, dueMs: this.nowMs }, content: noBytes }]);
+          }
+        }
+    });
+  }
+
+  /** As `loadNext`, for changes that may end the wait of FIFO groups, which then come first. */
+  loadGroups(changes: readonly Change[]): void {
+    if (!this.isFifo) return;
+    this.tree.loadAhead?.(0, () => {
+      for (const group of new Set(changes.map(({ from }) => (from as Message).group)))
+        for (const one of this.members(group, receivedMax + aheadInGroup)) this.load(one);
+    });
+  }
+
+  private load(message: Message): void {
+    this.tree.has(sections.contents, encodeKey(message));
+    this.tree.has(sectionOf(message), dueKey(message));
+    if (this.isFifo) this.tree.has(sections.groups, dueKey(message));
   }
 
   /** The first messages of a group of a FIFO queue. */

@@ -48,7 +48,9 @@ export function settle<Entry extends Receipt>(
     if (message !== null) changes.set(entry.sequence, { from, to });
     return null;
   });
-  queue.change([...changes.values()]);
+  const all = [...changes.values()];
+  queue.loadGroups(all);
+  queue.change(all);
   reply.array(refusals.length);
   for (const refusal of refusals) refusal === null ? reply.nil() : reply.simple(refusal);
 }

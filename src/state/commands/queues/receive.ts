@@ -9,7 +9,7 @@
  */
 import { type Fields, movedBytesMax, queueCommand } from "./define.ts";
 import { decodeKey, dueKey, encodeMessage, type Message } from "./message.ts";
-import { type Arrival, type Change, Queue } from "./queue.ts";
+import { type Arrival, type Change, Queue, receivedMax } from "./queue.ts";
 
 const fields = {
   countMax: "number",
@@ -20,7 +20,6 @@ const fields = {
   attempt: "text",
 } as const;
 
-const countMax = 10;
 const receivesMax = 2 ** 32 - 1;
 /** `due | key | receives u32`. */
 const attemptBytes = 22;
@@ -47,15 +46,18 @@ function attempted(queue: Queue, attempt: string): Message[] {
   return found;
 }
 
+const isDead = ({ receives, earlier }: Message, asked: Fields<typeof fields>): boolean =>
+  receives - earlier >= asked.receivesMax;
+
 /** Reads what a receive does with the next messages. */
 function plan(queue: Queue, target: Queue | null, asked: Fields<typeof fields>) {
   const { nowMs } = queue;
   const changes: Change[] = [];
   const dead: Arrival[] = [];
   let movedBytes = 0;
-  for (const from of queue.next(Math.min(asked.countMax, countMax))) {
+  for (const from of queue.next(Math.min(asked.countMax, receivedMax))) {
     if (from.sentMs + asked.retentionMs <= nowMs) changes.push({ from, to: null });
-    else if (target !== null && from.receives - from.earlier >= asked.receivesMax) {
+    else if (target !== null && isDead(from, asked)) {
       if (movedBytes >= movedBytesMax) break;
       movedBytes += from.bytes;
       const sentMs = target.isFifo ? nowMs : from.sentMs;
@@ -88,6 +90,8 @@ export const receiveMessages = queueCommand({
       again.length > 0
         ? { changes: again, dead: [] }
         : plan(queue, target?.exists ? target : null, asked);
+    const count = Math.min(asked.countMax, receivedMax);
+    queue.loadNext(count, (one) => (target?.exists && isDead(one, asked) ? target : null));
     queue.change(changes);
     target?.add(dead);
     const taken = changes.flatMap(({ to }) => to ?? []);

@@ -15,6 +15,7 @@ export interface TreeRecord {
 /**
  * Copies of the first `countMax` records of a section whose keys lie in [from, to).
  * @param to - Null: up to the end of the section.
+ * @param skipped - So many records of the range come before the first one.
  */
 export function recordsIn(
   tree: StreamView,
@@ -22,9 +23,10 @@ export function recordsIn(
   from: Buffer,
   to: Buffer | null,
   countMax: number,
+  skipped = 0,
 ): TreeRecord[] {
   const found: TreeRecord[] = [];
-  const first = tree.countBelow(section, from);
+  const first = tree.countBelow(section, from) + skipped;
   const end = to === null ? tree.countBelow(section + 1, noBytes) : tree.countBelow(section, to);
   const count = Math.min(countMax, end - first);
   if (count > 0)

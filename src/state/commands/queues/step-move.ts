@@ -48,6 +48,10 @@ export const stepMove = queueCommand({
     const next = source.next(Math.min(entries.length, task.toMove - task.moved));
     const ids = entries.map(({ id }) => id);
     const { deliveries, count, failure } = plan(internal, source, task, next, ids);
+    source.loadNext(next.length, (one) => {
+      const target = new Queue(internal, task.destination || one.source);
+      return target.exists ? target : null;
+    });
     source.change(next.slice(0, count).map((from) => ({ from, to: null })));
     for (const { queue, arrivals } of deliveries.values()) queue.add(arrivals);
     const moved = task.moved + count;

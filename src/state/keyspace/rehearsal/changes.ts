@@ -6,6 +6,7 @@
  */
 import { ValueSize } from "../budget.ts";
 import type { Pending } from "./renamed.ts";
+import { Takings } from "./takings.ts";
 
 const namesMax = 10_000;
 
@@ -30,6 +31,7 @@ export class RehearsedChanges {
   readonly rewritten = new Map<string, number>();
   /** The offsets of the chunks that were counted in this request, by the name of their string. */
   private readonly chunks = new Map<string, Set<number>>();
+  readonly takings: Takings;
   private readonly carried = new Map<string, Carried>();
   private readonly pending: Pending;
   /** Number of the last write that has changed a value. */
@@ -37,6 +39,7 @@ export class RehearsedChanges {
 
   constructor(pending: Pending) {
     this.pending = pending;
+    this.takings = new Takings(pending);
   }
 
   beginRequest(): void {
@@ -53,6 +56,7 @@ export class RehearsedChanges {
 
   /** Call it when a request is not submitted, because its values will not exist. */
   forgetRequest(): void {
+    this.takings.forgetRequest();
     if (this.last !== this.pending.written) return;
     for (const [name, { write }] of this.carried)
       if (write === this.last) this.carried.delete(name);

@@ -292,6 +292,12 @@ export class RehearsedSortedSet extends RehearsedView<StoredSortedSet> implement
 }
 
 export class RehearsedStream extends RehearsedView<StoredStream> implements StreamView {
+  loadAhead(count: number, load: (taken: number) => void): void {
+    if (this.view.isResident) return;
+    const { takings } = this.key.changes;
+    load(takings.of(this.key.name));
+    takings.add(this.key.name, count);
+  }
   get(section: number, key: Uint8Array): Buffer | null {
     return this.view.get(section, key);
   }

@@ -18,6 +18,11 @@ export class StoredStream extends CollectionView implements StreamView {
   readonly type = typeStream;
   protected readonly newKind = treeKind.stream;
 
+  /** True if no page of any collection is only in the store. */
+  get isResident(): boolean {
+    return this.resident.holds === "all";
+  }
+
   get(section: number, key: Uint8Array): Buffer | null {
     if (!this.has(section, key)) return null;
     const { element } = this.collection.tree;
