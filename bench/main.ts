@@ -113,6 +113,8 @@ else if (values.only === "backup")
 else if (values.only === "cold") await (await import("./cold.ts")).run(options.seconds);
 else if (values.only === "big-keys")
   await (await import("./big-keys.ts")).run(options.rounds, values.load);
+else if (values.only === "queues")
+  await (await import("./queues.ts")).run(options.rounds, Number(values.seconds ?? 2));
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
 else
   for (const [name, run] of Object.entries(parts))

@@ -71,15 +71,15 @@ function processorSeconds(pid: number): number {
   return ticks / ticksPerSecond;
 }
 
-/** Returns true if the server at this port answers PING with PONG. */
-function answers(port: number): Promise<boolean> {
+/** Returns true if the server at this port answers the probe with PONG, or in HTTP. */
+function answers(port: number, probe: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect(port, "127.0.0.1", () => socket.write("PING\r\n"));
+    const socket = connect(port, "127.0.0.1", () => socket.write(probe));
     const end = (is: boolean): void => {
       socket.destroy();
       resolve(is);
     };
-    socket.once("data", (data) => end(data.toString("latin1").startsWith("+PONG")));
+    socket.once("data", (data) => end(/^(\+PONG|HTTP)/.test(data.toString("latin1"))));
     socket.once("error", () => end(false));
     socket.setTimeout(2000, () => end(false));
   });
@@ -88,6 +88,7 @@ function answers(port: number): Promise<boolean> {
 class ChildServer implements Server {
   readonly name: string;
   readonly port: number;
+  probe = "PING\r\n";
   private readonly command: readonly string[];
   /** The folders with its data and state. */
   private readonly folders: readonly string[];
@@ -105,7 +106,7 @@ class ChildServer implements Server {
     const [program = "", ...rest] = this.command;
     const begin = performance.now();
     this.child = spawn(program, rest, { stdio: ["ignore", "ignore", "inherit"] });
-    while (!(await answers(this.port))) {
+    while (!(await answers(this.port, this.probe))) {
       if (performance.now() - begin > readyMsMax || this.child.exitCode !== null)
         throw new Error(`${this.name} did not start`);
       await sleep(10);
@@ -238,6 +239,20 @@ async function makeKvrocks(
   );
 }
 
+/** `scripts/elasticmq.sh` downloads it. It keeps its messages in memory. */
+export async function makeElasticMq(): Promise<Server> {
+  const port = await freePort();
+  const settings = [
+    ...["rest-sqs.bind-hostname=127.0.0.1", `rest-sqs.bind-port=${port}`],
+    ...["node-address.host=127.0.0.1", `node-address.port=${port}`, "rest-stats.enabled=false"],
+  ];
+  const main = ["-cp", join(root, ".elasticmq/lib/*"), "org.elasticmq.server.Main"];
+  const command = ["java", ...settings.map((one) => `-D${one}`), ...main];
+  const server = new ChildServer("ElasticMQ", port, [], command);
+  server.probe = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  return server;
+}
+
 export interface Rivals {
   /** `always` or `everysec`. With `everysec`, kvrocks leaves its log to the operating system. */
   readonly fsync: string;
@@ -260,7 +275,7 @@ export async function makeRivals({ fsync, cacheBytes }: Rivals, kvrocksFlags: st
   return { servers, close: () => closeAll(servers, folder) };
 }
 
-async function closeAll(servers: readonly Server[], folder: string): Promise<void> {
+export async function closeAll(servers: readonly Server[], folder: string): Promise<void> {
   for (const server of servers) await server.kill();
   rmSync(folder, { recursive: true, force: true });
 }
