@@ -18,6 +18,8 @@ x-node: &node
     STRONGROOM_REQUIREPASS: ${PASSWORD:?write PASSWORD=... into the file .env}
     STRONGROOM_FOUNDERS: "3"
     STRONGROOM_ETCD: http://etcd-1:2379,http://etcd-2:2379,http://etcd-3:2379
+    # For Amazon SQS clients, remove the # before the four lines with 9324.
+    # STRONGROOM_SQS_PORT: "9324"
 
 # etcd has no TLS here. Only the nodes are in its network, and they give it only ciphertext.
 x-etcd: &etcd
@@ -37,17 +39,23 @@ services:
   node-1:
     <<: *node
     command: serve --node-id node-1 --announce 127.0.0.1:7000 --announce-peer node-1:6382
-    ports: ["127.0.0.1:7000:6380"]
+    ports:
+      - "127.0.0.1:7000:6380"
+      # - "127.0.0.1:9324:9324"
     volumes: ["node-1:/var/lib/strongroom"]
   node-2:
     <<: *node
     command: serve --node-id node-2 --announce 127.0.0.1:7001 --announce-peer node-2:6382
-    ports: ["127.0.0.1:7001:6380"]
+    ports:
+      - "127.0.0.1:7001:6380"
+      # - "127.0.0.1:9325:9324"
     volumes: ["node-2:/var/lib/strongroom"]
   node-3:
     <<: *node
     command: serve --node-id node-3 --announce 127.0.0.1:7002 --announce-peer node-3:6382
-    ports: ["127.0.0.1:7002:6380"]
+    ports:
+      - "127.0.0.1:7002:6380"
+      # - "127.0.0.1:9326:9324"
     volumes: ["node-3:/var/lib/strongroom"]
   etcd-1:
     <<: *etcd

@@ -10,8 +10,12 @@ services:
     environment:
       STRONGROOM_KEK: file:/run/secrets/kek
       STRONGROOM_REQUIREPASS: ${PASSWORD:?write PASSWORD=... into the file .env}
+      # For Amazon SQS clients, remove the # before both lines with 9324.
+      # STRONGROOM_SQS_PORT: "9324"
     secrets: [kek]
-    ports: ["127.0.0.1:6380:6380"]
+    ports:
+      - "127.0.0.1:6380:6380"
+      # - "127.0.0.1:9324:9324"
     volumes: ["data:/var/lib/strongroom"]
 
 volumes:

@@ -25,6 +25,10 @@ tls:
   # Clients need a certificate from the authority in its entry ca.crt.
   verifyClients: false
 
+sqs:
+  # Serves Amazon SQS clients on port 9324, with TLS if `tls` is set. They need an access key.
+  enabled: false
+
 cluster:
   # Decide this before the first installation. A later change needs `maintenance`.
   enabled: false

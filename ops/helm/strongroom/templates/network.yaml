@@ -9,7 +9,11 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   selector: {{ $labels }}
-  ports: [{ name: redis, port: 6380, targetPort: redis }]
+  ports:
+    - { name: redis, port: 6380, targetPort: redis }
+    {{- if .Values.sqs.enabled }}
+    - { name: sqs, port: 9324, targetPort: sqs }
+    {{- end }}
 ---
 # The names of the pods. Nodes must find each other before they are ready.
 apiVersion: v1
@@ -35,6 +39,9 @@ spec:
   podSelector: { matchLabels: {{ $labels }} }
   ingress:
     - { ports: [{ port: 6380 }], from: {{ toJson .Values.networkPolicy.clients }} }
+    {{- if .Values.sqs.enabled }}
+    - { ports: [{ port: 9324 }], from: {{ toJson .Values.networkPolicy.clients }} }
+    {{- end }}
     - { ports: [{ port: 6382 }], from: [{ podSelector: { matchLabels: {{ $labels }} } }] }
     {{- if .Values.serviceMonitor.enabled }}
     - { ports: [{ port: 6383 }], from: {{ toJson .Values.networkPolicy.monitors }} }

@@ -63,6 +63,9 @@ spec:
             - { name: STRONGROOM_TLS_CERT, value: /etc/strongroom/tls/tls.crt }
             - { name: STRONGROOM_TLS_KEY, value: /etc/strongroom/tls/tls.key }
             {{- end }}
+            {{- if .Values.sqs.enabled }}
+            - { name: STRONGROOM_SQS_{{ if .Values.tls.existingSecret }}TLS_{{ end }}PORT, value: "9324" }
+            {{- end }}
             {{- if .Values.tls.verifyClients }}
             - { name: STRONGROOM_TLS_CA, value: /etc/strongroom/tls/ca.crt }
             {{- end }}
@@ -100,6 +103,9 @@ spec:
             - { name: redis, containerPort: 6380 }
             - { name: peers, containerPort: 6382 }
             - { name: health, containerPort: 6383 }
+            {{- if .Values.sqs.enabled }}
+            - { name: sqs, containerPort: 9324 }
+            {{- end }}
           {{- if .Values.maintenance }}
           command: [sh, -c, "trap exit TERM; while :; do sleep 1; done"]
           {{- else }}
