@@ -23,7 +23,7 @@ export class SqsClient {
   private readonly nodes: Nodes;
   private readonly found: NodesOptions["found"];
   private readonly agent = new Agent({ keepAlive: true });
-  /** The newest first. */
+  /** Of the last receive that has got messages. */
   private receipts: string[] = [];
   private task = "";
   private keyId: string | null = null;
@@ -48,7 +48,10 @@ export class SqsClient {
       .replace(/[-:]|\..*/g, "")
       .split("T");
     return text
-      .replace(new RegExp(`${sqsMarks.receipt}(\\d)`, "g"), (all, n) => this.receipts[n] ?? all)
+      .replace(
+        new RegExp(`${sqsMarks.receipt}(\\d)`, "g"),
+        (all, n) => this.receipts[n % this.receipts.length] ?? all,
+      )
       .replaceAll(sqsMarks.task, this.task)
       .replaceAll(sqsMarks.key, this.keyId ?? "")
       .replaceAll(sqsMarks.day, day)
@@ -83,8 +86,7 @@ export class SqsClient {
     const detail = `${status} ${body.slice(0, 300)}`;
     if (status === 500) this.found({ kind: "internal error", detail });
     else if (!isWellFormed) this.found({ kind: "broken reply", detail });
-    const receipts = body.match(/(?<=ReceiptHandle(":"|>))[\w-]+/g) ?? [];
-    this.receipts = [...receipts, ...this.receipts].slice(0, 10);
+    this.receipts = body.match(/(?<=ReceiptHandle(":"|>))[\w-]+/g) ?? this.receipts;
     this.task = /TaskHandle(?:":"|>)([\w-]+)/.exec(body)?.[1] ?? this.task;
   }
 

@@ -22,7 +22,7 @@ export interface Session {
 
 /** In a request to the SQS port, these words stand for values of the running round. */
 export const sqsMarks = {
-  /** A digit follows: 0 is the newest receipt handle. */
+  /** A digit follows: the place of a message in the last receive. */
   receipt: "_receipt_",
   task: "_task_",
   key: "_key_",

@@ -162,7 +162,7 @@ export class Queues {
 
   /** The value in JSON. In some calls, some of its parts are hostile. */
   private json(value: unknown): string {
-    const rarity = this.c.of([5, 20, 1e6, 1e6, 1e6]);
+    const rarity = this.c.once(4) ? this.c.of([5, 20]) : 1e6;
     let left = 3;
     const change = (_: string, part: unknown): unknown =>
       this.c.once(rarity) && left-- > 0 ? this.hostile(part) : part;
@@ -204,8 +204,8 @@ export class Queues {
   private any(queue = this.c.of(queues)): HttpRequest {
     const { c } = this;
     const actions = c.once(4) ? this.management(queue) : this.traffic(queue);
-    const name = c.once(4) ? "ReceiveMessage" : c.of(Object.keys(actions));
-    return this.request(queue, name, (actions[name] ?? this.traffic(queue)[name])());
+    const name = c.of(Object.keys(actions));
+    return this.request(queue, name, actions[name]());
   }
 
   private brokenHttp(): string {
@@ -235,9 +235,11 @@ export class Queues {
       return { kind: "http", node, pieces: [bytes.slice(0, cut), bytes.slice(cut)] };
     }
     const queue = c.of(queues);
-    const missing = [queue.replace(/^a/, "dead"), queue].filter(() => c.once(2));
-    const first = missing.map((name) => this.request(name, "CreateQueue", this.creation(name)));
-    const requests = [...first, ...c.list(1 + c.below(16), () => this.any(queue))];
+    const names = [...new Set([queue.replace(/^a/, "dead"), queue])];
+    const first = names.map((name) => this.request(name, "CreateQueue", this.creation(name)));
+    for (const action of ["SendMessageBatch", "ReceiveMessage"])
+      first.push(this.request(queue, action, this.traffic(queue)[action]()));
+    const requests = [...first, ...c.list(1 + c.below(14), () => this.any(queue))];
     return { kind: "sqs", node, requests, isAtOnce: c.once(4) };
   }
 }
