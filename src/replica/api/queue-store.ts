@@ -104,8 +104,15 @@ export class QueueStore {
         else done(value);
       };
       const abandon = (): void => fail(new StrongroomError("QUEUE_OUTCOME_UNKNOWN"));
-      const client = { reply, closed: false, hasDeferredReads: true, completed, abandon };
-      this.engine.write({ ...client, readReady: completed }, spec, 0, args, null, wait);
+      const client = {
+        reply,
+        closed: false,
+        hasDeferredReads: true,
+        completed,
+        abandon,
+        readReady: completed,
+      };
+      this.engine.write(client, spec, 0, args, null, wait);
     });
   }
 

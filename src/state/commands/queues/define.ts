@@ -12,7 +12,6 @@ import { type CommandSpec, defineCommand, type KeyPreload } from "../command.ts"
 import { catalogKey } from "./catalog.ts";
 import { idBytes } from "./message.ts";
 import { treeKey } from "./queue.ts";
-import { latin1 } from "./records.ts";
 
 interface Kinds {
   /** 0 to `numberMax`. */
@@ -77,10 +76,29 @@ function readFields(args: Args, from: number, pairs: Pairs): never {
   return fields as never;
 }
 
-function addFields(parts: Buffer[], fields: Readonly<Record<string, unknown>>, pairs: Pairs): void {
+/** A text has one byte per character, and an id one per two. */
+type Part = readonly [value: Buffer | string, kind: keyof Kinds];
+
+function addFields(parts: Part[], fields: Readonly<Record<string, unknown>>, pairs: Pairs): void {
   for (const [name, kind] of pairs)
-    if (kind === "bytes") parts.push(fields[name] as Buffer);
-    else parts.push(Buffer.from(String(fields[name]), kind === "id" ? "hex" : "latin1"));
+    parts.push([kind === "bytes" ? (fields[name] as Buffer) : String(fields[name]), kind]);
+}
+
+/** Writes all parts into one Buffer. A Buffer for each of them would slow batches down. */
+function argsOf(parts: readonly Part[]): Args {
+  const args = new Args();
+  let end = 0;
+  for (const [{ length }, kind] of parts) {
+    args.starts.push(end);
+    end += kind === "id" ? length >> 1 : length;
+    args.count = args.ends.push(end);
+  }
+  args.buffer = Buffer.allocUnsafe(end);
+  parts.forEach(([value, kind], n) => {
+    if (typeof value !== "string") args.buffer.set(value, args.starts[n]);
+    else args.buffer.write(value, args.starts[n], kind === "id" ? "hex" : "latin1");
+  });
+  return args;
 }
 
 export function queueCommand<
@@ -122,10 +140,10 @@ export function queueCommand<
   return {
     spec: spec as CommandSpec,
     args(queue, fields, entries = []) {
-      const parts = [latin1(queue)];
+      const parts: Part[] = [[queue, "text"]];
       addFields(parts, fields, head);
       for (const entry of entries) addFields(parts, entry, each);
-      return Args.from(parts);
+      return argsOf(parts);
     },
   };
 }

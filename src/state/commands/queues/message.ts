@@ -68,7 +68,7 @@ export function dueKey({ dueMs, sentMs, sequence }: Message): Buffer {
 
 export function encodeState(message: Message): Buffer {
   const { group, source } = message;
-  const bytes = Buffer.alloc(groupAt + group.length + source.length);
+  const bytes = Buffer.allocUnsafe(groupAt + group.length + source.length);
   bytes.writeUIntBE(message.dueMs, 0, 6);
   bytes.writeUInt32BE(message.receives, 6);
   bytes.writeUInt32BE(message.earlier, 10);
