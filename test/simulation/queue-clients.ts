@@ -8,6 +8,7 @@ import { Exchange } from "../../src/servers/sqs/protocol/http.ts";
 import { arnOf, type Json, redrive, requestOf } from "../../src/servers/sqs/testing/harness.ts";
 import { secret } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
+import { faults } from "./faults.ts";
 import { need } from "./heal.ts";
 import { checkMessages, type Tracked } from "./queue-history.ts";
 import { Finding, NoAnswer } from "./world.ts";
@@ -17,6 +18,8 @@ const queues = [fifo, plain, dead];
 /** Longer than a node waits for a leader. */
 const patienceMs = 7000;
 const waitSeconds = 1;
+/** The share of the sends that kill the leader. */
+const killShare = 0.03;
 
 interface Received {
   readonly message: Tracked;
@@ -66,6 +69,18 @@ export class QueueClients {
     return world.sleep(world.between(0, world.chance() < 0.5 ? 4 : 900));
   }
 
+  /** Kills the leader at about the time at which the next send is in the log, but has no reply. */
+  private interrupt(batch: readonly Tracked[]): void {
+    const { cluster } = this;
+    const [leader] = cluster.groups[0].leaders;
+    if (batch[0].group === "") for (const message of batch) this.poisoned.add(message);
+    cluster.world.after(cluster.world.between(0, 6), () => {
+      if (leader === undefined || !cluster.isFaulty) return;
+      leader.note("KILL DURING A SEND");
+      void faults.kill(leader, cluster);
+    });
+  }
+
   /** @param group - Empty: the standard queue. Its sends are not repeated. */
   private async produce(group: string): Promise<void> {
     const { cluster } = this;
@@ -84,6 +99,7 @@ export class QueueClients {
         MessageBody: body.padEnd(world.pick([0, 0, 0, 1500])),
         ...(group && { MessageGroupId: group, MessageDeduplicationId: body }),
       }));
+      if (world.chance() < killShare) this.interrupt(batch);
       let result: Json;
       do {
         result = await this.ask("SendMessageBatch", group ? fifo : plain, { Entries });
