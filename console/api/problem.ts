@@ -20,7 +20,7 @@ export const sessionEvents = new EventTarget();
 
 /** The text with a capital letter and a full stop. */
 export const sentence = (text: string): string =>
-  text === "" ? "" : `${text[0].toUpperCase()}${text.slice(1).replace(/\.?$/, ".")}`;
+  text.replace(/^(?!etcd)./, (first) => first.toUpperCase()).replace(/[^.]$/, "$&.");
 
 export function problemOf(thrown: unknown): Problem {
   const error = ConnectError.from(thrown);

@@ -1,20 +1,30 @@
 /**
- * Alarms with their remedies.
+ * Alarms with their remedies. One cause often raises many, so only the first ones are open.
  * @module
  */
 import type { Alarm } from "../api/health.ts";
 import { sentence } from "../api/problem.ts";
+import { plural } from "./format.ts";
 import { Banner, Prose } from "./layout.tsx";
+
+const openMax = 3;
 
 export function Alarms({ alarms }: { alarms: readonly Alarm[] }) {
   if (alarms.length === 0) return null;
+  const banners = alarms.map(({ isCritical, what, todo }) => (
+    <Banner key={what} tone={isCritical ? "bad" : "warn"} title={sentence(what)}>
+      <Prose text={sentence(todo)} />
+    </Banner>
+  ));
   return (
     <section class="alarms" aria-label="Alarms">
-      {alarms.map(({ isCritical, what, todo }) => (
-        <Banner key={what} tone={isCritical ? "bad" : "warn"} title={sentence(what)}>
-          <Prose text={sentence(todo)} />
-        </Banner>
-      ))}
+      {banners.slice(0, openMax)}
+      {banners.length > openMax && (
+        <details>
+          <summary>{plural(banners.length - openMax, "more alarm")}</summary>
+          <div class="alarms">{banners.slice(openMax)}</div>
+        </details>
+      )}
     </section>
   );
 }

@@ -59,7 +59,7 @@ function Node({ member, group, done }: { member: Member; group: Group; done(): v
         {state === "serving" && <small class="muted">{progress}</small>}
       </div>
       {self && <small class="here">this node</small>}
-      {role === "follower" && (
+      {tone === "good" && (
         <Opener
           small
           needs="admin"
@@ -146,7 +146,7 @@ function Etcd({ etcd }: Pick<Health, "etcd">) {
       <ul>
         {etcd?.endpoints.map(({ endpoint, name, failure, usedBytes, quotaBytes }) => (
           <li key={endpoint} class={`node ${failure === "" ? "good" : "bad"}`}>
-            <strong>{name || "unknown"}</strong>
+            <strong>{name || "no answer"}</strong>
             <small class="muted mono">{endpoint}</small>
             <div class="row">
               <Badge tone={failure === "" ? "good" : "bad"}>

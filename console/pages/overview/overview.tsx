@@ -78,7 +78,7 @@ function backupFacts({ groups }: Health): string {
     return "No restorable time is known";
   const lagMs = Math.max(...all.map((one) => one.lagMs));
   const sinceMs = Math.max(...all.map((one) => one.oldestMs));
-  const lag = lagMs < 1000 ? "under 1 s" : duration(lagMs);
+  const lag = lagMs < 1000 ? "< 1 s" : duration(lagMs);
   return `Reaches back ${duration(Math.max(0, Date.now() - sinceMs))}, ${lag} behind`;
 }
 

@@ -28,8 +28,8 @@ import { type Alarm, alarmIn, alarmOf, backupAlarms, noBackup, nodeAlarms } from
 import { etcdProblems, hasQuorum } from "./findings.ts";
 import { problemsOfGroup } from "./members.ts";
 
-/** A group waits up to 2 seconds for its nodes and for etcd. */
-const waitsMs = { etcd: 2000, group: 3000 } as const;
+/** Nodes and members of etcd get 2 seconds to answer. */
+const waitsMs = { stopped: 2000, etcd: 2500, group: 3000 } as const;
 const etcdAgeMsMax = 10_000;
 /** Of the node's time. */
 const countingShareMax = 0.002;
@@ -126,7 +126,7 @@ export class Overview {
     return count;
   }
 
-  /** Asks etcd once in a while. Only the first call waits for the answer. */
+  /** Asks etcd once in a while. A call waits for the answer only if the last one is old. */
   async #examineEtcd(cluster: ClusterMembership): Promise<EtcdReport | null> {
     const ageMs = performance.now() - this.#etcdAskedMs;
     if (ageMs < etcdAgeMsMax) return this.#etcd;
@@ -134,7 +134,7 @@ export class Overview {
     const asking = cluster.examine(true).then(({ storage }) => {
       this.#etcd = toMessage(EtcdReportSchema, storage);
     });
-    if (ageMs > 3 * etcdAgeMsMax) this.#etcd = null;
+    if (ageMs > 1.5 * etcdAgeMsMax) this.#etcd = null;
     await within(this.#etcd === null ? waitsMs.etcd : 0, asking);
     return this.#etcd;
   }
@@ -144,7 +144,7 @@ export class Overview {
     const { keys, cluster } = backend;
     const found = await Promise.all([
       cluster && clusterMembers(backend, "own group"),
-      cluster && within(waitsMs.etcd, stoppedMembers(cluster)),
+      cluster && within(waitsMs.stopped, stoppedMembers(cluster)),
     ]);
     const members = found
       .flatMap((some) => some ?? [])

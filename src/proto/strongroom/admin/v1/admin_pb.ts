@@ -265,7 +265,7 @@ export type GetHealthResponse = Message<"strongroom.admin.v1.GetHealthResponse">
   groups: GroupHealth[];
 
   /**
-   * Up to 10 seconds old. Absent for a single node, and until etcd has answered or failed.
+   * Up to 15 seconds old. Absent for a single node, and until etcd has answered or failed.
    *
    * @generated from field: strongroom.admin.v1.EtcdReport etcd = 3;
    */
