@@ -5,7 +5,7 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
-import { Catalog, type ListedQueue } from "../state/commands/queues/catalog.ts";
+import { Catalog, type ListedQueue, type MoveTask } from "../state/commands/queues/catalog.ts";
 import { expireMessages } from "../state/commands/queues/expire.ts";
 import { idBytes } from "../state/commands/queues/message.ts";
 import { Queue } from "../state/commands/queues/queue.ts";
@@ -156,13 +156,22 @@ export class QueueUpkeep {
   }
 
   private async move(store: QueueStore, name: string, fromMs: number, toMs: number): Promise<void> {
-    const newest = async () => (await this.read((db) => new Catalog(db).tasks(name)))[0];
+    // A task waits while the first message of each FIFO group is in flight. A step would end it.
+    const newest = () =>
+      this.read((db) => {
+        const queue = new Queue(db, name);
+        const isBlocked = queue.available === 0 && queue.counts.visible > 0;
+        return isBlocked ? undefined : new Catalog(db).tasks(name)[0];
+      });
     const first = await newest();
     if (first === undefined) return;
     const countAt = (ms: number): number =>
       Math.floor((Math.max(ms - first.startedMs, 0) * (first.rate || rateDefault)) / 1000);
     const end = first.moved + countAt(toMs) - countAt(fromMs);
-    for (let task = first; task?.id === first.id && task.status === "RUNNING"; ) {
+    for (
+      let task: MoveTask | undefined = first;
+      task?.id === first.id && task.status === "RUNNING";
+    ) {
       const length = Math.min(end - task.moved, stepMessagesMax);
       if (length <= 0) return;
       const ids = this.deps.node.random.bytes(length * idBytes);

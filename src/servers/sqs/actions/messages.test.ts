@@ -240,6 +240,26 @@ test("move tasks: one runs at a time, can be cancelled, and needs its destinatio
   ).toHaveLength(3);
 });
 
+test("move tasks: one waits for a FIFO group whose first message is in flight", async () => {
+  for (const name of ["held.fifo", "free.fifo", "goal.fifo"]) await sqs.create(name);
+  await sqs.create("feeder.fifo", redrive("held.fifo", 1));
+  await sqs.create("second.fifo", redrive("free.fifo", 1));
+  for (const body of ["1", "2", "3"]) await sqs.send("held.fifo", body, inGroup("a", body));
+  await sqs.send("free.fifo", "0", inGroup("a", "0"));
+  const [first] = await sqs.receive("held.fifo", {
+    MaxNumberOfMessages: 1,
+    VisibilityTimeout: 600,
+  });
+  const DestinationArn = arnOf("goal.fifo");
+  // The end of the later task shows that the leader has looked at both.
+  for (const name of ["held.fifo", "free.fifo"])
+    await sqs.ask("StartMessageMoveTask", { SourceArn: arnOf(name), DestinationArn });
+  await expect.poll(() => sqs.counts("goal.fifo")).toEqual([1, 0, 0]);
+  await remove("held.fifo", first);
+  await expect.poll(() => sqs.counts("goal.fifo")).toEqual([3, 0, 0]);
+  expect(await sqs.bodies("goal.fifo")).toEqual(["0", "2", "3"]);
+});
+
 test("retention: old messages disappear, with and without a receive", async () => {
   for (const name of ["read", "unread"]) {
     await sqs.create(name, { MessageRetentionPeriod: "600" });
