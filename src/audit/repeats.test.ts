@@ -2,7 +2,7 @@
 // all are counted.
 import { expect, test } from "vitest";
 import type { AuditEvent } from "./event.ts";
-import { Repeats, rowsMax, singleMax, windowMs } from "./repeats.ts";
+import { Repeats, rowsMax, singleMax, userRowsMax, windowMs } from "./repeats.ts";
 
 const failedLogin = (from: string, port = 1): AuditEvent => {
   return { event: "login", what: "auth", code: "WRONGPASS", who: `client ${port}`, from, port };
@@ -46,4 +46,23 @@ test("repeats: if there are too many addresses, further ones share a line", () =
   for (let n = 0; n < rowsMax; n++) repeats.admits(failedLogin(`10.1.${n}`), windowMs, 1);
   const flush: AuditEvent = { event: "command", what: "flushall", from: "10.0.0.9", port: 1 };
   expect(repeats.admits(flush, windowMs, 1)).toBe(true);
+});
+
+test("repeats: no flood hides the command of a change, or its user", () => {
+  const repeats = new Repeats();
+  const run = (user: string, command: string, calls = 1): boolean => {
+    const detail = { command, calls };
+    return repeats.admits({ event: "admin", what: "RunCommands", user, detail }, 0, 1);
+  };
+  for (let calls = 0; calls < 100; calls++) run("eve", "set", calls);
+  expect([run("eve", "del"), run("ann", "set"), run("eve", "set", 100)]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  let written = 0;
+  for (let n = 0; n < 4 * userRowsMax; n++) if (run(`user${n}`, "set")) written++;
+  expect(written).toBeLessThan(userRowsMax);
+  expect(run("eve", "flushall")).toBe(true);
+  expect(repeats.due(windowMs)[0].event).toMatchObject({ user: "eve", detail: { command: "set" } });
 });

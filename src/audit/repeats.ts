@@ -11,6 +11,8 @@ export const singleMax = 5;
 export const windowMs = 60_000;
 /** Number of different kinds and addresses. Events from further addresses are counted together. */
 export const rowsMax = 32;
+/** From so many rows on, the changes of further users are counted together, too. */
+export const userRowsMax = 1024;
 
 /** Events that were only counted. */
 export interface Repeated {
@@ -37,9 +39,21 @@ function common(event: AuditEvent): AuditEvent {
   return same;
 }
 
-/** The event without its address, for when there are too many addresses. */
-function anywhere({ event, what, code }: AuditEvent): AuditEvent {
-  return { event, what, ...(code === undefined ? {} : { code }), from: "several" };
+/**
+ * The event without its address, for when there are too many rows. A change keeps its command and
+ * its user, so that nobody can hide one behind other events.
+ */
+function anywhere({ event, what, code, user, detail }: AuditEvent, rows: number): AuditEvent {
+  if (code !== undefined) return { event, what, code, from: "several" };
+  const { command } = detail ?? {};
+  const by = user !== undefined && rows < userRowsMax && { user };
+  return {
+    event,
+    what,
+    ...(command !== undefined && { detail: { command } }),
+    ...by,
+    from: "several",
+  };
 }
 
 export class Repeats {
@@ -63,7 +77,7 @@ export class Repeats {
     let shared = common(event);
     let key = JSON.stringify(shared);
     if (!this.rows.has(key) && this.rows.size >= rowsMax) {
-      shared = anywhere(event);
+      shared = anywhere(event, this.rows.size);
       key = JSON.stringify(shared);
     }
     const known = this.rows.get(key);
