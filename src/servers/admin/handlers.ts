@@ -346,14 +346,17 @@ type Queueing = Pick<
   | ("createAccessKey" | "listAccessKeys" | "deleteAccessKey")
 >;
 
-function queueing({ queues: find, random }: HandlerDeps, changes: Changes): Queueing {
+function queueing(deps: HandlerDeps, changes: Changes): Queueing {
+  const { queues: find, random } = deps;
+  // Any user may ask for these, so they must not use up the room for the changes of operators.
+  const ofUsers = new Changes(deps);
   const queues = (): QueueOperations => {
     const found = find?.() ?? null;
     if (found === null) throw new StrongroomError("NODE_STARTING", "it serves no clients yet");
     return found;
   };
-  const change = <T>(request: Mutating, work: () => Promise<T>) =>
-    changes.local(request, "free", work);
+  const change = <T>(request: Mutating, context: HandlerContext, work: () => Promise<T>) =>
+    (isOperator(principalOf(context)) ? changes : ofUsers).local(request, "free", work);
   // An operator stays one when he logs in as a user. Only the messages need that user.
   const askerOf = (context: HandlerContext): Asker => {
     const { isOperator, user } = actorOf(context);
@@ -372,26 +375,26 @@ function queueing({ queues: find, random }: HandlerDeps, changes: Changes): Queu
     sendMessage: async (request, context) => {
       const { queue, body, group } = request;
       const token = request.requestId || random.bytes(16).toString("hex");
-      const { applied, value } = await change(request, () =>
+      const { applied, value } = await change(request, context, () =>
         queues().send(askerOf(context), { queue, body, group, token }),
       );
       return { applied, messageId: value };
     },
     purgeQueue: async (request, context) => {
-      const { applied, value } = await change(request, () =>
+      const { applied, value } = await change(request, context, () =>
         queues().purge(askerOf(context), { queue: request.queue }),
       );
       return { applied, deleted: BigInt(value) };
     },
     redriveQueue: async (request, context) => {
       const { queue, destination, rate, cancel } = request;
-      const { applied, value } = await change(request, () =>
+      const { applied, value } = await change(request, context, () =>
         queues().redrive(askerOf(context), { queue, destination, rate, cancel }),
       );
       return { applied, count: BigInt(value) };
     },
-    createAccessKey: async (request) => {
-      const { applied, value } = await change(request, () =>
+    createAccessKey: async (request, context) => {
+      const { applied, value } = await change(request, context, () =>
         queues().createAccessKey(request.user),
       );
       return { applied, key: toMessage(AccessKeySchema, value), secret: value.secret };
@@ -399,8 +402,8 @@ function queueing({ queues: find, random }: HandlerDeps, changes: Changes): Queu
     listAccessKeys: answering(async () =>
       toMessage(ListAccessKeysResponseSchema, { keys: await queues().accessKeys() }),
     ),
-    deleteAccessKey: async (request) => ({
-      applied: (await change(request, () => queues().deleteAccessKey(request.id))).applied,
+    deleteAccessKey: async (request, context) => ({
+      applied: (await change(request, context, () => queues().deleteAccessKey(request.id))).applied,
     }),
   };
 }

@@ -1,8 +1,11 @@
 // Goal: only the console's own page can use a session, and only within the rights of its login.
 // Method: send the requests of a browser, and those of an attacker, to a real port.
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { AuditEvent } from "../../../audit/event.ts";
+import { until } from "../../../platform/testing/wait.ts";
+import type { QueueOperations } from "../../../replica/api/queue-api.ts";
 import { createLoginToken } from "../client.ts";
+import { mutationLimits } from "../mutations.ts";
 import { openTestPort, type TestPort } from "../testing/port.ts";
 
 let port: TestPort;
@@ -107,4 +110,21 @@ test("login: the audit log has each attempt, but no password, token or unknown n
     { event: "login", what: "console", who: "console" },
     { event: "login", what: "logout", who: "console" },
   ]);
+});
+
+test("login: the changes of users leave room for those of an operator", async () => {
+  await port.close();
+  const { promise, resolve } = Promise.withResolvers<number>();
+  const purge = vi.fn(() => promise);
+  const limits = { ...mutationLimits, runningMax: 1 };
+  port = await openTestPort({ limits, queues: () => ({ purge }) as unknown as QueueOperations });
+  await port.node.engine.users.set("ann", ["on", ">secret"]);
+  const ann = new Browser();
+  await ann.call("LogIn", { user: "ann", password: "secret" });
+  const slow = ann.call("PurgeQueue");
+  await until(() => purge.mock.calls.length === 1);
+  expect(await ann.call("PurgeQueue")).toBe("ADMIN_BUSY");
+  expect(await (await operator()).call("RotateKey", rotation)).toBe("ok");
+  resolve(0);
+  expect(await slow).toBe("ok");
 });
