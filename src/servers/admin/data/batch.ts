@@ -81,14 +81,15 @@ async function converse(
     const [selected] = await connection.send([["SELECT", String(database)]]);
     if (errorOf(selected) !== null) return selected;
   }
-  const refusals = commands.map((command) => refusalOf(command, user));
+  const isAlone = commands.length === 1 && expect === undefined;
+  const refusals = commands.map((command) => refusalOf(command, user, isAlone));
   if (!atomic) {
     const admitted = commands.filter((_, n) => refusals[n] === null);
     const replies = (await connection.send(admitted.map(({ words }) => words))).values();
     return refusals.map((text) => (text === null ? replies.next().value! : errorReply(text)));
   }
   const read = expect?.command === undefined ? null : parseCommand(table, expect.command.words);
-  const refusal = refusals.find((text) => text !== null) ?? (read && refusalOf(read, user));
+  const refusal = refusals.find((text) => text !== null) ?? (read && refusalOf(read, user, false));
   if (refusal !== null) return errorReply(refusal);
   const isolates = ["watch", "multi", "exec"].every((name) => mayRun(user, name));
   const failed = read && (await check(connection, read, expect!.reply, isolates));

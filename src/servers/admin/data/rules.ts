@@ -9,7 +9,7 @@ import { Args } from "../../../state/commands/args.ts";
 import { mayReplicate, specFor, subcommandOf } from "../../redis/connection/command-checks.ts";
 import type { CommandTable, TableEntry } from "../../redis/context.ts";
 import { mayRun, readsAllKeys, titleOf } from "./actor.ts";
-import type { Reply } from "./replies.ts";
+import { errorReply, type Reply } from "./replies.ts";
 
 export interface Parsed {
   readonly words: readonly Uint8Array[];
@@ -65,8 +65,11 @@ export function isDestructive({ name, spec }: TableEntry): boolean {
   return destroying.has(name) || (spec?.frees === true && name !== "xack" && spec.waits == null);
 }
 
-/** The error for a command that does not run here; null if it may go to the server. */
-export function refusalOf({ entry, args }: Parsed, user: User): string | null {
+/**
+ * The error for a command that does not run here; null if it may go to the server.
+ * @param isAlone - It shares the limits of the replies with no other command.
+ */
+export function refusalOf({ entry, args }: Parsed, user: User, isAlone: boolean): string | null {
   if (entry === null) return "ERR unknown command";
   const { name } = entry;
   const title = titleOf(name);
@@ -79,6 +82,9 @@ export function refusalOf({ entry, args }: Parsed, user: User): string | null {
     );
   if (entry.spec !== null && specFor(entry, args).waits !== undefined)
     return `ERR ${title} may block; use its form that does not wait, or a client such as redis-cli`;
+  // The place at which replies are cut would tell how many foreign names fit a pattern.
+  if (!isAlone && listingKeys.includes(name) && !readsAllKeys(user))
+    return `ERR ${title} must be the only command of its call, unless the user may read all keys`;
   const lists = scripts.has(name) && listingKeys.some((one) => mayRun(user, one));
   if ((lists || quotingKeys.has(name)) && mayRun(user, name) && !readsAllKeys(user))
     return `NOPERM ${title} can show the names of any keys, so the user must be able to read all`;
@@ -95,8 +101,9 @@ export function withoutForeignKeys({ entry }: Parsed, user: User, reply: Reply):
     return { kind: "nil", text: new Uint8Array(), items: [], length: 0 };
   const list = entry?.name === "scan" ? reply.items[1] : reply;
   if (list?.kind !== "array") return reply;
-  const own = list.items.filter(isOwn);
-  list.length -= list.items.length - own.length;
-  list.items = own;
+  if (list.length > list.items.length)
+    return errorReply("ERR the reply is too long; use SCAN with a COUNT of at most 1000");
+  list.items = list.items.filter(isOwn);
+  list.length = list.items.length;
   return reply;
 }

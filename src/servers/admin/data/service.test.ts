@@ -69,10 +69,17 @@ test("data: a user learns no name of a key that his rules forbid", async () => {
   const long = `${"x".repeat(99)}!secret`;
   await run("root", ["config set slowlog-log-slower-than 0"]);
   await run("root", [`mset app:1 a secret:1 b ${long} c`]);
-  const lists = ["scan 0 count 100", "keys *"];
-  for (const more of [{}, { atomic: true }, { stringBytesMax: 100 }])
-    expect(await run("app", lists, more)).toEqual([["0", ["app:1"]], ["app:1"]]);
-  expect(new Set(await run("app", Array(60).fill("randomkey")))).toEqual(new Set(["app:1", null]));
+  for (const more of [{}, { atomic: true }, { stringBytesMax: 100 }]) {
+    expect(await run("app", ["scan 0 count 100"], more)).toEqual([["0", ["app:1"]]]);
+    expect(await run("app", ["keys *"], more)).toEqual([["app:1"]]);
+  }
+  const drawn = new Set<unknown>();
+  for (let n = 0; n < 60; n++) drawn.add((await run("app", ["randomkey"]))[0]);
+  expect(drawn).toEqual(new Set(["app:1", null]));
+  // Other replies use up the limit of items, so that only the number of names would remain.
+  const guesses = [...Array(3).fill("command docs"), "keys secret:1*", "keys secret:2*"];
+  const { replies = [] } = await call("app", "runCommands", { commands: guesses.map(command) });
+  expect(replies[3]).toEqual(replies[4]);
   const others = [
     "get secret:1",
     "eval return(redis.call('keys','*')) 0",
