@@ -133,6 +133,7 @@ export function mayImportBuiltin(path: string, name: string): boolean {
 const packageFolders: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["proto", "servers/admin"],
   "@bufbuild/protobuf/codegenv2": ["proto"],
+  "@bufbuild/protobuf/wire": ["servers/admin"],
   "@connectrpc/connect": ["servers/admin"],
   "@connectrpc/connect-node": ["servers/admin"],
   "prom-client": ["servers/admin"],

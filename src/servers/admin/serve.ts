@@ -21,10 +21,12 @@ import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { systemClock } from "../../platform/process/clock.ts";
+import { DataService } from "../../proto/strongroom/admin/v1/data_pb.ts";
 import { auditInterceptor, callerKey, callerOf, noteRefusal } from "./auditing.ts";
 import { type Visit, visitKey, visitOf } from "./console/browser.ts";
 import { consoleFiles } from "./console/files.ts";
 import { Sessions } from "./console/sessions.ts";
+import { Bodies } from "./data/body.ts";
 import { wireError } from "./errors.ts";
 import type { HandlerDeps } from "./handlers.ts";
 import { startingPages } from "./health.ts";
@@ -132,10 +134,16 @@ async function callRoute(
   request: AdminRequest,
   response: DoorResponse,
   values: ContextValues,
+  bodies: Bodies,
 ): Promise<void> {
   // Connect's types require one of the two kinds, but it accepts either.
   const [req, res] = [request as never, response as never];
   const universal = universalRequestFromNodeRequest(req, res, undefined, values);
+  if (route.service === DataService) {
+    const type = universal.header.get("content-type") ?? "";
+    const body = universal.body as AsyncIterable<Uint8Array>;
+    universal.body = bodies.read(route.method.input, type, body);
+  }
   await universalResponseToNodeResponse(await route(universal), res);
 }
 
@@ -156,6 +164,7 @@ class Desk {
   #progress: (() => string) | null;
   readonly #audit: Audit;
   readonly #sessions = new Sessions(systemRandom, systemClock);
+  readonly #bodies = new Bodies();
 
   constructor(options: AdminOptions) {
     this.#audit = options.audit ?? noAudit;
@@ -238,7 +247,7 @@ class Desk {
         .set(callerKey, caller)
         .set(principalKey, who)
         .set(visitKey, visit);
-      callRoute(route, request, response, values).catch(() => request.destroy());
+      callRoute(route, request, response, values, this.#bodies).catch(() => request.destroy());
     } else if (accessOf(who) === "stranger") {
       sendError(response, 401, new StrongroomError("ADMIN_UNAUTHENTICATED"));
     } else {

@@ -10,6 +10,7 @@ import { DataService } from "../../proto/strongroom/admin/v1/data_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
 import { loginHandlers } from "./console/login.ts";
 import type { Sessions } from "./console/sessions.ts";
+import { bodyLimits } from "./data/body.ts";
 import { dataHandlers } from "./data/service.ts";
 import { adminHandlers, type HandlerDeps } from "./handlers.ts";
 import { type Right, rightsOf } from "./rights.ts";
@@ -57,9 +58,6 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   ...rightsOf(SessionService, { logIn: "anyone", logOut: "anyone", getSession: "anyone" }),
 ]);
 
-/** Room for a value of 1 MiB, and for the one that it replaces. */
-const dataRequestBytesMax = 3 * 2 ** 20;
-
 /** @param deps - Null while the node starts: then no handler is called. */
 export function addServices(
   router: ConnectRouter,
@@ -69,6 +67,6 @@ export function addServices(
 ): void {
   router.service(AdminService, deps === null ? {} : adminHandlers(deps));
   const data = deps?.data ? dataHandlers(deps.data, deps.backend.cluster, audit) : {};
-  router.service(DataService, data, { readMaxBytes: dataRequestBytesMax });
+  router.service(DataService, data, { readMaxBytes: bodyLimits.bytesMax });
   router.service(SessionService, loginHandlers(sessions, audit));
 }
