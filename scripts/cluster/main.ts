@@ -69,10 +69,15 @@ for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
   });
 await supervisor.endOrphans();
 const ports = await choosePorts(options);
-for (const port of ports.nodes)
-  if (!(await isFree(port))) {
-    console.error(`strongroom: port ${port} is in use; choose others with --port`);
-    process.exit(1);
+const { nodes, sqs, ...own } = ports;
+const taken = new Set(Object.values(own).flat());
+for (const [flag, wanted] of Object.entries({ "--port": nodes, "--sqs-port": sqs }))
+  for (const port of wanted) {
+    if (taken.has(port) || !(await isFree(port))) {
+      console.error(`strongroom: port ${port} is in use; choose others with ${flag}`);
+      process.exit(1);
+    }
+    taken.add(port);
   }
 const etcd = new EtcdMembers(dataDir, ports);
 for (const service of etcd.services) void supervisor.run(service);
@@ -88,6 +93,8 @@ if (!stopping) {
   const advice = several ? "Cluster clients can begin with any node" : "Clients can use any node";
   console.log(`The cluster is ready. ${advice}:`);
   for (const port of ports.nodes) console.log(`  redis-cli${several ? " -c" : ""} -p ${port}`);
+  for (const port of ports.sqs)
+    console.log(`  aws sqs list-queues --endpoint-url http://localhost:${port}`);
   const place = `--data-dir ${dataDir}/node-1 --state-dir ${dataDir}/state/node-1`;
   console.log(`To see and manage its nodes:\n  npm run strongroom -- cluster status ${place}`);
   console.log(`  npm run strongroom -- console ${place}`);

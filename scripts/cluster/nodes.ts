@@ -45,7 +45,7 @@ export function nodeServices(options: ClusterOptions, ports: Ports): NodeService
       founders: nodes,
       "peer-port": ports.peers[at],
       "admin-port": ports.admin[at],
-      "sqs-port": options.sqsPort && options.sqsPort + at,
+      "sqs-port": ports.sqs[at] ?? 0,
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)]);
     const program = ["sh", join(root, "scripts/strongroom.sh")];

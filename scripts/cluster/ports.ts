@@ -15,6 +15,8 @@ const clientPorts = 100;
 export interface Ports {
   /** For clients of Redis: the nodes of group 0, then those of group 1 … */
   readonly nodes: readonly number[];
+  /** For clients of SQS, in the same order; empty: none. */
+  readonly sqs: readonly number[];
   /** For the other nodes, and for the command line. */
   readonly peers: readonly number[];
   readonly admin: readonly number[];
@@ -33,21 +35,23 @@ export function isFree(port: number): Promise<boolean> {
 
 /** Uses the saved ports, or finds free ones behind those of the nodes. */
 export async function choosePorts(options: ClusterOptions): Promise<Ports> {
-  const { dataDir, port } = options;
+  const { dataDir, port, sqsPort } = options;
   const nodes = options.nodes * options.groups;
   const path = join(dataDir, "ports.json");
   const first = Array.from({ length: nodes }, (_, n) => port + n);
+  const sqs = sqsPort === 0 ? [] : first.map((_, n) => sqsPort + n);
   const saved = readSaved(path);
   let next = port + Math.max(nodes, clientPorts);
   const take = async (kept: readonly number[], count: number): Promise<number[]> => {
     const ports = kept.slice(0, count);
-    const used = new Set(Object.values(saved).flat());
+    const used = new Set([...sqs, ...Object.values(saved).flat()]);
     for (; ports.length < count; next++)
       if (!used.has(next) && (await isFree(next))) ports.push(next);
     return ports;
   };
   const ports: Ports = {
     nodes: first,
+    sqs,
     etcd: await take(saved.etcd, etcdMembers),
     etcdPeers: await take(saved.etcdPeers, etcdMembers),
     peers: await take(saved.peers, nodes),
@@ -57,7 +61,7 @@ export async function choosePorts(options: ClusterOptions): Promise<Ports> {
   return ports;
 }
 
-function readSaved(path: string): Omit<Ports, "nodes"> {
+function readSaved(path: string): Omit<Ports, "nodes" | "sqs"> {
   try {
     const { etcd, etcdPeers, peers, admin } = JSON.parse(readFileSync(path, "utf8")) as Ports;
     return { etcd, etcdPeers, peers, admin };
