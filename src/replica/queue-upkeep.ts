@@ -31,7 +31,7 @@ const stepMessagesMax = 100;
 const rateDefault = 5000;
 
 export interface UpkeepDeps {
-  readonly node: Pick<NodeContext, "clock" | "scheduler" | "random" | "observers">;
+  readonly node: Pick<NodeContext, "scheduler" | "random" | "observers">;
   readonly engine: CommandEngine;
   /** True while the group has queues, and the proposals of this node reach the log. */
   isActive(): boolean;
@@ -70,11 +70,12 @@ export class QueueUpkeep {
         await this.deps.node.scheduler.delay(pauseMs);
       }
     };
-    let movedMs = this.deps.node.clock.nowMs();
-    const moving = repeat(moveTickMs, () => {
+    let movedMs = 0;
+    const moving = repeat(moveTickMs, async () => {
       const sinceMs = movedMs;
-      movedMs = this.deps.node.clock.nowMs();
-      return this.moveAll(store, Math.max(sinceMs, movedMs - 1000), movedMs);
+      // A task has its start in this time. The system clock may be up to an hour behind it.
+      movedMs = await this.read((db) => db.nowMs);
+      await this.moveAll(store, Math.max(sinceMs, movedMs - 1000), movedMs);
     });
     // Either loop may be the only one that sees a short loss of the leadership.
     const loops = [moving, repeat(roundMs, () => this.visitAll(store, expiresMax, skipRefusal))];

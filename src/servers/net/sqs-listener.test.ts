@@ -145,6 +145,8 @@ test("limits: 1 MiB passes; a longer request and pipelining are refused", async 
   for (const { Messages = [] } of await Promise.all(receives))
     expect(Messages.map(({ Body }) => Body === MessageBody)).toEqual(Array(10).fill(true));
   expect((await http("/", { method: "POST", body: "x".repeat(8 << 20) })).status).toBe(413);
+  const endless = { method: "POST", headers: { "content-length": 1e12 } };
+  expect((await http("/", endless)).status).toBe(413);
   const socket = connect(listener.port, "127.0.0.1")
     .on("error", () => {})
     .resume();

@@ -19,7 +19,9 @@ import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
 /** A message has up to 1 MiB. JSON may write a byte as six characters. */
 const bodyBytesMax = 7 << 20;
 /** The bodies of the large requests from one address with one access key. */
-const requestBytesMax = 32 << 20;
+const requestBytesMax = 16 << 20;
+/** A refused body is read up to this length, because most clients read no reply before its end. */
+const skippedBytesMax = 64 << 20;
 /** For a socket on which nothing moves. A receive waits up to 20 seconds. */
 const idleMsMax = 75_000;
 /** At a stop, requests under way get this time for their replies. */
@@ -192,8 +194,14 @@ export class SqsListener {
         );
       request.resume();
     };
+    const cut = (): void => {
+      request.removeAllListeners("data").removeAllListeners("end");
+      const reply = this.service.refuse(head.headers, tooLarge());
+      done({ ...reply, headers: { ...reply.headers, connection: "close" } });
+    };
     request.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
+      if (bytes > skippedBytesMax) return cut();
       if (Math.max(bytes, stated) > bodyBytesMax)
         refusal ??= this.service.refuse(head.headers, tooLarge());
       if (refusal === null) chunks.push(chunk);
@@ -202,6 +210,7 @@ export class SqsListener {
     const end = (): void =>
       done(refusal ?? (chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)));
     request.on("end", () => (admitted === null ? end() : void admitted.then(end)));
+    if (stated > skippedBytesMax) cut();
   }
 
   /** Stops listening, lets waiting receives return, and closes all connections. */

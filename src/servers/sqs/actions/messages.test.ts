@@ -260,6 +260,18 @@ test("move tasks: one waits for a FIFO group whose first message is in flight", 
   expect(await sqs.bodies("goal.fifo")).toEqual(["0", "2", "3"]);
 });
 
+test("move tasks: one runs although the system clock was set back", async () => {
+  await using own = await new TestQueues().open();
+  await own.create("dead");
+  await own.create("source", redrive("dead", 1));
+  await own.send("dead", "m");
+  const { nowMs } = own.clock;
+  own.clock.nowMs = () => nowMs() - 1_800_000;
+  const task = { SourceArn: arnOf("dead"), DestinationArn: arnOf("source") };
+  await own.ask("StartMessageMoveTask", task);
+  expect(await own.bodies("source", { WaitTimeSeconds: 20 })).toEqual(["m"]);
+});
+
 test("retention: old messages disappear, with and without a receive", async () => {
   for (const name of ["read", "unread"]) {
     await sqs.create(name, { MessageRetentionPeriod: "600" });

@@ -12,7 +12,9 @@ import { SqsError } from "../errors.ts";
 import type { SqsRequest } from "../protocol/http.ts";
 import { type Claim, claimOf, type Signatures } from "../protocol/signature.ts";
 
-const advice = "Create one with `strongroom access-keys create USER`.";
+const advice =
+  "Create one with `strongroom access-keys create USER`. A node without a password also " +
+  "needs one from browsers, and from other machines unless --protected-mode is off.";
 
 function isFromBrowser({ method, headers }: SqsRequest): boolean {
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;

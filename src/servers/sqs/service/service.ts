@@ -23,7 +23,7 @@ import { asSqsError } from "./failures.ts";
 import { queueOperations } from "./operations.ts";
 
 /** The contents of the messages in replies that one user has not read yet. */
-const replyBytesMax = 32 << 20;
+const replyBytesMax = 20 << 20;
 
 export type OperationName = keyof QueueOperations;
 
