@@ -68,3 +68,20 @@ test("damage: a receive leaves out a damaged body, and delivers the others", asy
   expect((await sqs.bodies("plain")).join("")).toBe("012456789");
   expect(sqs.test.alarms.splice(0).join()).toContain("record-damaged");
 });
+
+test("damage: a small queue, which is one record, can be deleted and created again", async () => {
+  await using sqs = new TestQueues();
+  await sqs.open();
+  await sqs.create("plain");
+  await sqs.on("plain", "TagQueue", { Tags: { a: "a".repeat(256), b: "b".repeat(256) } });
+  await sqs.close();
+  rotStore(sqs.disk, 700);
+  await sqs.open();
+  const listed = sqs.service.operations.list(null, { prefix: "", after: "" });
+  await expect(listed).rejects.toThrow("plain: A stored page of the queue is damaged");
+  await sqs.on("plain", "DeleteQueue");
+  await sqs.create("plain");
+  await sqs.test.node.checkpoint();
+  expect(await sqs.counts("plain")).toEqual([0, 0, 0]);
+  expect(sqs.test.alarms.splice(0).join()).toContain("record-damaged");
+});

@@ -46,7 +46,8 @@ interface Definition<Head extends Layout, Each extends Layout>
   extends Pick<CommandSpec, "name" | "code" | "summary" | "frees"> {
   readonly fields?: Head;
   readonly each?: Each;
-  readonly usesCatalog?: true;
+  /** "only": the write does not read its queue, whose record may be damaged. */
+  readonly usesCatalog?: true | "only";
   /** For a write that may move messages: their queue; null if the messages decide it. */
   target?(fields: Fields<Head>): string | null;
   run(keyspace: Keyspace, write: QueueWrite<Head, Each>, reply: Reply): void;
@@ -128,7 +129,7 @@ export function queueCommand<
       return { name, fields: readFields(args, 1, head), entries };
     },
     preload({ keyspace: { internal } }, write: Write, needs: KeyPreload) {
-      needs.read(internal, treeKey(write.name));
+      if (definition.usesCatalog !== "only") needs.read(internal, treeKey(write.name));
       if (definition.usesCatalog) needs.read(internal, catalogKey);
       const other = target(write.fields);
       if (other === null) needs.rehearse();

@@ -13,7 +13,7 @@ export const dropQueue = queueCommand({
   code: 0x0d03,
   summary: "Delete a queue",
   frees: true,
-  usesCatalog: true,
+  usesCatalog: "only",
   run({ internal, slots }, { name }, reply) {
     const catalog = new Catalog(internal);
     if (catalog.get(name) === null) throw new CommandError(noQueue);
