@@ -377,6 +377,7 @@ test("help: every command has an example, and serve lists the settings", async (
   out = [];
   await strongroom("serve", "--help");
   expect(out.join("\n")).toMatch(/--cache-bytes <bytes>[\s\S]*STRONGROOM_CACHE_BYTES/);
+  expect(out.join("\n")).toMatch(/--cache-bytes <bytes>.*default about a quarter of the memory/);
   expect(await strongroom()).toBe(2);
   expect(await strongroom("nothing")).toBe(2);
   out = [];

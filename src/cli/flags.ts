@@ -26,6 +26,7 @@ function argumentOf(row: Setting): string {
 }
 
 function defaultOf(row: Setting): string {
+  if (row.defaultText !== undefined) return row.defaultText;
   if (row.kind === "list") return row.default.length === 0 ? "" : row.default.join(",");
   if (row.kind === "duration" && row.default !== undefined) return formatDuration(row.default);
   if (row.kind === "switch") return row.default ? "on" : "off";

@@ -90,6 +90,27 @@ test("tidy: text is UTF-8, ends with a newline, and has no CR or trailing spaces
   expect(odd.map((file) => file.path)).toEqual([]);
 });
 
+test("tidy: links to sections name headings that exist", () => {
+  const pages = prose.filter((file) => file.path.endsWith(".md"));
+  const anchorOf = (heading: string): string =>
+    heading
+      .toLowerCase()
+      .replace(/^#+ |[^\w -]/g, "")
+      .replaceAll(" ", "-");
+  const sections = new Set(
+    pages.flatMap(({ path, text }) =>
+      (text.match(/^#+ .*/gm) ?? []).map((heading) => `${path}#${anchorOf(heading)}`),
+    ),
+  );
+  const broken = pages.flatMap(({ path, text }) =>
+    [...text.matchAll(/\]\((?!https?:)([^)#\s]*)(#[^)]+)\)/g)]
+      .map(([, to, anchor]) => (to === "" ? path : posix.join(posix.dirname(path), to)) + anchor)
+      .filter((section) => !sections.has(section))
+      .map((section) => `${path}: ${section}`),
+  );
+  expect(broken).toEqual([]);
+});
+
 test("tidy: links between documents are valid", () => {
   const broken = prose
     .filter((file) => file.path.endsWith(".md"))

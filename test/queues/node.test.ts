@@ -91,6 +91,7 @@ test("queues: the operator lists, redrives and purges them, and sees metrics", a
 });
 
 test("queues: a stop ends waiting receives, and a restore has messages and keys", async () => {
+  await sqs.deleteQueue({ QueueUrl: await create(`${marker}-gone`) });
   const QueueUrl = await create(`${marker}-kept`);
   await sqs.sendMessage({ QueueUrl, MessageBody: marker.repeat(10_000) });
   const waiting = sqs.receiveMessage({ QueueUrl: marker, WaitTimeSeconds: 20 });
@@ -107,6 +108,16 @@ test("queues: a stop ends waiting receives, and a restore has messages and keys"
   const { Messages = [] } = await sqsAt(ports.plain, key).receiveMessage({ QueueUrl });
   expect(Messages.map(({ Body }) => Body)).toEqual([marker.repeat(10_000)]);
   await restored.stop();
+});
+
+test("queues: a search of the backup finds a purge by the name of its queue", async () => {
+  const find = async (action: string, queue: string) => {
+    const found = await server.run("backup", "find", action, queue, "--backup", backup, "--json");
+    return JSON.parse(found.output.slice(found.output.indexOf("{"))).matches;
+  };
+  expect(await find("PurgeQueue", `${marker}-jobs`)).toMatchObject([{ command: "PURGEQUEUE" }]);
+  expect(await find("PurgeQueue", marker)).toEqual([]);
+  expect(await find("DeleteQueue", `${marker}-gone`)).toMatchObject([{ command: "DELETEQUEUE" }]);
 });
 
 test("queues: no file and no output has a name, a message or a secret", () => {

@@ -7,6 +7,8 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Point } from "../../formats/backup/content.ts";
 import { CommandAccess } from "../../state/acl/access.ts";
 import type { Args } from "../../state/commands/args.ts";
+import { dropQueue } from "../../state/commands/queues/drop.ts";
+import { purgeQueue } from "../../state/commands/queues/purge.ts";
 import { commands } from "../../state/commands/table.ts";
 import { CommandReader } from "./commands.ts";
 import { historyAfter } from "./history.ts";
@@ -28,23 +30,33 @@ export interface Finding extends Point {
   readonly database: number;
 }
 
+/** The writes that destroy a whole queue, under the names of their SQS actions. */
+const queueActions = [
+  { ...purgeQueue.spec, name: "purgequeue" },
+  { ...dropQueue.spec, name: "deletequeue" },
+];
+
 /**
- * @param name - `FLUSHALL`, `FUNCTION` or `FUNCTION FLUSH`, in any case.
+ * @param name - `FLUSHALL`, `FUNCTION`, `FUNCTION FLUSH` or `PurgeQueue`, in any case.
  * @throws CONFIG_INVALID if the log never has such a command.
  */
 export function loggedCommands(name: string): Map<number, CommandAccess> {
   const wanted = name.trim().toLowerCase().replace(/\s+/, "|");
-  const found = commands
+  const found = [...commands, ...queueActions]
     .flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
     .filter((spec) => `${spec.name}|`.startsWith(`${wanted}|`))
     .flatMap((spec) => (spec.blocking === undefined ? [spec] : [spec, spec.blocking.spec]))
     .filter((spec) => spec.code !== 0);
   if (found.length === 0)
-    throw new StrongroomError("CONFIG_INVALID", "the log has only commands that write data");
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "name a Redis command that writes data, PurgeQueue or DeleteQueue",
+    );
   return new Map(found.map((spec) => [spec.code, new CommandAccess(spec.name, true, spec)]));
 }
 
 function namesKey(access: CommandAccess, args: Args, key: Buffer): boolean {
+  if (queueActions.some(({ name }) => name === access.name)) return args.bytes(0).equals(key);
   return access.findKeys(args).some(({ at }) => at < args.count && args.bytes(at).equals(key));
 }
 

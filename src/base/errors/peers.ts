@@ -198,7 +198,9 @@ export const peerErrors = {
     retryable: false,
     what: "the node's group owns only a part of the hash slots, so it has only a part of the data",
     kept: "nothing was changed",
-    todo: "move all slots to one group with `strongroom cluster move`, and detach one of its nodes",
+    todo:
+      "move all slots to one group with `strongroom cluster move`, and detach one of its nodes; " +
+      "only group 0 has the queues",
   },
   SLOTS_MOVE_RUNNING: {
     retryable: true,
@@ -236,7 +238,9 @@ export const peerErrors = {
     retryable: false,
     what: "the group cannot be removed yet",
     kept: "the group and its data stay in the cluster",
-    todo: "move all its slots away with `cluster move`, wait a moment, and repeat the command",
+    todo:
+      "move all its slots away with `cluster move`, delete its queues if it has any, wait a " +
+      "moment, and repeat the command",
   },
   SLOTS_MOVE_FAILED: {
     retryable: true,

@@ -85,8 +85,8 @@ function addInspection(backup: Command, cli: BackupCli): void {
   });
   const find = backup
     .command("find")
-    .argument("<command>", "a command that writes, such as FLUSHALL")
-    .argument("[key]", "only calls with this key")
+    .argument("<command>", "a command that writes, such as FLUSHALL; or PurgeQueue, DeleteQueue")
+    .argument("[key]", "only calls with this key or queue")
     .option("--since <time>", "only from this time on")
     .option("--until <time>", "only up to this time")
     .option("--timeline <id>", "search only this timeline; repeatable", collect);
@@ -95,7 +95,7 @@ function addInspection(backup: Command, cli: BackupCli): void {
     description:
       "Prints the log index and the time of each call, for --before or --time of a restore. It " +
       "cannot see the commands that scripts call.",
-    examples: ["FLUSHALL", "DEL user:7"],
+    examples: ["FLUSHALL", "DEL user:7", "PurgeQueue orders"],
     run: async (session, command, key) => (await inspect()).find(session, command, key),
   });
 }

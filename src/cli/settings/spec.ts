@@ -14,6 +14,8 @@ interface Common {
   readonly secret?: boolean;
   /** Hidden in `--help`; for tests and rare tuning. */
   readonly hidden?: boolean;
+  /** For `--help`, if a start computes the default. */
+  readonly defaultText?: string;
 }
 
 /** Bytes: an integer with an optional unit, as in redis.conf (`1k` 1000, `1kb` 1024, …). */

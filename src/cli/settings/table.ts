@@ -90,6 +90,7 @@ export const settingTable = {
     min: 4 * mebibyte,
     max: 1024 * gibibyte,
     default: 256 * mebibyte,
+    defaultText: "about a quarter of the memory",
     help: "memory for cached data; the database can be much larger",
   },
   encryption: {
@@ -331,6 +332,7 @@ export const settingTable = {
     min: mebibyte,
     max: gibibyte,
     default: 512 * mebibyte,
+    defaultText: "512mb, or less with little memory",
     help: "maximum size of a string value (proto-max-bulk-len in Redis)",
   },
   "work-budget": {
@@ -379,7 +381,7 @@ export const settingTable = {
     min: 0,
     max: 65_535,
     default: undefined,
-    help: "port for admin commands, metrics and health checks; 0: any free; default 6381 if free",
+    help: "port for admin commands, console, metrics and health; 0: any free; default 6381 if free",
   },
   "admin-bind": {
     kind: "text",
