@@ -1,7 +1,15 @@
 // Goal: no format of the console changes a byte, and no name can hide or reorder text.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { escaped, formats, quoted, utf8, wordsOf } from "../../console/pages/data/bytes.ts";
+import {
+  escaped,
+  formatOf,
+  formats,
+  linesMax,
+  quoted,
+  utf8,
+  wordsOf,
+} from "../../console/pages/data/bytes.ts";
 import { treeRows } from "../../console/pages/data/tree.ts";
 
 const pieces = fc.oneof(
@@ -26,6 +34,15 @@ test("console: each format gives back the bytes that it shows", () => {
   });
   fc.assert(property, { seed: 1, numRuns: 1000 });
   for (const line of ['get "a', "get 'a'b"]) expect(() => wordsOf(line)).toThrow("quote");
+});
+
+test("console: no text becomes so many lines that the browser stops", () => {
+  const many = 3 * linesMax;
+  for (const bytes of ["[".repeat(many) + "]".repeat(many), `[${"\n".repeat(many)}]`]) {
+    const format = formatOf(bytes);
+    expect(format.show(bytes).split("\n").length).toBeLessThanOrEqual(linesMax);
+    expect(format.read(format.show(bytes), bytes)).toBe(bytes);
+  }
 });
 
 test("console: the tree has a bounded depth and width, and each key has one row", () => {

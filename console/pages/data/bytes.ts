@@ -85,6 +85,10 @@ export const quoted = (bytes: Bytes): string => `"${escaped(bytes).replaceAll('"
 
 const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:]|[^\s"{}[\],:]+/g;
 const indentMax = 32;
+/** A browser needs many seconds for a text field with far more lines. */
+export const linesMax = 20_000;
+
+const hasFewLines = (text: string): boolean => text.split("\n", linesMax + 1).length <= linesMax;
 
 /** Removes the white space between the tokens. Numbers keep all their digits. */
 const compact = (json: string): string => json.match(jsonToken)?.join("") ?? "";
@@ -110,7 +114,10 @@ export interface Format {
   read(text: string, before: Bytes): Bytes;
 }
 
-/** Compact JSON is shown indented, and stored compact again. Other JSON keeps its white space. */
+/**
+ * Compact JSON is shown indented if it is not too long, and stored compact again. Other JSON keeps
+ * its white space.
+ */
 const json: Format = {
   name: "JSON",
   shows(bytes) {
@@ -120,7 +127,11 @@ const json: Format = {
       return false;
     }
   },
-  show: (bytes) => (isCompact(bytes) ? indented(plain.show(bytes)) : plain.show(bytes)),
+  show(bytes) {
+    const text = plain.show(bytes);
+    const isShort = text.split(/[,[\]{}]/, linesMax + 1).length <= linesMax;
+    return isShort && isCompact(bytes) ? indented(text) : text;
+  },
   read(text, before) {
     JSON.parse(text);
     return utf8(isCompact(before) ? compact(text) : text);
@@ -130,7 +141,8 @@ const json: Format = {
 /** A browser changes the line ends in a text field, so a text with CR is none. */
 const plain: Format = {
   name: "Text",
-  shows: (bytes) => !/[^\P{Cc}\n\t]|\p{Bidi_Control}|\ufeff/u.test(decoded(bytes) ?? "\0"),
+  shows: (bytes) =>
+    hasFewLines(bytes) && !/[^\P{Cc}\n\t]|\p{Bidi_Control}|\ufeff/u.test(decoded(bytes) ?? "\0"),
   show: (bytes) => decoded(bytes) ?? "",
   read: utf8,
 };
