@@ -28,6 +28,11 @@ export function problemOf(thrown: unknown): Problem {
   const kind = isRefused ? "refused" : "failed";
   if (isRefused) sessionEvents.dispatchEvent(new Event("doubt"));
   const [refusal] = error.findDetails(RefusalSchema);
+  // The text of this error is for clients of Redis, which can ask another node.
+  if (refusal?.code === "NODE_NOT_LEADER") {
+    const todo = "Nothing was changed. Try again soon, or look for the cause on the page Cluster.";
+    return { kind, code: refusal.code, what: "The node reaches no leader.", todo };
+  }
   if (refusal !== undefined) {
     const { code, what, detail, kept, todo } = refusal;
     const fact = sentence(detail === "" ? what : `${what} (${detail})`);

@@ -66,10 +66,19 @@ function Content({ page }: { page: PageEntry }) {
   );
 }
 
+/** Counts the users who have left. A page keeps nothing of them, but stays as it is at a login. */
+function useDepartures(user: string): number {
+  const seen = useRef({ user, count: 0 }).current;
+  if (seen.user !== "" && seen.user !== user) seen.count++;
+  seen.user = user;
+  return seen.count;
+}
+
 export function Frame() {
   const { user, may } = useSession();
   const [hash, setHash] = useState(location.hash);
   const main = useRef<HTMLElement>(null);
+  const departures = useDepartures(user);
   const first = pages.find(({ needs }) => needs === null || may(needs)) ?? pages[0];
   const page = pages.find(({ name }) => hash.split("/")[1] === name) ?? first;
   useEffect(() => {
@@ -104,8 +113,7 @@ export function Frame() {
         <Account />
       </header>
       <main ref={main} tabIndex={-1}>
-        {/* A page keeps nothing of another user. */}
-        <Content key={`${page.name} ${user}`} page={page} />
+        <Content key={`${page.name} ${departures}`} page={page} />
       </main>
     </div>
   );

@@ -3,14 +3,15 @@
  * @module
  */
 import type { ComponentChildren, ComponentProps } from "preact";
-import { useId } from "preact/hooks";
+import { useId, useRef } from "preact/hooks";
 import { type Right, useSession } from "../api/session.ts";
 import { Icon, type IconName } from "./icon.tsx";
 import { toast } from "./toast.tsx";
 
 export interface ButtonProps {
   children?: ComponentChildren;
-  onClick?: () => void;
+  /** While a promise that it returns is pending, the second half of a double click is ignored. */
+  onClick?: () => unknown;
   kind?: "primary" | "danger" | "quiet";
   icon?: IconName;
   /** For screen readers, if the text is missing or needs its row to be understood. */
@@ -33,6 +34,16 @@ export function Button(props: ButtonProps) {
   const { kind = "", icon, label, needs } = props;
   const session = useSession();
   const lacks = needs !== undefined && !session.may(needs);
+  const pending = useRef(0);
+  const click = async ({ detail: clicks }: MouseEvent) => {
+    if (clicks > 1 && pending.current > 0) return;
+    pending.current++;
+    try {
+      await props.onClick?.();
+    } finally {
+      pending.current--;
+    }
+  };
   return (
     <button
       type={props.submit ? "submit" : "button"}
@@ -40,7 +51,7 @@ export function Button(props: ButtonProps) {
       aria-label={label}
       title={lacks ? holders[needs] : label}
       disabled={lacks || props.disabled}
-      onClick={() => props.onClick?.()}
+      onClick={click}
     >
       {icon && <Icon name={icon} />}
       {props.children}

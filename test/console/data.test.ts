@@ -112,6 +112,11 @@ test("activity: an operator alone sees no data, and can end a client", async () 
     expect(await page.content()).not.toMatch(/order:|user:7|gold/);
     if (view === "Clients" || sized(false, true)) await visitor.inspect(`activity-${view}`);
   }
+  await visitor.press("Log in to edit");
+  await visitor.logIn("root", "root-password");
+  await visitor.sees("~order:*");
+  await visitor.press("Leave user");
+  await visitor.sees("ioredis");
   await visitor.go("Data");
   await visitor.sees("An operator sees no key names or values.");
   await visitor.logIn("root", "root-password");
@@ -199,6 +204,24 @@ test("data: large keys come in pages", async () => {
   expect(await redis.getrange("video", -4, -1)).toBe("\0END");
 });
 
+test("data: a double click saves once", async () => {
+  const { page } = root;
+  await expect.poll(() => root.value.inputValue()).toBe("END");
+  await root.value.fill("fin");
+  const { promise, resolve } = Promise.withResolvers<void>();
+  let saves = 0;
+  await page.route("**/RunCommands", async (route) => {
+    if (route.request().postData()?.includes("SETRANGE")) saves++;
+    await promise;
+    await route.continue();
+  });
+  await page.getByRole("button", { name: "Save" }).dblclick();
+  resolve();
+  await page.getByRole("button", { name: "Save", disabled: true }).waitFor();
+  await page.unrouteAll({ behavior: "wait" });
+  expect(saves).toBe(1);
+});
+
 test("data: the keyboard reaches each key, and a deletion needs the typed name", async () => {
   const { visitor, page } = root;
   await root.search("Prefix or pattern", "session:");
@@ -253,12 +276,19 @@ test("activity: a user with the permission creates, edits and deletes users", as
   await root.submit({ Name: "bot", "New password": "pw", Rules: "~a:* +get (~b +set)" }, "Save");
   await visitor.press("Edit bot");
   if (sized(false, true)) await visitor.inspect("activity-user");
-  await root.submit({ Rules: "~c:* +ttl" }, "Save");
+  await root.submit({ Rules: "~c:* +ttl +del" }, "Save");
+  await visitor.sees("+del");
+  await visitor.press("Edit bot");
+  await redis.acl("SETUSER", "bot", "-@all", "+ttl");
+  await root.submit({ "New password": "new" }, "Save");
   const rules = /^user bot on sanitize-payload #\w+ ~c:\* resetchannels -@all \+ttl$/;
   expect(await redis.acl("LIST")).toContainEqual(expect.stringMatching(rules));
   await visitor.press("Delete bot");
   await root.confirm("bot");
   expect(await redis.acl("USERS")).not.toContain("bot");
+  await visitor.press("Edit root");
+  await visitor.dialog.getByLabel("Rules").fill("~* &* +@all -lolwut");
+  await root.confirm("root", "Save");
 });
 
 test("queues: a user looks at dead letters, redrives them, sends and purges", async () => {

@@ -4,6 +4,7 @@
  */
 import { useMemo, useState } from "preact/hooks";
 import { usePoll } from "../../api/poll.ts";
+import { useSession } from "../../api/session.ts";
 import { Select, Tabs } from "../../ui/controls.tsx";
 import { Page } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
@@ -31,7 +32,8 @@ function nodeOptions({ nodes, groups }: Redis["info"]) {
 export function Activity() {
   const [title, setTitle] = useState<View>("Clients");
   const [chosen, setChosen] = useState("");
-  const poll = usePoll((options) => dataService.getDataInfo({}, options), [], 30_000);
+  const { user } = useSession();
+  const poll = usePoll((options) => dataService.getDataInfo({}, options), [user], 30_000);
   const redis = useMemo(() => poll.data && new Redis(poll.data, 0), [poll.data]);
   const nodes = redis === undefined ? [] : nodeOptions(redis.info);
   const nodeId = nodes.some(([id]) => id === chosen) ? chosen : "";
@@ -45,7 +47,7 @@ export function Activity() {
     </div>
   );
   return (
-    <Page title="Activity" actions={actions}>
+    <Page title="Activity" note="The clients, logs and users of one node." actions={actions}>
       {redis === undefined ? (
         <Loaded poll={poll}>{() => null}</Loaded>
       ) : (

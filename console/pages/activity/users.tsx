@@ -50,21 +50,32 @@ interface EditProps {
 function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
   const [name, setName] = useState("");
   const [password, setPassword] = useState("");
-  const [isOn, setOn] = useState(user?.enabled ?? true);
-  const [rules, setRules] = useState(user === null ? "" : escaped(fromArray(user.rules)));
+  const [first] = useState(user && { isOn: user.enabled, rules: escaped(fromArray(user.rules)) });
+  const [isOn, setOn] = useState(first?.isOn ?? true);
+  const [rules, setRules] = useState(first?.rules ?? "");
+  // Only edited parts are sent, so that a new password restores no right that was taken meanwhile.
+  const state = isOn === first?.isOn ? [] : [isOn ? "on" : "off"];
+  const words = rules.split(/\s+/).filter(Boolean).map(unescaped);
+  const rights = rules === first?.rules ? [] : [...resets, ...words];
+  const own = utf8(useSession().user);
+  const locksOut =
+    user !== null && fromArray(user.name) === own && [...state, ...rights].length > 0;
   const run = async () => {
     const named = user === null ? unescaped(name) : fromArray(user.name);
     if (user === null && all.some((one) => fromArray(one.name) === named))
       throw new Error("A user with this name exists already");
     const secret = password === "" ? [] : ["resetpass", `>${utf8(password)}`];
-    const words = rules.split(/\s+/).filter(Boolean).map(unescaped);
-    const changes = [isOn ? "on" : "off", ...resets, ...words, ...secret];
+    const changes = [...state, ...rights, ...secret];
     await inAllGroups(redis, ["ACL", "SETUSER", named, ...changes]).finally(onDone);
     return "The user was saved.";
   };
   const title = user === null ? "New user" : `Edit ${nameOf(user)}`;
   return (
-    <ChangeDialog verb="Save" {...{ title, run, onClose }}>
+    <ChangeDialog
+      verb="Save"
+      typed={locksOut ? typedFor(own) : undefined}
+      {...{ title, run, onClose }}
+    >
       {user === null && <Field mono required label="Name" value={name} onValue={setName} />}
       <Field
         label="New password"
@@ -84,6 +95,7 @@ function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
         hint="As for ACL SETUSER: ~pattern for keys, &pattern for channels, +get or -@admin."
       />
       <Select label="State" value={isOn} onValue={setOn} options={states} />
+      {locksOut && <p>This is your own user. You may lose the right to undo the change.</p>}
     </ChangeDialog>
   );
 }
@@ -123,7 +135,7 @@ function UserActions(props: Omit<EditProps, "onClose"> & { user: UserInfo; mayEd
 }
 
 const columns: Column<UserInfo>[] = [
-  { title: "User", cell: (user) => <bdi class="mono">{nameOf(user)}</bdi> },
+  { title: "User", cell: (user) => <bdi class="two-lines mono">{nameOf(user)}</bdi> },
   {
     title: "Login",
     cell: ({ enabled, noPassword, passwords }) => {
@@ -136,7 +148,13 @@ const columns: Column<UserInfo>[] = [
   },
   {
     title: "Rules",
-    cell: ({ rules }) => <bdi class="rules mono">{shortened(fromArray(rules), 2000)}</bdi>,
+    cell: ({ rules }) => (
+      <bdi class="rules mono">
+        {shortened(fromArray(rules), 2000)
+          .split(" ")
+          .flatMap((rule, n) => [<span key={n}>{rule}</span>, " "])}
+      </bdi>
+    ),
   },
   { title: "Clients", kind: "number", cell: ({ clients }) => count(clients) },
 ];

@@ -52,7 +52,12 @@ function Keks({ ring: { keyring, group, done } }: { ring: Ring }) {
       title="Key-encryption keys"
       note="Each KEK wraps the data keys. Without any KEK, nobody can read the data."
       actions={
-        <Button needs="operator" icon="refresh" onClick={() => attempt(probe)}>
+        <Button
+          needs="operator"
+          icon="refresh"
+          disabled={keyring.keks.length === 0}
+          onClick={() => attempt(probe)}
+        >
           Check now
         </Button>
       }
@@ -109,7 +114,7 @@ export function Encryption() {
   return (
     <Page
       title="Encryption"
-      note={`${groups.length > 1 ? "In each group, its own data" : "Data"} keys encrypt all files.`}
+      note={`The keys of ${groups.length > 1 ? "each group" : "the database"}, and the data under them.`}
       actions={
         groups.length > 1 && (
           <Tabs label="Group" value={group} onValue={setGroup} options={groups} />

@@ -37,6 +37,7 @@ function columnsOf(selected: string, select: (name: string) => void): Column<Que
     <div class="row queue-name">
       <button
         type="button"
+        title={queue.name}
         aria-pressed={queue.name === selected}
         onClick={() => select(queue.name)}
       >
@@ -64,8 +65,8 @@ function NoQueues() {
     <div class="card">
       <Empty icon="queue" title="No queues">
         <p>
-          There are none that you may see. Start the node with <code>--sqs-port 9324</code>, and
-          create a queue with any client for Amazon SQS.
+          There are none that you may see. Any client for Amazon SQS can create one, if the node
+          runs with a flag such as <code class="whole">--sqs-port 9324</code>.
         </p>
       </Empty>
     </div>
