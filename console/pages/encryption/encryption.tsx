@@ -114,7 +114,7 @@ export function Encryption() {
   return (
     <Page
       title="Encryption"
-      note={`The keys of ${groups.length > 1 ? "each group" : "the database"}, and the data under them.`}
+      note={`The keys${groups.length > 1 ? " of each group" : ""}, and the data under them.`}
       actions={
         groups.length > 1 && (
           <Tabs label="Group" value={group} onValue={setGroup} options={groups} />
