@@ -11,9 +11,10 @@ const damaged =
   "A stored page of the queue is damaged, and `strongroom verify` names its file. Restore that " +
   "file, or give up the messages: purge the queue, or delete it if that fails, too.";
 
+/** Only the first code counts: a halted node also names the damage at which it has halted. */
 export const isDamage = (error: unknown): boolean =>
   error instanceof CommandError &&
-  /\[(STORE_RECORD_DAMAGED|NODE_RECORD_NEEDED)\]/.test(error.message);
+  /^[^[]*\[(STORE_RECORD_DAMAGED|NODE_RECORD_NEEDED)\]/.test(error.message);
 
 /** @returns null for a bug. */
 export function asSqsError(error: unknown): SqsError | null {

@@ -3,7 +3,7 @@
  * checks and permissions apply.
  * @module
  */
-import { StrongroomError } from "../../../base/errors.ts";
+import { parseError, StrongroomError } from "../../../base/errors.ts";
 import type {
   Asker,
   PeekedMessage,
@@ -41,6 +41,8 @@ const shownValueLength = 4096;
 const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 function codedError(error: unknown): unknown {
+  const inner = error instanceof CommandError ? parseError(error.message) : null;
+  if (inner?.code === "NODE_HALTED") return inner;
   const refusal = asSqsError(error);
   if (refusal === null || error instanceof StrongroomError) return error;
   if (refusal.code === "QueueDoesNotExist") return new StrongroomError("QUEUE_UNKNOWN");
