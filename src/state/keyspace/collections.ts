@@ -178,10 +178,10 @@ export interface StreamView extends Collection<FieldVisitor> {
   /**
    * Only in a rehearsal that may need pages from the store. Call it for a write that takes the
    * first records of something, because pending writes may take those before it.
-   * @param count - The most records that this write takes.
-   * @param load - Gets the same number for all pending writes, and reads the records behind theirs.
+   * @param load - Gets the number of records that pending writes take, and reads those behind
+   *   them. Returns the number that this write takes.
    */
-  loadAhead?(count: number, load: (taken: number) => void): void;
+  loadAhead?(load: (taken: number) => number): void;
   /** Does not read the value. */
   has(section: number, key: Uint8Array): boolean;
   get(section: number, key: Uint8Array): Buffer | null;

@@ -204,36 +204,43 @@ export class Queue {
    * @param targetOf - The queue to which the command would move a message.
    */
   loadNext(count: number, targetOf: (message: Message) => Queue | null = () => null): void {
-    this.tree.loadAhead?.(count, (taken) => {
-      for (const section of this.dueSections)
-        for (const { key } of recordsIn(this.tree, section, noBytes, null, count, taken)) {
-          const first = this.message(decodeKey(key, 6)) as Message;
-          for (const one of this.isFifo ? this.members(first.group, aheadInGroup) : [first]) {
-            this.load(one);
-            const target = targetOf(one);
-            if (target === null) continue;
-            this.tree.get(sections.contents, encodeKey(one));
-            // A moved message keeps its time or gets a new one.
-            for (const sentMs of [one.sentMs, this.nowMs])
-              target.add([{ message: { ...one, sentMs, dueMs: this.nowMs }, content: noBytes }]);
-          }
-        }
+    this.tree.loadAhead?.((taken) => {
+      const firsts = this.dueSections
+        .flatMap((section) => recordsIn(this.tree, section, noBytes, null, count, taken))
+        .map(({ key }) => decodeKey(key, 6));
+      let [places, due] = [0, 0];
+      for (const key of firsts) {
+        if (this.isFifo && due >= count) break;
+        const first = this.message(key) as Message;
+        const messages = this.isFifo ? this.members(first.group, aheadInGroup) : [first];
+        for (const one of messages) this.load(one, targetOf(one));
+        const hidden = messages.findIndex(({ dueMs }) => dueMs > this.nowMs);
+        due += hidden < 0 ? messages.length : hidden;
+        places++;
+      }
+      return this.isFifo ? places : count;
     });
   }
 
   /** As `loadNext`, for changes that may end the wait of FIFO groups, which then come first. */
   loadGroups(changes: readonly Change[]): void {
     if (!this.isFifo) return;
-    this.tree.loadAhead?.(0, () => {
+    this.tree.loadAhead?.(() => {
       for (const group of new Set(changes.map(({ from }) => (from as Message).group)))
-        for (const one of this.members(group, receivedMax + aheadInGroup)) this.load(one);
+        for (const one of this.members(group, receivedMax + aheadInGroup)) this.load(one, null);
+      return 0;
     });
   }
 
-  private load(message: Message): void {
+  private load(message: Message, target: Queue | null): void {
     this.tree.has(sections.contents, encodeKey(message));
     this.tree.has(sectionOf(message), dueKey(message));
     if (this.isFifo) this.tree.has(sections.groups, dueKey(message));
+    if (target === null) return;
+    this.tree.get(sections.contents, encodeKey(message));
+    // A moved message keeps its time or gets a new one.
+    for (const sentMs of [message.sentMs, this.nowMs])
+      target.add([{ message: { ...message, sentMs, dueMs: this.nowMs }, content: noBytes }]);
   }
 
   /** The first messages of a group of a FIFO queue. */

@@ -292,11 +292,10 @@ export class RehearsedSortedSet extends RehearsedView<StoredSortedSet> implement
 }
 
 export class RehearsedStream extends RehearsedView<StoredStream> implements StreamView {
-  loadAhead(count: number, load: (taken: number) => void): void {
+  loadAhead(load: (taken: number) => number): void {
     if (this.view.isResident) return;
     const { takings } = this.key.changes;
-    load(takings.of(this.key.name));
-    takings.add(this.key.name, count);
+    takings.add(this.key.name, load(takings.of(this.key.name)));
   }
   get(section: number, key: Uint8Array): Buffer | null {
     return this.view.get(section, key);
