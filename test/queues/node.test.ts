@@ -102,6 +102,10 @@ test("queues: a stop ends waiting receives, and a restore has messages and keys"
   const restored = new Server({ kek: server.kek, flags: ["--sqs-port", `${ports.plain}`] });
   expect((await restored.run("backup", "restore", "--backup", backup)).status).toBe(0);
   expect((await restored.run("verify")).output).toContain("damage: 0");
+  const rdb = join(restored.folder, "dump.rdb");
+  expect(await cli("backup", "export", "--backup", backup, "--rdb", rdb)).toContain(
+    "no SQS queues",
+  );
   await restored.start();
   const wrong = sqsAt(ports.plain, { ...key, secret: "wrong" });
   await expect(wrong.listQueues()).rejects.toThrow("does not match");

@@ -45,6 +45,8 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
   return withReplayed({ system, kekSet, cut }, async (replica) => {
     await replica.flusher.flush();
     await replica.store.compactor.stop();
+    if (replica.hasQueues)
+      source.warn("an RDB file has no SQS queues; `backup restore` brings them back");
     const timeMs = Math.max(cut.timeMs, replica.machine.timeMs);
     using erased = erasedLater(replica, cut.erasures);
     const isErased = (key: Buffer): boolean => erased.match(key) !== null;
