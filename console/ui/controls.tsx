@@ -69,7 +69,7 @@ interface FieldProps<Value> {
 /** A line of text; with `rows`, several. The browser neither remembers nor checks the text. */
 export function Field(
   props: FieldProps<string> &
-    Pick<ComponentProps<"textarea">, "placeholder" | "required" | "rows" | "readOnly"> & {
+    Pick<ComponentProps<"textarea">, "placeholder" | "required" | "rows" | "readOnly" | "wrap"> & {
       type?: "password" | "number" | "search";
       mono?: boolean;
     },

@@ -6,7 +6,9 @@ import {
   formatOf,
   formats,
   linesMax,
+  mayWrap,
   quoted,
+  unescaped,
   utf8,
   wordsOf,
 } from "../../console/pages/data/bytes.ts";
@@ -43,6 +45,19 @@ test("console: no text becomes so many lines that the browser stops", () => {
     expect(format.show(bytes).split("\n").length).toBeLessThanOrEqual(linesMax);
     expect(format.read(format.show(bytes), bytes)).toBe(bytes);
   }
+});
+
+test("console: marks do not pile up on a letter", () => {
+  const bytes = utf8(`a${"\u0301".repeat(1000)}`);
+  const format = formatOf(bytes);
+  expect(format.show(bytes) + escaped(bytes)).not.toContain("\u0301");
+  expect(unescaped(escaped(bytes))).toBe(bytes);
+  expect(escaped(utf8("e\u0301 हिंदी"))).toBe("e\u0301 हिंदी");
+});
+
+test("console: only a very long word of joined letters is not wrapped", () => {
+  const texts = ["x", "字", "\u0628 ", "\u0628"].map((piece) => piece.repeat(30_000));
+  expect(texts.map(mayWrap)).toEqual([true, true, true, false]);
 });
 
 test("console: the tree has a bounded depth and width, and each key has one row", () => {

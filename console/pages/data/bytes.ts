@@ -42,14 +42,18 @@ const hidden = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
 const notPlain =
   /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -[\]-~]/g;
 
+/** No language puts so many marks on one letter. They cover other text, or stop the browser. */
+const piledMarks = /\p{M}{12,}/gu;
+const inHex = (bytes: Bytes): string => bytes.replace(/./gs, (byte) => `\\x${hexOf(byte)}`);
+
 /** One line of visible characters. Other bytes become `\n` or `\xff`, and a backslash `\\`. */
 export function escaped(bytes: Bytes): string {
-  return bytes.replace(notPlain, (found) => {
+  const shown = bytes.replace(notPlain, (found) => {
     if (found in shortEscapes) return `\\${shortEscapes[found]}`;
     const text = found.length > 1 ? decoded(found) : null;
-    if (text !== null && !hidden.test(text)) return text;
-    return [...found].map((byte) => `\\x${hexOf(byte)}`).join("");
+    return text !== null && !hidden.test(text) ? text : inHex(found);
   });
+  return shown.replace(piledMarks, (marks) => inHex(utf8(marks)));
 }
 
 /** The reverse of `escaped`. A backslash before any other character stays. */
@@ -138,11 +142,12 @@ const json: Format = {
   },
 };
 
+const notText = /[^\P{Cc}\n\t]|\p{Bidi_Control}|\ufeff|[\p{M}\p{Cf}]{12}/u;
+
 /** A browser changes the line ends in a text field, so a text with CR is none. */
 const plain: Format = {
   name: "Text",
-  shows: (bytes) =>
-    hasFewLines(bytes) && !/[^\P{Cc}\n\t]|\p{Bidi_Control}|\ufeff/u.test(decoded(bytes) ?? "\0"),
+  shows: (bytes) => hasFewLines(bytes) && !notText.test(decoded(bytes) ?? "\0"),
   show: (bytes) => decoded(bytes) ?? "",
   read: utf8,
 };
@@ -170,3 +175,7 @@ export function formatOf(bytes: Bytes): Format {
   const isBinary = escaped(sample).length > sample.length * 1.5;
   return [json, plain].find((format) => format.shows(bytes)) ?? (isBinary ? hex : escapes);
 }
+
+/** A browser needs minutes to break a very long word of joined letters, as in Arabic, into lines. */
+export const mayWrap = (text: string): boolean =>
+  !text.split(/\s/).some((word) => word.length > 20_000 && /[\u0590-\u1cff]/.test(word));

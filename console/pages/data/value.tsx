@@ -5,7 +5,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { Field, Tabs } from "../../ui/controls.tsx";
 import { bytes as size } from "../../ui/format.ts";
-import { type Bytes, type Format, formatOf, formats } from "./bytes.ts";
+import { type Bytes, type Format, formatOf, formats, mayWrap } from "./bytes.ts";
 
 interface ValueProps {
   label: string;
@@ -45,6 +45,7 @@ export function ValueField({ label, initial, onValue, rows = 8 }: ValueProps) {
         readOnly={onValue === undefined}
         label={label}
         rows={rows}
+        wrap={mayWrap(text) ? "soft" : "off"}
         hint={
           value instanceof Error ? <span class="invalid">{value.message}</span> : size(value.length)
         }
