@@ -72,6 +72,8 @@ export function Field(
     Pick<ComponentProps<"textarea">, "placeholder" | "required" | "rows" | "readOnly" | "wrap"> & {
       type?: "password" | "number" | "search";
       mono?: boolean;
+      /** Without it, a browser may fill in the password of the login. */
+      autocomplete?: "new-password";
     },
 ) {
   const { label, onValue, hint, mono, type = "text", ...rest } = props;
@@ -80,7 +82,7 @@ export function Field(
     ...rest,
     id,
     class: mono ? "mono" : "",
-    autocomplete: "off",
+    autocomplete: props.autocomplete ?? "off",
     spellcheck: false,
     "aria-describedby": hint ? `${id}-hint` : undefined,
     onInput: (event: Event) => onValue((event.currentTarget as HTMLInputElement).value),

@@ -80,6 +80,7 @@ function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
       <Field
         label="New password"
         type="password"
+        autocomplete="new-password"
         value={password}
         onValue={setPassword}
         required={user === null}

@@ -212,7 +212,9 @@ export type RunCommandsRequest = Message<"strongroom.admin.v1.RunCommandsRequest
   database: number;
 
   /**
-   * At most 2000. Without `atomic` they are independent, and may run in any order.
+   * At most 2000. Without `atomic` they are independent, and may run in any order. A user who
+   * may not read all keys must send SCAN, KEYS and RANDOMKEY alone. A request has at most 3 MiB,
+   * and 32,768 commands and words.
    *
    * @generated from field: repeated strongroom.admin.v1.Command commands = 2;
    */
