@@ -176,6 +176,6 @@ export function formatOf(bytes: Bytes): Format {
   return [json, plain].find((format) => format.shows(bytes)) ?? (isBinary ? hex : escapes);
 }
 
-/** A browser needs minutes to break a very long word of joined letters, as in Arabic, into lines. */
+/** A browser stops while it wraps a very long word of joined letters, as in Arabic. */
 export const mayWrap = (text: string): boolean =>
   !text.split(/\s/).some((word) => word.length > 20_000 && /[\u0590-\u1cff]/.test(word));
