@@ -3,6 +3,7 @@
 // Method: a real node behind a server without sockets.
 
 import { expect, test } from "vitest";
+import { noAudit } from "../../audit/event.ts";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
@@ -11,7 +12,8 @@ import { families, metricsPage } from "../admin/metrics/page.ts";
 import { commandMetrics } from "../redis/server/command-metrics.ts";
 import { RedisServer } from "../redis/server/server.ts";
 import { FakeTransport } from "../redis/testing/fake.ts";
-import { nodeHost } from "./host.ts";
+import { SqsService } from "../sqs/service/service.ts";
+import { nodeHost, nodeHost } from "./host.ts";
 
 async function served() {
   const disk = new MemoryDisk();
@@ -88,7 +90,9 @@ test("statistics: writes that a full disk refuses are counted", async () => {
 
 test("statistics: every counter exists from the start", async () => {
   const { node, redis, close } = await served();
-  const { text } = await metricsPage(node, () => commandMetrics(redis))();
+  const queues = new SqsService({ engine: node.engine, host: nodeHost(() => {}), audit: noAudit, relay: null });
+  const sqs = { ...queues.counters, connections: 0 };
+  const { text } = await metricsPage(node, () => ({ ...commandMetrics(redis), sqs }))();
   const series = String(text)
     .split("\n")
     .filter((line) => !line.startsWith("#"));

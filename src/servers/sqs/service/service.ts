@@ -52,7 +52,9 @@ export class SqsService {
   private readonly options: SqsOptions;
   private readonly parts: Parts;
   private readonly signatures = new Signatures();
-  private readonly calls = new Map<string, { calls: number; failed: number }>();
+  private readonly calls = new Map(
+    [...actions.keys()].map((name) => [name, { calls: 0, failed: 0 }]),
+  );
   private readonly detach: () => void;
 
   constructor(options: SqsOptions) {
@@ -166,11 +168,10 @@ export class SqsService {
   ): Promise<SqsReply> {
     const decoded = protocol.decode(request);
     const { action: name } = decoded;
-    const action = actions.get(name);
-    if (action === undefined)
+    const [action, counts] = [actions.get(name), this.calls.get(name)];
+    if (action === undefined || counts === undefined)
       throw new SqsError("InvalidAction", `The action ${name} is not valid for this endpoint.`);
-    const counts = this.calls.get(name) ?? { calls: 0, failed: 0 };
-    if (counts.calls++ === 0) this.calls.set(name, counts);
+    counts.calls++;
     const isAudited = queueActions[action.permission].categories[0] === "admin";
     const note = (failure: { code?: string }): void => {
       const { from, port } = request;
