@@ -47,6 +47,15 @@ async function untilServing(nodes: readonly Service[]): Promise<void> {
     while (!stopping && !(await ask(port, "DBSIZE")).startsWith(":")) await delay(retryMs);
 }
 
+/** A killed process loses its command line at once, but its ports only with its last thread. */
+async function becomesFree(port: number): Promise<boolean> {
+  for (let left = 10_000; left > 0; left -= retryMs) {
+    if (await isFree(port)) return true;
+    await delay(retryMs);
+  }
+  return false;
+}
+
 /** Lets a node lead its group. Any of the founders may have been first. */
 async function promote({ port }: Service): Promise<void> {
   for (let left = promotionsMax; left > 0 && !stopping; left--) {
@@ -73,7 +82,7 @@ const { nodes, sqs, ...own } = ports;
 const taken = new Set(Object.values(own).flat());
 for (const [flag, wanted] of Object.entries({ "--port": nodes, "--sqs-port": sqs }))
   for (const port of wanted) {
-    if (taken.has(port) || !(await isFree(port))) {
+    if (taken.has(port) || !(await becomesFree(port))) {
       console.error(`strongroom: port ${port} is in use; choose others with ${flag}`);
       process.exit(1);
     }

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { QuickEngine } from "../../src/servers/net/testing/quick.ts";
 import { listedCommands } from "../../src/state/acl/catalog.ts";
+import { queueContainer } from "../../src/state/acl/queue-actions.ts";
 import { categories } from "../../src/state/commands/command.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { RawClient } from "./client.ts";
@@ -97,11 +98,15 @@ const fixed =
   "resetpass >a reset clearselectors +select|0 -client|kill +config|get +foo ~a* %R~r* %W~w* " +
   "%RW~b* ~k? ~[ab]* &a* &a (+get_~a*) (+@read_%R~*) (+foo)";
 
+const inBoth = listedCommands.filter(
+  ({ name }) => !notInRedis.includes(name) && !name.startsWith(queueContainer),
+);
+
 function randomRule(choices: Choices): string {
   if (choices.once(3)) return choices.of(fixed.split(" "));
   const sign = choices.of(["+", "-"]);
   if (choices.once(2)) return `${sign}@${choices.of(categories)}`;
-  return sign + choices.of(listedCommands.filter(({ name }) => !notInRedis.includes(name))).name;
+  return sign + choices.of(inBoth).name;
 }
 
 test("acl: random rules allow the same commands", async () => {

@@ -13,7 +13,7 @@ import { commandMetrics } from "../redis/server/command-metrics.ts";
 import { RedisServer } from "../redis/server/server.ts";
 import { FakeTransport } from "../redis/testing/fake.ts";
 import { SqsService } from "../sqs/service/service.ts";
-import { nodeHost, nodeHost } from "./host.ts";
+import { nodeHost } from "./host.ts";
 
 async function served() {
   const disk = new MemoryDisk();
@@ -90,7 +90,12 @@ test("statistics: writes that a full disk refuses are counted", async () => {
 
 test("statistics: every counter exists from the start", async () => {
   const { node, redis, close } = await served();
-  const queues = new SqsService({ engine: node.engine, host: nodeHost(() => {}), audit: noAudit, relay: null });
+  const queues = new SqsService({
+    engine: node.engine,
+    host: nodeHost(() => {}),
+    audit: noAudit,
+    relay: null,
+  });
   const sqs = { ...queues.counters, connections: 0 };
   const { text } = await metricsPage(node, () => ({ ...commandMetrics(redis), sqs }))();
   const series = String(text)
