@@ -24,6 +24,11 @@ const requestBytesMax = 16 << 20;
 const skippedBytesMax = 64 << 20;
 /** For a socket on which nothing moves. A receive waits up to 20 seconds. */
 const idleMsMax = 75_000;
+/**
+ * A request costs as much as dozens of Redis commands, so only so many begin in one turn of the
+ * event loop. Otherwise each Redis command would wait for the requests of all SQS clients.
+ */
+const turnRequestsMax = 4;
 /** At a stop, requests under way get this time for their replies. */
 const drainMsMax = 1000;
 
@@ -66,6 +71,8 @@ export class SqsListener {
   private readonly sockets = new Set<Socket>();
   /** The last request of each socket. */
   private readonly last = new WeakMap<Socket, { exchange: Exchange; isAnswered: boolean }>();
+  /** Complete requests that wait for their turn. */
+  private readonly ready: (() => Promise<void>)[] = [];
   private readonly room = new Room(requestBytesMax);
 
   private constructor(service: SqsService, options: SqsSockets) {
@@ -162,11 +169,18 @@ export class SqsListener {
     };
     this.readBody(request, head, exchange, (body) => {
       if (!Buffer.isBuffer(body)) return reply(body);
-      void this.service.answer({ ...head, body }, exchange).then((answer) => {
+      const count = this.ready.push(async () => {
+        const answer = await this.service.answer({ ...head, body }, exchange);
         if (!exchange.isClosed) reply(answer);
       });
+      if (count === 1) setImmediate(this.startSome);
     });
   }
+
+  private readonly startSome = (): void => {
+    for (const start of this.ready.splice(0, turnRequestsMax)) void start();
+    if (this.ready.length > 0) setImmediate(this.startSome);
+  };
 
   /**
    * Reads a request to its end. A long one first needs an access key, and then room.
