@@ -393,6 +393,7 @@ export async function restoreBackup(options: backups.RestoreOptions): Promise<ba
   const asDate = given instanceof Date ? given.getTime() : given;
   const time = typeof asDate === "string" ? parseTime("time", asDate) : asDate;
   const others = ["time", "timeline", "expect", "stateDir", "cacheBytes", "compress"];
+  others.push("applyErasures", "ignoreErasures");
   checkReading("restoreBackup", { ...rest, time }, others, ["dataDir"]);
   return backups.restoreTo(rest, time, defaults());
 }

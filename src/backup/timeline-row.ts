@@ -5,11 +5,13 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
+import type { Origin } from "../formats/backup/content.ts";
 import { writeRows } from "../replica/propose/own-write.ts";
 import type { Replica } from "../replica/replica.ts";
 import { backupRows } from "../state/commands/server/backup-rows.ts";
 
 const name = "timeline";
+const originName = "origin";
 const retiredName = (keyId: number): string => `retired:${keyId}`;
 
 /**
@@ -27,6 +29,14 @@ export function readTimelineRow({ databases }: Pick<Group, "databases">): Timeli
   return { timeline, claim: Number(claim) };
 }
 
+/** Where the present or the next timeline comes from; null for the first one. */
+export function readOrigin({ databases }: Pick<Group, "databases">): Origin | null {
+  const text = databases.backup.all.get(originName);
+  if (text === undefined) return null;
+  const [kind, timeline, index, timeMs] = text.split(" ");
+  return { kind: kind as Origin["kind"], timeline, index: Number(index), timeMs: Number(timeMs) };
+}
+
 /** The first claim of a timeline that was made after a key's retirement; null if there is none. */
 export function claimAfterRetirement({ databases }: Pick<Group, "databases">, keyId: number) {
   const [timeline, claim] = databases.backup.all.get(retiredName(keyId))?.split(" ") ?? [];
@@ -36,12 +46,14 @@ export function claimAfterRetirement({ databases }: Pick<Group, "databases">, ke
 /**
  * Resolves when the row is durable in the log. A restore writes `new`.
  * @param retired - The ids of the keys that were retired before the row's claim was made.
+ * @param origin - Default: it stays as it is.
  * @throws CommandError if the node does not accept writes; NODE_ENTRY_REFUSED.
  */
 export async function writeTimelineRow(
   group: Group,
   row: Exclude<TimelineRow, "none">,
   retired: readonly number[] = [],
+  origin?: Origin,
 ): Promise<void> {
   const to = row === "new" ? row : `${row.timeline} ${row.claim}`;
   const isNoted = (keyId: number): boolean =>
@@ -49,8 +61,12 @@ export async function writeTimelineRow(
   const names = [name, ...retired.filter((keyId) => !isNoted(keyId)).map(retiredName)];
   const rows = group.databases.backup.all;
   const changes = names.map((name) => ({ name, from: rows.get(name) ?? "", to }));
+  if (origin !== undefined) {
+    const text = `${origin.kind} ${origin.timeline} ${origin.index} ${origin.timeMs}`;
+    changes.push({ name: originName, from: rows.get(originName) ?? "", to: text });
+  }
   // The keyring forgets its oldest retired keys.
-  const known = new Set([name, ...retired.map(retiredName)]);
+  const known = new Set([name, originName, ...retired.map(retiredName)]);
   for (const [name, from] of rows) if (!known.has(name)) changes.push({ name, from, to: "" });
   if (!(await writeRows(group.proposer, backupRows, changes)))
     throw new StrongroomError("NODE_ENTRY_REFUSED", "the backup's row has changed in between");

@@ -151,7 +151,7 @@ export async function listen(
     },
     close: async () => {
       // Another node leads before this one closes connections, so clients of followers stay open.
-      if (cluster?.view.leads === true) await cluster.view.resign().catch(() => {});
+      await node.cluster?.stepAside().catch(() => {});
       cluster?.close();
       await Promise.all([listening.close(), listener?.close()]);
       service.close();

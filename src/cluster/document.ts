@@ -10,6 +10,7 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
 import {
   activeKey,
+  historiesDiffer,
   type KeyringFileDocument,
   type KeyringFileKey,
   type ReadKeyringFile,
@@ -24,6 +25,7 @@ import type { DocumentPlace } from "../storage/log/cluster-log.ts";
 
 /** Stands for the node id, which the format requires. */
 const ofAllNodes = "cluster";
+const wasReplaced = "was replaced by key";
 const domain = "strongroom/1/document\0";
 
 /** The document with this node's id, without epochs. */
@@ -46,6 +48,7 @@ export function withEpochs(
   return {
     ...shared,
     nodeId: own.nodeId,
+    historyId: shared.historyId || own.historyId,
     keys,
     clear: shared.clear && { ...shared.clear, localEpoch },
   };
@@ -58,6 +61,11 @@ export function compareDocuments(one: KeyringFileDocument, other: KeyringFileDoc
     one.generation - other.generation ||
     one.appliedIndex - other.appliedIndex
   );
+}
+
+/** True if the documents belong to different databases, or to different copies of one. */
+export function areStrangers(one: KeyringFileDocument, other: KeyringFileDocument): boolean {
+  return !one.cluster.equals(other.cluster) || historiesDiffer(one.historyId, other.historyId);
 }
 
 /** The key that authenticates links and lives. Without encryption it is the public index key. */
@@ -135,6 +143,8 @@ export interface ExpectedDocument {
   readonly place: DocumentPlace;
   /** Cluster id as hex digits; null if the node knows none. */
   readonly cluster: string | null;
+  /** For the node's own group: the history id of its data. */
+  readonly historyId?: string;
   /** The highest active peer key that the node knows of; 0 if it knows no keys of the group. */
   readonly floor: number;
   readonly encryption: Encryption;
@@ -160,7 +170,7 @@ export interface AcceptDeps {
  */
 export async function acceptDocument(
   bytes: Buffer,
-  { place, cluster, floor, encryption }: ExpectedDocument,
+  { place, cluster, historyId = "", floor, encryption }: ExpectedDocument,
   { keks, primitives }: AcceptDeps,
 ): Promise<AcceptedDocument> {
   const document = peekDocument(bytes, place);
@@ -169,8 +179,10 @@ export async function acceptDocument(
   if (clear !== null && (encryption === "on" || floor > 0)) refuse("it has no MAC");
   if (cluster !== null && cluster !== found)
     throw new StrongroomError("CLUSTER_OTHER", `expected ${cluster}, found ${found}`);
+  if (historiesDiffer(historyId, document.historyId))
+    throw new StrongroomError("CLUSTER_OTHER", "it belongs to another copy of the database");
   const keyId = peerKeyIdOf(document);
-  if (keyId < floor) refuse(`its peer key ${keyId} was replaced by key ${floor}`);
+  if (keyId < floor) refuse(`its peer key ${keyId} ${wasReplaced} ${floor}`);
   const keystore = new Keystore(primitives);
   try {
     if (clear !== null) keystore.add(keyId, "index", clear.raw);
@@ -200,4 +212,9 @@ export function needPeerKey(
 /** True if `acceptDocument` has refused the document for good. */
 export function isRefusal(error: unknown): error is StrongroomError {
   return isStrongroomError(error) && !error.retryable && error.code !== "NODE_STOPPING";
+}
+
+/** True if it has refused the document for its old peer key, as in a restored etcd. */
+export function isOutdated(error: unknown): boolean {
+  return isStrongroomError(error, "CLUSTER_DOCUMENT_REFUSED") && error.detail.includes(wasReplaced);
 }

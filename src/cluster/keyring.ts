@@ -8,6 +8,7 @@ import { StrongroomError } from "../base/errors.ts";
 import { activeKey, type KeyringFileDocument } from "../control/document.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
+import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { acceptDocument, compareDocuments, encodeDocument, isRefusal } from "./document.ts";
 
 /** Pause between two reads of a document that should not have changed. */
@@ -66,7 +67,8 @@ export class KeyringPublisher {
     const wanted = encodeDocument(document, root.place, node);
     const seen = await root.keyring();
     if (seen === null) {
-      node.trust?.report(new StrongroomError("CLUSTER_DOCUMENT_REFUSED", "it is missing"));
+      if (!awaitsRecovery(await root.recovery.inspect()))
+        node.trust?.report(new StrongroomError("CLUSTER_DOCUMENT_REFUSED", "it is missing"));
       await root.createKeyring(wanted);
     } else if (!seen.equals(wanted)) {
       if (await this.isNewer(seen, document)) return;
@@ -83,6 +85,7 @@ export class KeyringPublisher {
     const expected = {
       place: this.root.place,
       cluster: own.cluster.toString("hex"),
+      historyId: own.historyId,
       floor: activeKey(own, "peer"),
       encryption: options.encryption,
     };

@@ -178,6 +178,7 @@ export class Leadership {
     const { replica } = this;
     replica.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
     await this.drained();
+    await replica.backup?.handOver();
     if (this.log.leads) await this.log.resign(successor, replica.guard.steady.follow());
   }
 

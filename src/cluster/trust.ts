@@ -18,10 +18,12 @@ import type { ClusterParts, GroupKeys, NodeTrust } from "../replica/api/peer-api
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { GroupTrust } from "../storage/log/cluster-groups.ts";
 import type { LifeKeys, LifeMac } from "../storage/log/cluster-log.ts";
+import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import {
   type AcceptedDocument,
   acceptDocument,
   type ExpectedDocument,
+  isOutdated,
   isRefusal,
   peerKeyIdOf,
   peerSecretOf,
@@ -38,6 +40,7 @@ const lifeDomain = Buffer.from("strongroom/1/life\0");
 
 interface TrustedGroup extends GroupKeys, ListedGroup {
   readonly generation: number;
+  readonly historyId: string;
 }
 
 /** The reads of one group's document. */
@@ -94,6 +97,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
       cluster: document.cluster.toString("hex"),
       floor: activeKey(document, "peer"),
       generation: document.generation,
+      historyId: document.historyId,
       active: peerKeyIdOf(document),
       secrets,
     });
@@ -218,8 +222,13 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     } catch (error) {
       // The operator may still add the KEK of that group.
       if (isRefusal(error) && !error.code.startsWith("KEK_")) reading.judged = bytes;
+      if (group === this.own && isOutdated(error) && awaitsRecovery(await root.recovery.inspect()))
+        return false;
       if (!isStrongroomError(error, "CLUSTER_OTHER")) throw error;
-      const detail = "its cluster id has changed: a group that is created anew needs a new number";
+      const detail =
+        group === this.own
+          ? "it belongs to another database, or to another copy of this one"
+          : "its cluster id has changed: a group that is created anew needs a new number";
       throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail, { cause: error });
     }
   }
@@ -229,6 +238,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     return {
       place: { root: this.parts.root.place.root, group },
       cluster: listed?.cluster ?? known?.cluster ?? null,
+      // Another group may be replaced by its restored backup.
+      historyId: group === this.own ? (known?.historyId ?? "") : "",
       floor: Math.max(listed?.floor ?? 0, known?.floor ?? 0),
       encryption: this.system.options.encryption,
     };

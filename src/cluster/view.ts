@@ -198,6 +198,11 @@ export class MemberView implements ClusterMembership {
     return this.membership.slotsOf(group);
   }
 
+  async stepAside(): Promise<void> {
+    await this.service?.replica.backup?.finish();
+    await this.resign();
+  }
+
   async resign(successor?: string): Promise<void> {
     await this.membership?.leadership.resign(successor);
   }

@@ -3,6 +3,7 @@
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
+import type { Random } from "../base/ports.ts";
 import { noLogDigest } from "../formats/codec/log-entry.ts";
 import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
 import type { KeyState } from "./state.ts";
@@ -29,6 +30,11 @@ export interface KeyringFileDocument {
   readonly logDigest: Uint8Array;
   /** Counts the recoveries of the group's log. It is not part of the replicated state. */
   readonly generation: number;
+  /**
+   * Tells a group from its copies, which have the same cluster id: 32 random hex digits from its
+   * founding, its restore or its attachment. Empty for a single node, and if it is not known.
+   */
+  readonly historyId: string;
   readonly featureLevel: number;
   readonly storageCutover: number;
   readonly logCutover: number;
@@ -44,11 +50,18 @@ export interface KeyringFileDocument {
 /** The generation of a new cluster. That of a single node is 0. */
 export const firstGeneration = 1;
 
+export const newHistoryId = (random: Random): string => random.bytes(16).toString("hex");
+
+/** True if both are known, and belong to different copies of a database. */
+export const historiesDiffer = (one: string, other: string): boolean =>
+  one !== "" && other !== "" && one !== other;
+
 /** The numbers of a document whose first log entry is pending. */
 export const beforeFirstEntry = {
   appliedIndex: 0,
   logDigest: noLogDigest,
   generation: 0,
+  historyId: "",
   featureLevel: 1,
   storageCutover: 0,
   logCutover: 0,

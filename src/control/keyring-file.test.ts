@@ -38,6 +38,7 @@ const document: KeyringFileDocument = {
   appliedIndex: 3,
   logDigest: Buffer.alloc(32, 0xd1),
   generation: 7,
+  historyId: "",
   featureLevel: 1,
   storageCutover: 2,
   logCutover: 3,

@@ -54,6 +54,7 @@ export function keyringFileText(
     applied_index: document.appliedIndex,
     log_digest: Buffer.from(document.logDigest).toString("hex"),
     generation: document.generation,
+    ...(document.historyId !== "" && { history_id: document.historyId }),
     feature_level: document.featureLevel,
     storage_envelope_active: document.storageCutover > 0,
     storage_cutover_index: document.storageCutover,
@@ -127,8 +128,8 @@ export function verifyKeyringFile(read: ReadKeyringFile, macs: MacSource): Keyri
 
 /**
  * Makes the document for a state, with this node's epochs. Null before the state has any key.
- * @param former - The node's document so far. It has the generation and, with encryption off, the
- *   index key, in case the state no longer has it.
+ * @param former - The node's document so far. It has generation and history id and, with
+ *   encryption off, the index key, in case the state no longer has it.
  */
 export function documentOf(
   state: ControlState,
@@ -155,6 +156,7 @@ export function documentOf(
     appliedIndex: state.keyringIndex,
     logDigest: state.keyringDigest,
     generation: former?.generation ?? 0,
+    historyId: former?.historyId ?? "",
     featureLevel: state.featureLevel,
     storageCutover: state.storageCutover,
     logCutover: state.logCutover,

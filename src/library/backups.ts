@@ -3,6 +3,7 @@
  * docs/operations/backup.md.
  * @module
  */
+import { describeAuthor } from "../backup/read/authorship.ts";
 import { needHead, parseExpectedHead } from "../backup/read/expected-head.ts";
 import { planRestore } from "../backup/read/plan.ts";
 import { timelineNamed, timelinesAt } from "../backup/read/source.ts";
@@ -17,6 +18,7 @@ import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
 import { openObjectStore } from "../platform/objects/open.ts";
+import { systemClock } from "../platform/process/clock.ts";
 import { keepingAlive, patientScheduler } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 
@@ -47,6 +49,9 @@ export interface RestoreOptions
   readonly dataDir: string;
   /** A Date, milliseconds since 1970, or an ISO text with a zone. Default: the newest state. */
   readonly time?: Date | number | string;
+  /** Other timelines whose erasures the restore repeats, and those whose erasures it ignores. */
+  readonly applyErasures?: readonly string[];
+  readonly ignoreErasures?: readonly string[];
 }
 
 /** One history of a database. A restored database begins another one. */
@@ -61,6 +66,12 @@ export interface BackupTimeline {
   /** Size of the newest base. */
   readonly bytes: number;
   readonly head: string;
+  /** The timeline from which its data came; null for the first one of a database. */
+  readonly origin: string | null;
+  /** The node, host and directory that wrote it last. */
+  readonly writer: string;
+  /** True if that node has written it within the last minute, and has not stopped. */
+  readonly live: boolean;
   /** The reason why the timeline cannot be read completely; empty if there is none. */
   readonly problem: string;
 }
@@ -105,13 +116,20 @@ function reading<T>(
 
 export function list(options: BackupOptions): Promise<BackupTimeline[]> {
   return reading(options, async (all) => {
-    const { timelines, errors } = await listTimelines(all);
+    const { timelines, errors } = await listTimelines(all, systemClock.nowMs());
     if (errors.length > 0 && errors.length === timelines.length) throw errors[0];
     const dateOf = ({ time }: { time: string }): Date => new Date(time);
-    return timelines.map(({ timeline, group, periods, bases, bytes, head, problem }) => ({
-      ...{ timeline, group, bytes, head, problem },
-      periods: periods.map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) })),
-      bases: bases.map(dateOf),
+    return timelines.map((one) => ({
+      timeline: one.timeline,
+      group: one.group,
+      bytes: one.bytes,
+      head: one.head,
+      problem: one.problem,
+      origin: one.author?.origin?.timeline ?? null,
+      writer: describeAuthor(one.author),
+      live: one.activity === "live",
+      periods: one.periods.map(({ from, to }) => ({ from: dateOf(from), to: dateOf(to) })),
+      bases: one.bases.map(dateOf),
     }));
   });
 }
@@ -149,6 +167,7 @@ export function restoreTo(
       timelines: [timeline].flat(),
       expected: [expect].flat().map(parseExpectedHead),
       partial: false,
+      foreignErasures: { apply: options.applyErasures ?? [], ignore: options.ignoreErasures ?? [] },
     });
     const [cut] = cuts;
     if (cuts.length > 1 || cut.slots.includes(0))

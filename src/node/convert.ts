@@ -10,7 +10,7 @@ import { StrongroomError } from "../base/errors.ts";
 import { allSlots } from "../base/slots.ts";
 import { rewindKeyringFile } from "../cluster/recovery/generation.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
-import { firstGeneration } from "../control/document.ts";
+import { firstGeneration, newHistoryId } from "../control/document.ts";
 import { readKeyringFile } from "../control/keeper.ts";
 import type { Position } from "../control/positions.ts";
 import { keyringGroup } from "../replica/api/data-directory.ts";
@@ -39,11 +39,12 @@ function tidyLog({ disk, options: { dataDir } }: NodeSystem): void {
   disk.syncDirectory(dataDir);
 }
 
-/** Writes all entries to the store, and the generation to the keyring file. */
+/** Writes all entries to the store, and the generation with a new history to the keyring file. */
 async function flushAs({ flusher, store, log, node }: Replica, generation: number): Promise<void> {
   await flusher.flush();
   assert(store.durable.appliedIndex === log.last, "an entry that is not in the store");
-  await node.keeper.write({ ...node.keeper.document, generation });
+  const historyId = generation === 0 ? "" : newHistoryId(node.random);
+  await node.keeper.write({ ...node.keeper.document, generation, historyId });
 }
 
 /**

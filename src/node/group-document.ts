@@ -34,6 +34,7 @@ export class SharedDocument implements GroupDocument {
     const expected = {
       place: cluster.root.place,
       cluster: keeper.document.cluster.toString("hex"),
+      historyId: keeper.document.historyId,
       floor: Math.max(activeKey(keeper.document, "peer"), options.peerKeyMin ?? 0),
       encryption: options.encryption,
     };

@@ -10,7 +10,9 @@ import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock, Random } from "../base/ports.ts";
 import {
   acceptDocument,
+  claimedDocument,
   encodeDocument,
+  isOutdated,
   isRefusal,
   needPeerKey,
   peekDocument,
@@ -19,7 +21,13 @@ import {
 import { foundingEntry } from "../cluster/recovery/first-entries.ts";
 import { awaitDocument } from "../cluster/recovery/founding.ts";
 import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedKeys } from "../control/deks.ts";
-import { activeKey, firstGeneration, type KeyringFileDocument } from "../control/document.ts";
+import {
+  activeKey,
+  firstGeneration,
+  historiesDiffer,
+  type KeyringFileDocument,
+  newHistoryId,
+} from "../control/document.ts";
 import { checkFlag, planStart, probeDirectorySync } from "../control/guards.ts";
 import { KeyringFileKeeper, keyringFileFolder, readKeyringFile } from "../control/keeper.ts";
 import { verifyKeyringFile } from "../control/keyring-file.ts";
@@ -40,6 +48,7 @@ import {
 import type { ClusterParts } from "../replica/api/peer-api.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
+import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";
 import { clusterOfStore } from "../storage/store/segments/recovery/salvage.ts";
 import type { DatabaseIdentity, KnownData } from "./known-database.ts";
@@ -81,8 +90,9 @@ export interface KeyMaterial {
 export interface Rebuild {
   /** Node id from an authentic but older keyring file. */
   readonly formerNodeId: string | null;
-  /** The generation in that file. */
+  /** The generation and the history id in that file. */
   readonly generation?: number;
+  readonly historyId?: string;
 }
 
 /** A held lock of a data directory. */
@@ -174,10 +184,8 @@ export async function openKeyMaterial(
       const input = { disk, dataDir, primitives, keks, waiting, encryption, reading, ...ids };
       const inCluster = root !== undefined;
       const rebuilt = await rebuildDocument({ ...input, inCluster }, keystore);
-      const generation = Math.max(rebuild?.generation ?? 0, inCluster ? firstGeneration : 0);
-      const document = { ...rebuilt, generation };
-      confirm(document);
-      if (root !== undefined) await checkGroup(options, document, { ...deps, root });
+      confirm(rebuilt);
+      const document = await withLineage(options, rebuilt, rebuild, deps);
       const keeper = new KeyringFileKeeper(disk, dataDir, macs, document);
       return { document, keeper, keystore, macs, first: false, rebuilt: true };
     }
@@ -215,6 +223,21 @@ export async function openKeyMaterial(
     keystore.close();
     throw error;
   }
+}
+
+/** Adds what only a keyring file has. A member without an older file asks its group. */
+async function withLineage(
+  options: NodeOptions,
+  rebuilt: KeyringFileDocument,
+  older: Rebuild | null,
+  deps: KeyMaterialDeps,
+): Promise<KeyringFileDocument> {
+  const { root } = deps;
+  const own = { ...rebuilt, generation: older?.generation ?? 0, historyId: older?.historyId ?? "" };
+  if (root === undefined) return own;
+  const shared = await checkGroup(options, own, { ...deps, root });
+  const generation = Math.max(own.generation, firstGeneration);
+  return { ...own, generation, historyId: own.historyId || (shared?.historyId ?? "") };
 }
 
 /** @param found - Null: the node would create a database. @throws CLUSTER_OTHER. */
@@ -300,7 +323,8 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
     if (problem !== null) throw new StrongroomError("CONFIG_INVALID", problem);
     const keystore = new Keystore(primitives);
     try {
-      const made = { ...(await makeKeys(options, deps, keystore)), generation: firstGeneration };
+      const keys = await makeKeys(options, deps, keystore);
+      const made = { ...keys, generation: firstGeneration, historyId: newHistoryId(deps.random) };
       const macs = macSource(keystore, primitives);
       const entry = foundingEntry(made, keyringGroup(options.dataDir).group, { ...joining, macs });
       return { document: encodeDocument(made, root.place, { keystore, primitives }), entry };
@@ -322,17 +346,19 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
 /**
  * Checks that a node with keys belongs to this group. Its keyring file stays as it is: the group
  * may have another history than the node's store.
- * @throws RECOVERY_OTHER_DATABASE, CLUSTER_DOCUMENT_REFUSED, KEK_*.
+ * @returns the group's document, if the node accepts it.
+ * @throws RECOVERY_OTHER_*, CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
 async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
   const shared = await sharedDocument(options, own, deps);
   needPeerKey(activeKey(shared ?? own, "peer"), options);
+  return shared;
 }
 
 /**
  * The document of the group, for a node that has keys. Such a node does not depend on it.
- * @returns null, after an alarm, if it is missing or refused.
- * @throws RECOVERY_OTHER_DATABASE if the node was started in another database's group.
+ * @returns null if it is missing or refused, after an alarm unless a loss of etcd explains it.
+ * @throws RECOVERY_OTHER_* if the node was started in the group of another database or copy.
  */
 async function sharedDocument(
   options: NodeOptions,
@@ -340,6 +366,11 @@ async function sharedDocument(
   deps: MemberDeps,
 ): Promise<KeyringFileDocument | null> {
   const bytes = await deps.root.keyring();
+  if (bytes !== null && (await isOtherCopy(bytes, options, own, deps))) {
+    // The operator may replace a closed group by its restored backup.
+    if ((await deps.root.recovery.inspect()).closure !== null) return null;
+    throw new StrongroomError("RECOVERY_OTHER_COPY");
+  }
   const known = { cluster: own.cluster.toString("hex"), floor: activeKey(own, "peer") };
   try {
     if (bytes === null) throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", "it is missing");
@@ -348,9 +379,35 @@ async function sharedDocument(
     if (!isRefusal(error)) throw error;
     if (bytes !== null && (await isStranger(bytes, options, own, deps)))
       throw new StrongroomError("RECOVERY_OTHER_DATABASE");
+    const mayBeLost = bytes === null || isOutdated(error);
+    if (mayBeLost && awaitsRecovery(await deps.root.recovery.inspect())) return null;
     deps.joining?.alarm("document-refused", error, error.explain());
     return null;
   }
+}
+
+/** True for an authentic document of the node's database with another history id. */
+async function isOtherCopy(
+  bytes: Buffer,
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<boolean> {
+  const claimed = claimedDocument(bytes, deps.root.place);
+  if (claimed === null || !claimed.cluster.equals(own.cluster)) return false;
+  if (!historiesDiffer(claimed.historyId, own.historyId)) return false;
+  try {
+    await accept(bytes, { cluster: null, floor: 0 }, { ...options, peerKeyMin: 0 }, deps);
+    return true;
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    // A copy may have got other KEKs than its original.
+    return error.code.startsWith("KEK_") && !(await isEnrolled(own, deps));
+  }
+}
+
+async function isEnrolled(own: KeyringFileDocument, { root }: MemberDeps): Promise<boolean> {
+  return (await root.nodes()).some(({ nodeId }) => nodeId === own.nodeId);
 }
 
 /**
@@ -365,7 +422,7 @@ async function isStranger(
 ): Promise<boolean> {
   try {
     if (peekDocument(bytes, deps.root.place).cluster.equals(own.cluster)) return false;
-    if (!(await deps.root.nodes()).some(({ nodeId }) => nodeId === own.nodeId)) return true;
+    if (!(await isEnrolled(own, deps))) return true;
     await accept(bytes, { cluster: null, floor: 0 }, { ...options, peerKeyMin: 0 }, deps);
     return true;
   } catch (error) {

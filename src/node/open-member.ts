@@ -4,6 +4,7 @@
  * back a running node that could not follow the log any more.
  * @module
  */
+import { needNoNewerBackup } from "../backup/write/recovery.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { needPeerKey, peerKeyIdOf } from "../cluster/document.ts";
@@ -120,7 +121,9 @@ export class MemberOpening {
   private async entrance(replica: Replica, prefersCopy: boolean): Promise<Entrance> {
     const { cluster: log, node } = replica;
     assert(log !== null);
-    const waiting = new Waiting(replica, new SharedDocument(node));
+    const waiting = new Waiting(replica, new SharedDocument(node), () =>
+      needNoNewerBackup(replica),
+    );
     this.view.entered(log);
     // The group may have rotated its peer key while this node was away.
     this.trust.reread();

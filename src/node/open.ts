@@ -5,6 +5,7 @@
  * @module
  */
 
+import { hostname } from "node:os";
 import { type Audit, noAudit } from "../audit/event.ts";
 import { keepMsDefault } from "../backup/write/retention.ts";
 import {
@@ -76,6 +77,8 @@ export interface NodeDeps {
   readonly build?: Build;
   /** The version of the program. A base of the backup notes it. */
   readonly version?: string;
+  /** The name of this machine. The backup notes it. */
+  readonly host?: string;
   /** Takes the place of the destination that `backup` names. */
   readonly destination?: ObjectStore;
   readonly clock?: Clock;
@@ -154,6 +157,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     options,
     build: deps.build ?? thisBuild,
     version: deps.version ?? "",
+    host: deps.host ?? hostname(),
     destination: deps.destination ?? openDestination(options, disk),
     startedMs: clock.monotonicMs(),
     disk,
@@ -340,7 +344,8 @@ class Opening {
       const known = former as KeyMaterial | null;
       const older = why === "older" ? known?.document : undefined;
       const generation = older?.generation ?? 0;
-      return await attempt({ formerNodeId: older?.nodeId ?? null, generation });
+      const historyId = older?.historyId ?? "";
+      return await attempt({ formerNodeId: older?.nodeId ?? null, generation, historyId });
     }
   }
 

@@ -31,6 +31,8 @@ export interface NodeSystem {
   readonly build: Build;
   /** The version of the program; empty if it is not known. */
   readonly version: string;
+  /** The name of this machine. */
+  readonly host: string;
   /** On the monotonic clock. */
   readonly startedMs: number;
   readonly disk: Disk;

@@ -180,7 +180,14 @@ test("an old timeline gets another KEK, reports its damage, and is deleted", asy
   writeFileSync(join(copy, part), "STRMPART\x01x", { flag: "r+" });
   const damage = await backup("verify", "--full", ...there);
   expect(damage).toMatchObject({ status: 1, output: expect.stringContaining(part) });
-  expect((await backup("delete", flush.timeline, ...there)).status).toBe(0);
+  const stranger = join(folder, "stranger");
+  writeKek(stranger);
+  const wrongKek = ["--backup", copy, "--kek", `file:${stranger}`, "--yes"];
+  expect((await backup("delete", flush.timeline, ...wrongKek)).output).toContain("KEK_WRONG");
+  const unconfirmed = await backup("delete", flush.timeline, ...there);
+  expect(unconfirmed.status).not.toBe(0);
+  expect(unconfirmed.output).toMatch(/the original database, last written at .* by node /);
+  expect((await backup("delete", flush.timeline, ...there, "--yes")).status).toBe(0);
   expect(existsSync(join(copy, "0"))).toBe(false);
   rmSync(copy, { recursive: true });
 });

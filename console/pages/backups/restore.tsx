@@ -78,7 +78,7 @@ function Track({
         <span>
           <strong>{isDivided ? `Group ${group}` : "Timeline"}</strong>{" "}
           <span class="mono muted">{timeline.timeline.slice(0, 8)}</span>{" "}
-          {!isWritten && <Badge>earlier timeline</Badge>}
+          {!isWritten && <Badge>another timeline</Badge>}
         </span>
         <small class="muted">
           {plural(baseMs.length, "base")}, the newest has {bytes(baseBytes)}

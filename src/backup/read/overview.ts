@@ -5,7 +5,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import type { Base, BasePlace, Gap, Point } from "../../formats/backup/content.ts";
+import type { Author, Base, BasePlace, Gap, Point } from "../../formats/backup/content.ts";
 import { orDamage } from "./source.ts";
 import type { OpenedRecord, TimelineReader } from "./timeline.ts";
 
@@ -84,6 +84,13 @@ export async function overviewOf(reader: TimelineReader): Promise<Overview | nul
   const { base, damage: baseDamage } = await newestBase(reader, head);
   const periods = base === null ? [] : periodsOf(base, head);
   return { reader, head, headDamage, base, baseDamage, periods };
+}
+
+/** The node that has written the head; null if its claim is damaged. @throws as `overviewOf`. */
+export async function authorOfHead({ reader, head }: Overview): Promise<Author | null> {
+  const claim = await orDamage(reader.record(head.header.claim));
+  if (claim instanceof StrongroomError || claim.content.kind !== "claim") return null;
+  return claim.content.author;
 }
 
 /** The newest state; the state at a time, in ms since 1970; or that after a log entry. */

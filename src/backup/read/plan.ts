@@ -8,7 +8,7 @@ import { formatSlots } from "../../base/slots.ts";
 import { readGroupList } from "../../cluster/group-list.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import { firstMisfit, misowned, type Ownership, ownershipOf, type StepsByGroup } from "./cuts.ts";
-import { erasuresFor, erasuresMissed } from "./erasures.ts";
+import { type ErasureChoices, erasuresFor, erasuresMissed, noChoices } from "./erasures.ts";
 import { type ExpectedHead, needHead } from "./expected-head.ts";
 import { type Overview, overviewOf, renderMs, type Target } from "./overview.ts";
 import { type BackupSource, timelineNamed, timelinesAt } from "./source.ts";
@@ -23,6 +23,8 @@ export interface PlanRequest {
   readonly expected: readonly ExpectedHead[];
   /** Accepts that slots have no owner. If `timelines` names any, only they are used. */
   readonly partial: boolean;
+  /** Default: an erasure of another timeline stops the restore. */
+  readonly foreignErasures?: ErasureChoices;
 }
 
 /** The state of one group. */
@@ -178,7 +180,7 @@ async function surveyAll(overviews: readonly Overview[], { target }: PlanRequest
  */
 export async function planRestore(timelines: Timelines, request: PlanRequest): Promise<Cut[]> {
   const { source } = timelines;
-  const { target, expected, partial } = request;
+  const { target, expected, partial, foreignErasures = noChoices } = request;
   const ids = "by" in target ? request.timelines : [...target.keys()];
   const overviews = await chooseTimelines(timelines, ids, partial || !("by" in target));
   for (const head of expected) await needHead(overviews, head, ids);
@@ -196,7 +198,8 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
   for (const { detail } of missed) source.warn(`a group is left out: ${detail}`);
   const steps = stepsOf(surveys);
   const listed = new Map<Overview, Uint8Array[]>();
-  for (const overview of overviews) listed.set(overview, await erasuresFor(timelines, overview));
+  for (const overview of overviews)
+    listed.set(overview, await erasuresFor(timelines, overview, foreignErasures));
   const cuts: Cut[] = [];
   for (const [group, one] of surveys) {
     if (one.index < (wanted.get(group) as Survey).index)

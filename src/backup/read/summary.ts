@@ -5,8 +5,9 @@
 import { isStrongroomError, type StrongroomError } from "../../base/errors.ts";
 import type { Gap, Point } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
+import { type Activity, activityOf } from "./authorship.ts";
 import { bytesOfBase } from "./base-files.ts";
-import { type Overview, overviewOf, renderMs } from "./overview.ts";
+import { authorOfHead, type Overview, overviewOf, renderMs } from "./overview.ts";
 import { isDamage, timelinesAt } from "./source.ts";
 import type { Timelines } from "./timeline.ts";
 
@@ -18,7 +19,7 @@ export function headOf({ head: { header, digest, content } }: Overview) {
   return { head: `${header.number}:${digest.toString("hex")}`, headTime: renderMs(content.timeMs) };
 }
 
-function summaryOf(overview: Overview) {
+async function summaryOf(overview: Overview, nowMs: number) {
   const { head, base, periods, headDamage, baseDamage } = overview;
   const { gapFrom, lastIndex, timeMs } = head.content;
   const open = gapFrom === null ? [] : [{ from: gapFrom, to: { index: lastIndex, timeMs } }];
@@ -30,20 +31,35 @@ function summaryOf(overview: Overview) {
     bases: (base?.bases ?? []).map(pointOf),
     bytes: base === null ? 0 : bytesOfBase(base),
     problem: (headDamage ?? baseDamage)?.message ?? "",
+    author: await authorOfHead(overview),
+    activity: activityOf(head.content, nowMs) as Activity | "unknown",
   };
 }
 
-const unread = { database: "", head: "", headTime: "", periods: [], gaps: [], bases: [], bytes: 0 };
-export type Listed = TimelineName & ReturnType<typeof summaryOf>;
+type Summary = Awaited<ReturnType<typeof summaryOf>>;
+export type Listed = TimelineName & Summary;
+
+const unread: Summary = {
+  database: "",
+  head: "",
+  headTime: "",
+  periods: [],
+  gaps: [],
+  bases: [],
+  bytes: 0,
+  problem: "",
+  author: null,
+  activity: "unknown",
+};
 
 /** @returns all timelines, and the errors of those that are damaged or need another KEK. */
-export async function listTimelines(all: Timelines) {
+export async function listTimelines(all: Timelines, nowMs: number) {
   const timelines: Listed[] = [];
   const errors: StrongroomError[] = [];
   for (const name of await timelinesAt(all.source))
     try {
       const overview = await overviewOf(all.of(name));
-      timelines.push({ ...name, ...(overview ? summaryOf(overview) : { ...unread, problem: "" }) });
+      timelines.push({ ...name, ...(overview ? await summaryOf(overview, nowMs) : unread) });
     } catch (error) {
       if (!isDamage(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
       errors.push(error);

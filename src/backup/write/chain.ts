@@ -7,12 +7,13 @@
 import { assert } from "../../base/assert.ts";
 import { parseError, StrongroomError } from "../../base/errors.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
-import type { Content, DataKey, Progress } from "../../formats/backup/content.ts";
+import type { Content, DataKey, Origin, Progress } from "../../formats/backup/content.ts";
 import { recordName } from "../../formats/backup/names.ts";
 import { recordDigest, recordSaltBytes, sealRecord } from "../../formats/backup/record.ts";
 import { keyBytes } from "../../platform/crypto/primitives.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { writeTimelineRow } from "../timeline-row.ts";
+import { authorOf } from "./author.ts";
 import { silentMsMax, type Task } from "./context.ts";
 import { openSessions } from "./sessions.ts";
 import type { Timeline } from "./timeline.ts";
@@ -41,11 +42,12 @@ export function noteInRow(
   task: Task,
   row: { timeline: string; claim: number },
   retired: readonly number[] = [],
+  origin?: Origin,
 ): Promise<void> {
   const { replica, counts } = task.writing;
   task.signal.throwIfAborted();
   counts.rowWrites++;
-  return task.awaiting(writeTimelineRow(replica, row, retired)).catch((error) => {
+  return task.awaiting(writeTimelineRow(replica, row, retired, origin)).catch((error) => {
     throw error instanceof CommandError ? (parseError(error.message) ?? error) : error;
   });
 }
@@ -135,7 +137,8 @@ export class Chain {
         const rows = [...replica.control.keys.values()];
         const retired = rows.filter(({ state }) => state === "retired").map(({ id }) => id);
         await Promise.all(this.dataKeys(keys, retired));
-        await this.put({ ...progress, kind: "claim", keys }, number, key);
+        const author = authorOf(replica);
+        await this.put({ ...progress, kind: "claim", author, keys }, number, key);
         await noteInRow(task, { timeline: timeline.place.timeline, claim: number }, retired);
       };
       await this.orEnd(write());

@@ -6,7 +6,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Kek } from "../../control/deks.ts";
-import { type Content, zeroDataKeys } from "../../formats/backup/content.ts";
+import { type Author, type Content, zeroDataKeys } from "../../formats/backup/content.ts";
 import { backupKeyBinding, decodeKeyObject, type KeyObject } from "../../formats/backup/key.ts";
 import {
   claimPrefix,
@@ -150,6 +150,15 @@ export async function readRecord(
 export async function readHead(reader: Reader, place: TimelineName): Promise<ReadRecord | null> {
   const number = await headNumberOf(reader, place);
   return number === 0 ? null : readRecord(reader, place, number);
+}
+
+/** The node that has written a record. @throws as `readRecord`. */
+export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Author> {
+  const { header } = record;
+  const isClaim = header.claim === header.number;
+  const { content } = isClaim ? record : await readRecord(reader, header, header.claim);
+  if (content.kind === "claim") return content.author;
+  throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(header, header.claim));
 }
 
 /**

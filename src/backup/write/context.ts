@@ -34,6 +34,8 @@ export interface Writing {
     leftMs: number;
     /** Counts how often the node has begun or resumed a timeline. */
     timelines: number;
+    /** True once a single node stops. In a cluster, another node may go on. */
+    isFinal: boolean;
   };
   /** True while the destination shares the data's volume, and that runs short. */
   readonly mustSpareVolume: () => boolean;

@@ -68,7 +68,7 @@ export async function leftoversOf(reader: Reader, sought: Sought): Promise<Lefto
     const found = await examine(reader, place, sought);
     const after = sought.after?.timeline === timeline ? sought.after.claim : Infinity;
     freeFrom.set(timeline, Math.min(found.freeFrom, after));
-    claims.push(...found.holding.map((claim) => ({ timeline, claim })));
+    claims.push(...found.holding.map((claim) => ({ ...place, claim })));
   }
   // Without a key object, the old versions of other objects cannot be read.
   for (const { name } of await objects.oldVersions(groupPrefix(sought.group), { signal })) {
@@ -95,8 +95,7 @@ export async function leftoversOfFormer(
   for (const group of new Set([...(await groupsAt(reader)), ...groups.keys()])) {
     if (groups.get(group) === true) continue;
     for (const place of await timelinesOf(reader, group))
-      for (const claim of (await keysOf(reader, place)).keys())
-        claims.push({ timeline: place.timeline, claim });
+      for (const claim of (await keysOf(reader, place)).keys()) claims.push({ ...place, claim });
     for (const { name } of await objects.oldVersions(groupPrefix(group), { signal }))
       if (parseObjectName(name)?.kind === "keys") versions.push(name);
   }

@@ -6,15 +6,16 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
 import { parseObjectName, timelinePrefix } from "../../formats/backup/names.ts";
-import { ask, type BackupSource, inOrder, sizesBelow } from "../read/source.ts";
+import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
+import { authorOfHead, overviewOf } from "../read/overview.ts";
+import { ask, type BackupSource, inOrder, orDamage, sizesBelow } from "../read/source.ts";
 import type { TimelineReader } from "../read/timeline.ts";
-import { keysOf } from "./claims.ts";
-import { idleMsMax } from "./shipper.ts";
+import { keysOf, unwrapWith } from "./claims.ts";
 import { changeWraps } from "./wraps.ts";
 
 /** Even an idle node adds a record within this time. */
-const watchMs = idleMsMax + 2000;
-const lookMs = 500;
+export const watchMs = idleMsMax + 2000;
+export const lookMs = 500;
 const deletionsAhead = 16;
 
 /** @throws BACKUP_TIMELINE_IN_USE. */
@@ -36,14 +37,38 @@ async function deleteAll(source: BackupSource, names: readonly string[], step: s
     source.progress(step, ++done / names.length);
 }
 
+/** A timeline without keys restores nothing, so anybody may delete it. @throws KEK_*. */
+async function needKek({ source, name }: TimelineReader): Promise<void> {
+  const keys = [...(await ask(source, () => keysOf(source, name))).values()].flat();
+  if (keys.length === 0) return;
+  for (const key of keys)
+    for (const kek of source.keks) if ((await unwrapWith(kek, key))?.fill(0)) return;
+  throw new StrongroomError("KEK_WRONG", `no given KEK opens timeline ${name.timeline}`);
+}
+
 /**
- * Needs no KEK. The keys go first, so that the rest cannot pass for an older backup.
+ * Says whose timeline it is, for the confirmation of a deletion.
+ * @throws KEK_* unless a KEK opens it; DESTINATION_*.
+ */
+export async function describeOwn(reader: TimelineReader, nowMs: number) {
+  await needKek(reader);
+  const overview = await orDamage(overviewOf(reader));
+  if (overview === null || overview instanceof StrongroomError)
+    return { text: "it has no readable record", isLive: false };
+  const { content } = overview.head;
+  const text = describeTimeline(content, await authorOfHead(overview));
+  return { text, isLive: activityOf(content, nowMs) === "live" };
+}
+
+/**
+ * The keys go first, so that the rest cannot pass for an older backup.
  * @returns the number of deleted objects, and of those that a bucket keeps as old versions.
- * @throws BACKUP_TIMELINE_IN_USE, DESTINATION_*.
+ * @throws BACKUP_TIMELINE_IN_USE, KEK_*, DESTINATION_*.
  */
 export async function deleteTimeline(reader: TimelineReader) {
   const { source, name } = reader;
   const prefix = timelinePrefix(name);
+  await needKek(reader);
   await needQuiet(reader);
   const names = [...(await sizesBelow(source, prefix)).keys()].filter(
     (one) => parseObjectName(one) !== null,

@@ -7,6 +7,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { entryLabelBytes, putEntryLabel } from "../../formats/backup/entries.ts";
 import type { Part } from "../../formats/backup/part.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
+import { idleMsMax } from "../read/authorship.ts";
 import type { Chain } from "./chain.ts";
 import { EntrySource, type SourceEntry } from "./entry-source.ts";
 import type { LogHold } from "./hold.ts";
@@ -15,8 +16,6 @@ import { factsOf, Sessions } from "./sessions.ts";
 
 /** With the time of a timer's tick and of the upload, a write is at most 2 s old. */
 const intervalMsDefault = 700;
-/** An idle group writes at least this often. No restore goes beyond its last record. */
-export const idleMsMax = 10_000;
 const inlineBytesMax = 1 << 20;
 const partBytes = 2 << 20;
 /** A reader holds the entries of one record in memory. One entry may be larger. */
@@ -128,6 +127,7 @@ export class Shipper {
     const { replica, wake } = task.writing;
     const { place } = timeline;
     const goal = { index: replica.machine.appliedIndex, timeMs: task.timeMs, ...hold.mark() };
+    const { isFinal } = task.writing.destination;
     const plan = { place, kind: "entries", claim: chain.claim.number, partBytes } as const;
     const text = new RecordText(this.buffer, new Parts(task, { ...plan, free: this.free }));
     const sessions = new Sessions(replica, progress.sessions);
@@ -139,7 +139,8 @@ export class Shipper {
     if (count > 0 || isComplete) {
       const timeMs = Math.max(progress.timeMs, isComplete ? goal.timeMs : end.timeMs);
       const own = { count, ...(await text.finish()), sessions: sessions.list };
-      await chain.append({ ...progress, ...end, ...own, timeMs, kind: "entries" });
+      const content = { ...progress, ...end, ...own, timeMs, isFinal: isFinal && isComplete };
+      await chain.append({ ...content, kind: "entries" });
       timeline.progress = { ...chain.progress, sessions: sessions.carried };
       timeline.bytesSinceBase += text.bytes;
     }

@@ -10,6 +10,7 @@ import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
+import { otherWriter } from "./author.ts";
 import { isUnreadable, type Reader, type ReadRecord, readHead } from "./claims.ts";
 
 export type Standing =
@@ -82,6 +83,11 @@ export async function standingOf(replica: Replica, reader: Reader, group: number
   }
   // The head may be that of a later leader, whose entries this node has not applied yet.
   await replica.log.barrier();
+  const { cluster, options } = replica.node;
+  if (head !== null && cluster === null && options.backupNewTimeline === true) {
+    const other = await otherWriter(replica, reader, head);
+    if (other !== null) return ahead(other.about);
+  }
   if (head !== null) return compare(replica, head);
   if (row !== "none" && row.claim === 0)
     return { kind: "begin", timeline: row.timeline } satisfies Standing;

@@ -11,9 +11,12 @@ import { openObjectStore } from "../../platform/objects/open.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { headNumberOf } from "../read/listing.ts";
+import { type OtherWriter, otherWriter } from "./author.ts";
+import { lookMs, watchMs } from "./old-timelines.ts";
 import { otherTimelines, standingOf } from "./standing.ts";
 
-const answerMsMax = 5000;
+export const answerMsMax = 5000;
 
 /** The number of the node's group in the names at the destination. */
 export const groupOf = ({ cluster }: NodeSystem): number => cluster?.root.place.group ?? 0;
@@ -75,16 +78,42 @@ export function needNoTimeline(system: NodeSystem): Promise<boolean> {
   });
 }
 
+/**
+ * A snapshot of an idle node has all entries of the timeline, so only the next record shows that
+ * the original still runs.
+ * @throws BACKUP_OF_ORIGINAL.
+ */
+async function needSilence(node: NodeSystem, { head, about }: OtherWriter): Promise<void> {
+  const { clock, scheduler } = node;
+  const { header, content } = head;
+  const ageMs = Math.max(0, clock.nowMs() - content.timeMs);
+  const endMs = clock.monotonicMs() + watchMs - ageMs;
+  let number = header.number;
+  const look = async (objects: ObjectStore, signal: AbortSignal): Promise<void> => {
+    number = await headNumberOf({ objects, signal }, header);
+  };
+  while (number <= header.number && clock.monotonicMs() < endMs) {
+    if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
+    await scheduler.delay(lookMs);
+    await check(node, look);
+  }
+  if (number > header.number) throw new StrongroomError("BACKUP_OF_ORIGINAL", about);
+}
+
 /** Call it after the replay of a single node, before it writes. Else as `needNoTimeline`. */
-export function needOwnHead(replica: Replica): Promise<boolean> {
+export async function needOwnHead(replica: Replica): Promise<boolean> {
   const { node } = replica;
-  return check(node, async (objects, signal) => {
+  let other: OtherWriter | null = null;
+  const answers = await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
     const standing = await standingOf(replica, reader, groupOf(node));
     const isAhead = standing.kind === "apart" && standing.reason.code === "BACKUP_AHEAD";
     if (isAhead && node.options.backupNewTimeline !== true) throw standing.reason;
+    if (standing.kind === "continue") other = await otherWriter(replica, reader, standing.head);
     await probe(node, objects, signal);
   });
+  if (other !== null) await needSilence(node, other);
+  return answers;
 }
 
 /** For a member of a cluster, which may have to write at any time. @throws DESTINATION_*. */

@@ -4,7 +4,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Base } from "../../formats/backup/content.ts";
+import type { Base, Origin } from "../../formats/backup/content.ts";
 import {
   parseObjectName,
   recordName,
@@ -12,6 +12,7 @@ import {
   timelinePrefix,
 } from "../../formats/backup/names.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
+import { readTimelineRow } from "../timeline-row.ts";
 import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
 import { isUnreadable, type ReadRecord, readRecord } from "./claims.ts";
@@ -155,7 +156,7 @@ export class Term {
     const named = standing.kind === "begin" ? standing.timeline : null;
     const id = named ?? node.random.bytes(timelineBytes).toString("hex");
     // After a crash, the node must know that the timeline at the destination is its own.
-    if (named === null) await noteInRow(task, { timeline: id, claim: 0 });
+    if (named === null) await noteInRow(task, { timeline: id, claim: 0 }, [], this.branching());
     const timeline = this.use(new Timeline({ database: place.cluster, group, timeline: id }));
     this.note("timeline");
     if (reason === null) return timeline;
@@ -163,6 +164,15 @@ export class Term {
     const isAsked = node.options.backupNewTimeline === true && destination.timelines === 1;
     if (!isAsked) node.alarm("backup-new-timeline", reason);
     return timeline;
+  }
+
+  /** The origin of a timeline that replaces the group's present one, if it has one. */
+  private branching(): Origin | undefined {
+    const { replica } = this.writing;
+    const row = readTimelineRow(replica);
+    if (typeof row === "string") return undefined;
+    const { timeMs } = this.task;
+    return { kind: "branch", timeline: row.timeline, index: replica.machine.appliedIndex, timeMs };
   }
 
   private use(timeline: Timeline): Timeline {

@@ -8,12 +8,14 @@ import { Signal } from "../../base/signal.ts";
 import { readGroupList } from "../../cluster/group-list.ts";
 import type { KekProvider } from "../../crypto/kek/provider.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
+import type { TimelineName } from "../../formats/backup/names.ts";
 import { blockBytes } from "../../formats/files/framing.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { BackupStatus, GroupBackup, Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { claimAfterRetirement, readTimelineRow } from "../timeline-row.ts";
+import { describeOther } from "./author.ts";
 import { Capture } from "./capture.ts";
 import { Task, type Writing } from "./context.ts";
 import { holdersOf, leftoversOf, leftoversOfFormer } from "./holders.ts";
@@ -30,6 +32,8 @@ const waitsMs = {
   start: 2000,
   /** A stop, for the last uploads. */
   stop: 8000,
+  /** A leader that hands over and refuses writes, for the last uploads. */
+  handOver: 1000,
   /** A key operation, for uploads or for a claim. */
   keys: 10_000,
   /** Any caller, for a destination that fails. */
@@ -51,6 +55,8 @@ export class BackupWriter implements GroupBackup {
   /** The end of the last term. Its base may still have links. */
   private ended: Promise<void> = Promise.resolve();
   private isStopped = false;
+  /** The first call of `finish`, on the monotonic clock. All calls share one time limit. */
+  private finishBeganMs: number | null = null;
 
   /** The node calls `tick` from now on, until `stop` has resolved. */
   constructor(replica: Replica, objects: ObjectStore) {
@@ -58,7 +64,13 @@ export class BackupWriter implements GroupBackup {
     const wake = new Signal(node.scheduler);
     // Each entry of the embedded log may start a new block.
     const capture = new Capture(cluster === null ? blockBytes : 0, () => wake.notify());
-    const destination = { isChecked: false, sharesVolume: false, leftMs: -Infinity, timelines: 0 };
+    const destination = {
+      isChecked: false,
+      sharesVolume: false,
+      leftMs: -Infinity,
+      timelines: 0,
+      isFinal: false,
+    };
     const mustSpareVolume = (): boolean =>
       destination.sharesVolume &&
       space.usage.freeBytes < freeReservesMin * space.usage.reserveBytes;
@@ -168,17 +180,46 @@ export class BackupWriter implements GroupBackup {
     await this.within(term, waitsMs.start, () => term.task.until(isBegun));
   }
 
-  /** Uploads what is missing, if that does not take long. */
+  /** Resolves when a restore has all entries that are applied now. */
+  private async complete(term: Term): Promise<void> {
+    await term.task.until(() => term.known?.timeline.needsBase === false);
+    await this.drain(term);
+  }
+
+  async handOver(): Promise<void> {
+    this.tick();
+    const { term } = this;
+    if (term === null || this.writing.problems.lasting(0, ["entries"]) !== null) return;
+    if (term.known?.timeline.progress?.lastIndex === this.replica.machine.appliedIndex) return;
+    await this.within(term, waitsMs.handOver, () => this.drain(term));
+  }
+
+  async finish(): Promise<void> {
+    // The node may have begun to lead in this moment.
+    this.tick();
+    const { term, replica, writing } = this;
+    if (term === null) return;
+    const isMember = replica.cluster !== null;
+    const nowMs = term.task.monotonicMs;
+    this.finishBeganMs ??= nowMs;
+    const leftMs = Math.max(waitsMs.handOver, this.finishBeganMs + waitsMs.stop - nowMs);
+    const isComplete = await this.within(term, leftMs, async () => {
+      // Clients of a cluster go on writing during the slow part.
+      if (isMember) await this.complete(term);
+      if (isMember && this.term === term)
+        replica.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node stops"));
+      if (replica.applier.haltedBy === null) await replica.proposer.drained();
+      writing.destination.isFinal = !isMember;
+      await this.complete(term);
+    });
+    if (isComplete || this.term !== term) return;
+    const error = new StrongroomError("BACKUP_INCOMPLETE", writing.problems.lasting(0)?.message);
+    replica.node.alarm("backup-failed", error, error.explain());
+  }
+
   async stop(): Promise<void> {
-    const { term, replica } = this;
-    if (term !== null && this.leads)
-      await this.within(term, waitsMs.stop, async () => {
-        if (replica.cluster === null && replica.applier.haltedBy === null)
-          await replica.proposer.drained();
-        await this.drain(term);
-        await term.task.until(() => term.known?.timeline.needsBase === false);
-        await this.drain(term);
-      });
+    const { replica } = this;
+    await this.finish();
     // The last flush truncates the log up to the hold.
     this.tick();
     this.isStopped = true;
@@ -268,6 +309,11 @@ export class BackupWriter implements GroupBackup {
       claims: [...found.claims, ...former.claims],
       versions: [...found.versions, ...former.versions],
     };
+  }
+
+  describe(name: TimelineName) {
+    const { task } = this.needTerm();
+    return describeOther(task.reader, name, task.timeMs);
   }
 
   readBack(base: BasePlace): Promise<void> {

@@ -29,6 +29,20 @@ export const backupErrors = {
       "start on the right data directory, or get the newest data with `strongroom backup " +
       "restore`, or start once with --backup-new-timeline to go on with this data",
   },
+  BACKUP_OF_ORIGINAL: {
+    retryable: false,
+    what: "this data is a copy, and its original is still writing the backup",
+    kept: "the original and its timeline were not changed",
+    todo: "start the copy without --backup, or once with --backup-new-timeline",
+  },
+  BACKUP_INCOMPLETE: {
+    retryable: false,
+    what: "the node stops before the backup has its last writes",
+    kept: "the writes are in the log, and earlier times can be restored",
+    todo:
+      "keep the data directories and etcd: the next leader, or this node after its next start, " +
+      "uploads the rest",
+  },
   BACKUP_TIMELINE_LOST: {
     retryable: false,
     what: "the destination has lost the newest part of this database's timeline",
@@ -70,8 +84,8 @@ export const backupErrors = {
     what: "the backup may still need the KEK",
     kept: "the KEK was not removed",
     todo:
-      "repair the destination, or run `strongroom backup rewrap` or `backup delete` for the " +
-      "timeline, or add --ignore-backup to accept that it opens only with the old KEK",
+      "repair the destination, or run `strongroom backup rewrap` for the timeline; if another " +
+      "database writes it, or if it may open only with the old KEK, add --ignore-backup",
   },
   BACKUP_NOT_CONFIGURED: {
     retryable: false,

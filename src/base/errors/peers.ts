@@ -164,6 +164,30 @@ export const peerErrors = {
       "check --etcd, --etcd-root and --group; to continue with this node's data, start the " +
       "nodes with an --etcd-root that is not in use, and run `strongroom cluster recover`",
   },
+  RECOVERY_OTHER_COPY: {
+    retryable: false,
+    what: "this node's data and the group in etcd are different copies of one database",
+    kept: "the group in etcd was not disturbed, and this node keeps its data",
+    todo:
+      "start a restored node with an --etcd-root that is not in use; empty the directory of " +
+      "a node whose group was replaced by a restore",
+  },
+  RECOVERY_BACKUP_AHEAD: {
+    retryable: false,
+    what: "the backup has writes that the node which would continue the log lacks",
+    kept: "every node keeps its data, the backup is unchanged, and the log stays closed",
+    todo:
+      "start a node that has them and repeat the command, or get them with `strongroom backup " +
+      "restore --cluster`, or give them up with `strongroom cluster recover --ignore-backup`",
+  },
+  RECOVERY_BACKUP_UNCHECKED: {
+    retryable: false,
+    what: "the backup cannot be read, and may have newer writes than the nodes",
+    kept: "every node keeps its data, and the log stays closed",
+    todo:
+      "repair the destination and repeat the command, or go on without the comparison with " +
+      "`strongroom cluster recover --ignore-backup`",
+  },
   RECOVERY_INTERRUPTED: {
     retryable: true,
     what: "the recovery was interrupted",

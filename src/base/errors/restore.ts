@@ -29,7 +29,9 @@ export const restoreErrors = {
     retryable: false,
     what: "a node is writing this timeline",
     kept: "nothing was deleted",
-    todo: "check the id, and stop that node or use `strongroom backup prune` instead",
+    todo:
+      "check the id with `strongroom backup list`: the backup of a running database must stay, " +
+      "and `strongroom backup prune` deletes its older times",
   },
   BACKUP_TIME_UNAVAILABLE: {
     retryable: false,
@@ -60,6 +62,14 @@ export const restoreErrors = {
     todo:
       "choose another time or other timelines, or accept a part of the data with --partial and " +
       "--timeline",
+  },
+  RESTORE_FOREIGN_ERASURE: {
+    retryable: false,
+    what: "another timeline of the database has erasures that the restored one lacks",
+    kept: nothingWritten,
+    todo:
+      "if that timeline is a test copy, keep the keys with --ignore-erasures TIMELINE; if it is " +
+      "the real database, leave them out with --apply-erasures TIMELINE",
   },
   RESTORE_PLAN_INVALID: {
     retryable: false,

@@ -3,6 +3,7 @@
  * @module
  */
 
+import { describeAuthor, describeOrigin } from "../../backup/read/authorship.ts";
 import { needHead, parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { type Finding, findCommands, loggedCommands } from "../../backup/read/find.ts";
 import { overviewOf, renderMs } from "../../backup/read/overview.ts";
@@ -28,6 +29,18 @@ async function wantedTimelines({ source, options }: Session): Promise<TimelineNa
   return ids.length === 0 ? all : ids.map((id) => timelineNamed(all, id));
 }
 
+const activities = {
+  live: "LIVE, written by",
+  stopped: "last written, until a clean stop, by",
+  silent: "last written by",
+} as const;
+
+function authorLines({ timeline, author, activity }: Listed): string[] {
+  if (author === null || activity === "unknown") return [];
+  const writer = `${activities[activity]} ${describeAuthor(author)}`;
+  return [`${timeline}: ${describeOrigin(author.origin)}; ${writer}`];
+}
+
 function listLines(timelines: readonly Listed[]): string[] {
   const rows = timelines.flatMap(({ group, timeline, periods, bases, bytes }) =>
     periods.length === 0
@@ -44,13 +57,16 @@ function listLines(timelines: readonly Listed[]): string[] {
     ...(problem === "" && bases.length === 0 ? [`${timeline}: it has no base yet`] : []),
   ]);
   const header = ["group", "timeline", "from", "to", "entries", "bases", "newest base"];
-  return [...renderTable([header, ...rows]), ...notes];
+  return [...renderTable([header, ...rows]), ...timelines.flatMap(authorLines), ...notes];
 }
 
 /** @returns the exit status. @throws the first error if no timeline can be read. */
 export async function list(session: Session): Promise<number> {
   const { source } = session;
-  const { timelines, errors } = await listTimelines(session.timelines);
+  const { timelines, errors } = await listTimelines(
+    session.timelines,
+    session.context.clock.nowMs(),
+  );
   session.print({ destination: source.objects.url, timelines }, () =>
     timelines.length === 0 ? [`${source.objects.url} has no backup`] : listLines(timelines),
   );

@@ -27,13 +27,12 @@ interface Definition {
   readonly examples: readonly string[];
   /** Further settings that the help lists. */
   readonly shown?: readonly string[];
-  readonly needsKek?: false;
   /** Loads its module, so that other commands start faster. @returns the exit status. */
   readonly run: (session: Session, ...words: string[]) => Promise<number>;
 }
 
 function define(command: Command, cli: BackupCli, definition: Definition): void {
-  const { summary, description, examples, shown = [], needsKek, run } = definition;
+  const { summary, description, examples, shown = [], run } = definition;
   const lines = examples.map((more) => `  $ strongroom backup ${command.name()} ${where} ${more}`);
   command
     .summary(summary)
@@ -46,7 +45,7 @@ function define(command: Command, cli: BackupCli, definition: Definition): void 
   command.action(async () => {
     const { withSession } = await import("./session.ts");
     const invoked = { ...cli, options: command.opts<Options>() };
-    cli.end(await withSession(invoked, (session) => run(session, ...command.args), needsKek));
+    cli.end(await withSession(invoked, (session) => run(session, ...command.args)));
   });
 }
 
@@ -59,6 +58,16 @@ function addTarget(command: Command): Command {
     .addOption(new Option("--before <index>", "an entry from `backup find`").conflicts("time"))
     .option("--timeline <id>", timelineHelp, collect)
     .option("--expect <head>", expectHelp, collect)
+    .option(
+      "--apply-erasures <id>",
+      "also repeat this other timeline's erasures; repeatable",
+      collect,
+    )
+    .option(
+      "--ignore-erasures <id>",
+      "keep the keys that this other timeline has erased; repeatable",
+      collect,
+    )
     .option("--partial", "accept that groups are missing; with --timeline, take only those");
 }
 
@@ -135,11 +144,12 @@ function addRestoring(backup: Command, cli: BackupCli): void {
 function addUpkeep(backup: Command, cli: BackupCli): void {
   const withTimeline = (name: string) =>
     backup.command(name).argument("<timeline>", "an id from `backup list`");
-  define(withTimeline("delete"), cli, {
+  define(withTimeline("delete").option("--yes", "confirm the deletion"), cli, {
     summary: "delete a timeline for good",
-    description: "Deletes all objects of a timeline that no node writes any more.",
-    examples: ["TIMELINE"],
-    needsKek: false,
+    description:
+      "Deletes all objects of a timeline that no node writes any more. A KEK must open it. " +
+      "Without --yes, it only says whose timeline it is.",
+    examples: ["TIMELINE", "TIMELINE --yes"],
     run: async (session, id) => (await import("./upkeep.ts")).deleteCommand(session, id),
   });
   const rewrap = withTimeline("rewrap");

@@ -3,6 +3,7 @@
  * machines take the same states, even if the backup has grown. It contains no secret.
  * @module
  */
+import type { ErasureChoices } from "../../backup/read/erasures.ts";
 import { renderMs, type Target } from "../../backup/read/overview.ts";
 import type { Cut } from "../../backup/read/plan.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -17,6 +18,7 @@ export interface PlanFile {
   /** The value of `--time` or `--before` that it was made for. */
   readonly wanted: string;
   readonly partial: boolean;
+  readonly foreignErasures: ErasureChoices;
 }
 
 function usable<T>(path: string, work: () => T): T {
@@ -41,7 +43,14 @@ export function readPlanFile(disk: Disk, path: string): PlanFile | null {
       targets.set(timeline, { by: "index", value: index });
     }
     if (read.version !== version || targets.size === 0) throw new TypeError();
-    return { targets, wanted: String(read.wanted), partial: read.partial === true };
+    const { apply, ignore } = read.foreignErasures;
+    const foreignErasures = { apply: apply.map(String), ignore: ignore.map(String) };
+    return {
+      targets,
+      wanted: String(read.wanted),
+      partial: read.partial === true,
+      foreignErasures,
+    };
   });
 }
 

@@ -49,11 +49,18 @@ async function cutsOf({
   if (known !== null && target.by !== "newest" && known.wanted !== wanted)
     throw new StrongroomError("RESTORE_PLAN_INVALID", `${path} was made for ${known.wanted}`);
   const partial = known?.partial ?? options.partial === true;
+  const given = {
+    apply: listOf(options, "applyErasures"),
+    ignore: listOf(options, "ignoreErasures"),
+  };
+  const isGiven = given.apply.length + given.ignore.length > 0;
+  const foreignErasures = isGiven || known === null ? given : known.foreignErasures;
   const cuts = await planRestore(timelines, {
     target: known?.targets ?? target,
     timelines: listOf(options, "timeline"),
     expected: listOf(options, "expect").map(parseExpectedHead),
     partial,
+    foreignErasures,
   });
   const isPlanned = ({ timeline, index }: Cut) => {
     const planned = known?.targets.get(timeline);
@@ -64,7 +71,8 @@ async function cutsOf({
   const [id, found] = [settings["cluster-id"], cuts.map(databaseOf)];
   if (id !== undefined && !found.includes(id))
     throw new StrongroomError("CLUSTER_OTHER", `expected ${id}, found ${found.join(", ")}`);
-  if (path !== undefined && known === null) writePlanFile(disk, path, cuts, { wanted, partial });
+  if (path !== undefined && known === null)
+    writePlanFile(disk, path, cuts, { wanted, partial, foreignErasures });
   return cuts;
 }
 

@@ -58,19 +58,17 @@ function stepsOf({ context, options }: Invoked) {
   return { progress, settle };
 }
 
-/** @param needsKek - False: the command works without any. */
 export async function withSession<T>(
   invoked: Invoked,
   work: (session: Session) => Promise<T>,
-  needsKek = true,
 ): Promise<T> {
   const { context, stop, options } = invoked;
   // As a setting, the group would need the other settings of a cluster.
   const settings = settingsOf(context, { ...options, group: undefined });
   if (settings.backup === undefined)
     throw new StrongroomError("CONFIG_INVALID", "pass --backup as for `serve`, or its --config");
-  const specs = needsKek ? keksOf(context, settings) : [];
-  if (needsKek && specs.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
+  const specs = keksOf(context, settings);
+  if (specs.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
   using held = new DisposableStack();
   // The timers of a KEK's client do not keep the process alive.
   held.adopt(

@@ -3,13 +3,19 @@
  * @module
  */
 import { timelineNamed, timelinesAt } from "../../backup/read/source.ts";
-import { deleteTimeline, rewrapTimeline } from "../../backup/write/old-timelines.ts";
+import { deleteTimeline, describeOwn, rewrapTimeline } from "../../backup/write/old-timelines.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { confirmed } from "../admin/call.ts";
 import { listOf, type Session } from "./session.ts";
 
 /** @returns the exit status. */
 export async function deleteCommand(session: Session, id: string): Promise<number> {
-  const { source, timelines } = session;
+  const { context, options, source, timelines } = session;
   const name = timelineNamed(await timelinesAt(source), id);
+  const { text, isLive } = await describeOwn(timelines.of(name), context.clock.nowMs());
+  const about = `timeline ${name.timeline} (${text})`;
+  if (isLive && options.yes !== true) throw new StrongroomError("BACKUP_TIMELINE_IN_USE", about);
+  confirmed(options, `this deletes ${about}, and no time of it can be restored afterwards`);
   const { deleted, oldVersions } = await deleteTimeline(timelines.of(name));
   if (oldVersions > 0) source.warn(`the bucket keeps ${oldVersions} of them as old versions`);
   session.print({ ...name, deleted, oldVersions }, () => [

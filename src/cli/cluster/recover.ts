@@ -68,8 +68,9 @@ async function recover(context: CliContext, options: Options, stop: StopRequest)
   if (options.from === "") throw new StrongroomError("CONFIG_INVALID", "--from: pass a node's id");
   const client = await clientOf(context, options);
   const requestId = context.random.bytes(16).toString("hex");
+  const ignoreBackup = options.ignoreBackup === true;
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
-    const step: unknown = await client.recoverLog({ requestId, nodes, from });
+    const step: unknown = await client.recoverLog({ requestId, nodes, from, ignoreBackup });
     const progress = step as RecoveryProgress;
     if (!["closed", "positions", "starting"].includes(progress.phase))
       return conclude(context, options, progress);
@@ -93,6 +94,10 @@ export function addRecover(cluster: Command, context: CliContext, stop: StopRequ
       "--from <node>",
       "continue with the data of this node, even if the log is intact or others have more: " +
         "the cluster loses their further writes",
+    )
+    .option(
+      "--ignore-backup",
+      "continue although the backup has newer writes than the nodes, or cannot be read",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster recover --nodes 3 --data-dir rooms")
     .action((options: Options) => recover(context, options, stop));

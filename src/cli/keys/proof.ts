@@ -16,7 +16,8 @@ import { keksOf } from "../verify/command.ts";
 
 const heldByBackup =
   "the backup holds the key: retire it, then wait for --backup-keep or run `strongroom backup " +
-  "prune --before now`; other timelines need `backup delete`, old versions a rule of the bucket";
+  "prune --before now`; `backup list` shows whether other timelines are still in use; old " +
+  "versions need a rule of the bucket";
 
 /** The lines of the output. */
 export function renderProof(view: Proof): string[] {

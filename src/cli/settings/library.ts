@@ -134,6 +134,8 @@ export function checkOpenOptions(options: unknown, memoryBytes: number): void {
 const ofBackups: Readonly<Record<string, Setting>> = {
   timeline: { kind: "text", placeholder: "", default: undefined, help: "" },
   expect: { kind: "text", placeholder: "", default: undefined, help: "" },
+  applyErasures: { kind: "list", placeholder: "", default: [], help: "" },
+  ignoreErasures: { kind: "list", placeholder: "", default: [], help: "" },
   full: { kind: "switch", default: false, help: "" },
   time: { kind: "count", min: 0, max: 8.64e15, default: undefined, help: "" },
 };

@@ -84,7 +84,11 @@ export class Recovery {
   private async advance(request: RecoveryRequest, job: Job): Promise<Progress> {
     const { node, log } = this.deps.present();
     const seen = await this.deps.recovery.inspect();
-    if (lineageOf(seen, node) === "foreign") throw new StrongroomError("RECOVERY_OTHER_DATABASE");
+    const lineage = lineageOf(seen, node);
+    if (lineage === "foreign") throw new StrongroomError("RECOVERY_OTHER_DATABASE");
+    // A copy never closes the log of its original, and replaces a closed one only on request.
+    if (lineage === "copy" && (seen.closure === null || request.from === ""))
+      throw new StrongroomError("RECOVERY_OTHER_COPY");
     if (seen.hasEntries && !seen.isLost) {
       if (job.ordered !== null) return this.starting(job.ordered);
       if (job.hasClosed || request.from === "") return { ...nothing, phase: "intact" };
@@ -141,9 +145,13 @@ export class Recovery {
     const atMs = this.deps.present().node.clock.monotonicMs();
     job.ordered = { member, progress: starting, atMs };
     try {
-      await this.deps.to(member).adopt({ closure, position: report.position, generation });
+      const { ignoresBackup = false } = request;
+      const order = { closure, position: report.position, generation, ignoresBackup };
+      await this.deps.to(member).adopt(order);
       return starting;
     } catch (error) {
+      if (isStrongroomError(error, "RECOVERY_BACKUP_AHEAD", "RECOVERY_BACKUP_UNCHECKED"))
+        job.ordered = null;
       if (!isStrongroomError(error, "RECOVERY_INTERRUPTED", "PEER_UNREACHABLE")) throw error;
       if (error.code === "RECOVERY_INTERRUPTED") job.ordered = null;
       return { ...progress, phase: "positions" };

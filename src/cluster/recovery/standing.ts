@@ -12,7 +12,7 @@ import { entryHeaderIn, logDigestOf } from "../../formats/codec/log-entry.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
-import { claimedDocument, peerKeyIdOf } from "../document.ts";
+import { areStrangers, claimedDocument, peerKeyIdOf } from "../document.ts";
 
 /**
  * `continues`: the log has the node's last entry, or begins with its successor. `behind`: the log
@@ -44,17 +44,19 @@ export async function standingOf({ log, machine, control }: Replica): Promise<St
 /**
  * Compares the keyring document in etcd with this node's file. The document is not verified, so the
  * result must never be a reason to change a file.
- * @returns `foreign` for another database; `recovered` if it counts more recoveries.
+ * @returns `foreign` for another database; `copy` if the data of one is a restored or attached copy
+ *   of the other's; `recovered` if it counts more recoveries.
  */
 export function lineageOf(
   { document }: LogCondition,
   { keeper, cluster }: NodeContext,
-): "same" | "foreign" | "recovered" {
+): "same" | "foreign" | "copy" | "recovered" {
   assert(cluster !== null);
   const own = keeper.document;
   const claimed = claimedDocument(document, cluster.root.place);
   if (claimed === null) return "same";
   if (!claimed.cluster.equals(own.cluster)) return "foreign";
+  if (areStrangers(claimed, own)) return "copy";
   return claimed.generation > own.generation ? "recovered" : "same";
 }
 

@@ -44,18 +44,21 @@ export class Waiting {
   private readonly log: ClusterLog;
   private readonly parts: ClusterParts;
   private readonly shared: GroupDocument;
+  private readonly checkBackup: () => Promise<void>;
   private readonly turns = new TurnQueue();
   private standing: Standing = "continues";
   /** The error of an entry of the closed log that this node cannot apply. */
   private stuck: Error | null = null;
   private reported = "";
 
-  constructor(replica: Replica, shared: GroupDocument) {
+  /** @param checkBackup - Throws if the backup may have writes that the replica lacks. */
+  constructor(replica: Replica, shared: GroupDocument, checkBackup: () => Promise<void>) {
     assert(replica.cluster !== null && replica.node.cluster !== null);
     this.replica = replica;
     this.log = replica.cluster;
     this.parts = replica.node.cluster;
     this.shared = shared;
+    this.checkBackup = checkBackup;
   }
 
   /**
@@ -120,6 +123,9 @@ export class Waiting {
       const lineage = lineageOf(seen, replica.node);
       const isApart = this.standing === "ahead" || this.standing === "fork";
       if (lineage === "foreign" && isApart) return this.forked("etcd has another database");
+      // The operator may replace a closed group by its restored backup.
+      if (lineage === "copy" && seen.closure === null && this.standing !== "continues")
+        return this.forked("etcd has another copy of the database");
       // The document of a lost log may be that of a waiting node.
       if (this.standing === "continues" && (!isLost || lineage === "recovered")) {
         const outcome = await takeDocument(replica, this.shared);
@@ -191,14 +197,18 @@ export class Waiting {
     return this.forked("no other node has it");
   }
 
-  /** `PeerCalls.adopt`. The node opens its group again when it finds the log open. */
-  adopt({ closure, position, generation }: AdoptionOrder): Promise<void> {
+  /**
+   * `PeerCalls.adopt`. The node opens its group again when it finds the log open.
+   * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*.
+   */
+  adopt({ closure, position, generation, ignoresBackup }: AdoptionOrder): Promise<void> {
     return this.turns.run(async () => {
       const { replica, shared } = this;
       const { keeper, alarm } = replica.node;
       const isUnchanged = replica.position.index === position.index && replica.contains(position);
       if (this.settledIn !== closure || !isUnchanged)
         throw new StrongroomError("RECOVERY_INTERRUPTED");
+      if (!ignoresBackup) await this.checkBackup();
       const before = Math.max(generation, (await shared.read())?.generation ?? 0);
       await rewindKeyringFile(replica);
       const entry = await continuingEntry(replica);

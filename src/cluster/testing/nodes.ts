@@ -98,10 +98,10 @@ export async function leaderOf(nodes: readonly TestNode[]): Promise<TestNode> {
 /** Runs `cluster recover` at a node, until its phase is final or `isEnough` accepts it. */
 export async function recover(
   { node }: TestNode,
-  { nodes = 1, from = "" },
+  { nodes = 1, from = "", ignoresBackup = false },
   isEnough = (_: RecoveryProgress): boolean => false,
 ): Promise<RecoveryProgress> {
-  const request = { id: fresh(), nodes, from };
+  const request = { id: fresh(), nodes, from, ignoresBackup };
   let progress: RecoveryProgress | undefined;
   await until(async () => {
     progress = (await node.cluster?.recover(request)) as RecoveryProgress;

@@ -26,9 +26,17 @@ const progress: Progress = {
   gapFrom: { index: 20, timeMs: 21 },
   sessions: [{ dek: 1001, fullNodeId: 8n as FullNodeId, epoch: 1 as Epoch, salt: filled(9) }],
 };
+const author = {
+  nodeId: "n1",
+  host: "h",
+  dataDir: "/d",
+  historyId: "0e".repeat(16),
+  generation: 2,
+  origin: { kind: "restore", timeline: "0f".repeat(16), index: 5, timeMs: 6 },
+} as const;
 const contents: readonly Content[] = [
-  { ...progress, kind: "claim", keys: [{ keyId: 1, purpose: "storage", raw: filled(10) }] },
-  { ...progress, kind: "entries", count: 1, inline: filled(11, 20), parts: [part] },
+  { ...progress, kind: "claim", author, keys: [{ keyId: 1, purpose: "storage", raw: filled(10) }] },
+  { ...progress, kind: "entries", count: 1, isFinal: true, inline: filled(11, 20), parts: [part] },
   {
     ...progress,
     kind: "base",
@@ -79,8 +87,8 @@ test("backup format: records, parts and keys never drift", () => {
   ];
   expect(digests.map((digest) => digest.toString("hex", 0, 8))).toMatchInlineSnapshot(`
     [
-      "b99310ea58e4de56",
-      "5e087a28a9815cb9",
+      "62940a84d846365f",
+      "4556703441ff8b79",
       "2d6eab7fdeb3be72",
       "993a25dfc6a82533",
       "11f809d59e752afa",

@@ -51,16 +51,39 @@ export interface DataKey {
   readonly raw: Uint8Array;
 }
 
+/** The state of another timeline with which a timeline began. */
+export interface Origin extends Point {
+  /** `restore`: the data was restored from it. `branch`: the data could not continue it. */
+  readonly kind: "restore" | "branch";
+  readonly timeline: string;
+}
+
+/** The node that has written a claim, and the records under it. */
+export interface Author {
+  readonly nodeId: string;
+  readonly host: string;
+  /** An absolute path on that host. */
+  readonly dataDir: string;
+  /** As in the keyring file: empty and 0 for a single node. */
+  readonly historyId: string;
+  readonly generation: number;
+  /** Null for the first timeline of a database. */
+  readonly origin: Origin | null;
+}
+
 /** Begins a backup key. It has every data key that the records under this claim need. */
 export interface Claim extends Progress {
   readonly kind: "claim";
   readonly keys: readonly DataKey[];
+  readonly author: Author;
 }
 
 /** The `count` entries up to `lastIndex`. A record without entries only tells the time. */
 export interface Entries extends Progress {
   readonly kind: "entries";
   readonly count: number;
+  /** True if the node is stopping, and accepts no more writes. */
+  readonly isFinal: boolean;
   /** The text of the entries (`entries.ts`) is `inline`, followed by the parts of `entries/`. */
   readonly inline: Buffer;
   readonly parts: readonly Part[];
@@ -113,6 +136,7 @@ export interface Base extends Progress {
 export type Content = Claim | Entries | Base;
 
 const kinds = ["claim", "entries", "base"] as const;
+const originKinds = [null, "restore", "branch"] as const;
 const macBytes = 32;
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {
@@ -184,6 +208,32 @@ function readProgress(reader: ByteReader): Progress {
   return { timeMs, lastIndex, logDigest, base, usedClaim, gapFrom, sessions };
 }
 
+function writeAuthor(writer: ByteWriter, author: Author): void {
+  const { nodeId, host, dataDir, historyId, generation, origin } = author;
+  for (const text of [nodeId, host, dataDir, historyId]) writeString(writer, text);
+  writer.u32(generation).u8(originKinds.indexOf(origin?.kind ?? null));
+  if (origin === null) return;
+  writeFixed(writePoint(writer, origin), Buffer.from(origin.timeline, "hex"), timelineBytes);
+}
+
+function readOrigin(reader: ByteReader): Origin | null {
+  const kind = originKinds[reader.u8()];
+  if (kind === undefined) throw new StrongroomError("FORMAT_VERSION", "origin of a timeline");
+  if (kind === null) return null;
+  return { kind, ...readPoint(reader), timeline: reader.bytes(timelineBytes).toString("hex") };
+}
+
+function readAuthor(reader: ByteReader): Author {
+  return {
+    nodeId: readString(reader),
+    host: readString(reader),
+    dataDir: readString(reader),
+    historyId: readString(reader),
+    generation: reader.u32(),
+    origin: readOrigin(reader),
+  };
+}
+
 function writeBase(writer: ByteWriter, base: Base): void {
   writeList(writer, base.bases, (place) => {
     writePoint(writer, place).u32(place.record).u32(place.claim);
@@ -243,12 +293,14 @@ export function writeContent(writer: ByteWriter, content: Content): void {
   writeProgress(writer.u8(kinds.indexOf(content.kind) + 1), content);
   if (content.kind === "base") writeBase(writer, content);
   else if (content.kind === "entries") {
-    writeBytes(writer.u32(content.count), content.inline);
+    writeBytes(writer.u32(content.count).u8(Number(content.isFinal)), content.inline);
     writeParts(writer, content.parts);
-  } else
+  } else {
+    writeAuthor(writer, content.author);
     writeList(writer, content.keys, ({ keyId, purpose, raw }) => {
       writeFixed(writer.u32(keyId).u8(purposeNumber(purpose)), raw, keyBytes);
     });
+  }
 }
 
 function readContent(reader: ByteReader): Content {
@@ -259,13 +311,17 @@ function readContent(reader: ByteReader): Content {
   if (kind === "entries") {
     const count = reader.u32();
     if (count > progress.lastIndex) throw new StrongroomError("FORMAT_RANGE", `${count} entries`);
-    return { ...progress, kind, count, inline: readBytes(reader), parts: readParts(reader) };
+    const flags = reader.u8();
+    if (flags > 1) throw new StrongroomError("FORMAT_VERSION", "flags of a backup's entries");
+    const inline = readBytes(reader);
+    return { ...progress, kind, count, isFinal: flags === 1, inline, parts: readParts(reader) };
   }
+  const author = readAuthor(reader);
   const keys = readList(reader, () => {
     const keyId = readKeyId(reader);
     return { keyId, purpose: purposeOf(reader.u8()), raw: reader.bytes(keyBytes) };
   });
-  return { ...progress, kind, keys };
+  return { ...progress, kind, author, keys };
 }
 
 /** Data keys and inline entries are views of `text`. @throws FORMAT_*. */

@@ -118,12 +118,12 @@ export class OldBackups {
     const { timeline: own, state, problem } = backup.status();
     if (state !== "current") throw blocked(`the backup has no current base: ${problem || state}`);
     const found = await backup.leftovers(keyIds);
-    const others = new Set(
-      found.claims.map(({ timeline }) => timeline).filter((one) => one !== own),
-    );
-    if (others.size === 0) return found;
-    throw blocked(
-      `the backup has another timeline: run \`backup delete\` for ${[...others].join(", ")}`,
-    );
+    const other = found.claims.find(({ timeline }) => timeline !== own);
+    if (other === undefined) return found;
+    const { text, isLive } = await backup.describe(other);
+    const advice = isLive
+      ? "a running database writes it, so it must stay, and the data is not erased there"
+      : `only if that database is gone for good, run \`backup delete\` for ${other.timeline}`;
+    throw blocked(`the backup has another timeline, ${other.timeline} (${text}): ${advice}`);
   }
 }

@@ -64,7 +64,8 @@ export async function renew(replica: Replica, cut: Cut): Promise<void> {
   const { flusher, store, log } = replica;
   await lead(replica);
   // This write also commits the present time. A start then accepts the clock.
-  await writeTimelineRow(replica, "new");
+  const { timeline, index, timeMs } = cut;
+  await writeTimelineRow(replica, "new", [], { kind: "restore", timeline, index, timeMs });
   await dropUndoneMoves(replica, cut);
   await renewKeys(replica, cut);
   await purgeRetiredKeys(replica);

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Cut } from "../../backup/read/plan.ts";
 import { checkSignal } from "../../backup/read/source.ts";
 import type { Disk } from "../../base/ports.ts";
+import { newHistoryId } from "../../control/document.ts";
 import { keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { newNodeId } from "../key-material.ts";
@@ -64,7 +65,9 @@ async function restoreGroup(
     const step = `group ${cut.group}: making new keys`;
     source.progress(step, 0);
     await renew(replica, cut);
-    if (!request.cluster) await keeper.write({ ...keeper.document, generation: 0 });
+    // The new history id keeps a member out of the group from which it was copied.
+    const kind = request.cluster ? { historyId: newHistoryId(random) } : { generation: 0 };
+    await keeper.write({ ...keeper.document, ...kind });
     source.progress(step, 1);
     let keys = 0;
     for (let number = 0; number < databaseCount; number++) keys += directory.count(number);

@@ -5,6 +5,7 @@
  */
 import type { KekProvider } from "../../crypto/kek/provider.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
+import type { TimelineName } from "../../formats/backup/names.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { ProofCount, Pruned } from "./key-api.ts";
 
@@ -44,7 +45,7 @@ export interface BackupStatus {
 
 /** The places at the destination from which data can still be decrypted. */
 export interface Leftovers {
-  readonly claims: readonly { readonly timeline: string; readonly claim: number }[];
+  readonly claims: readonly (TimelineName & { readonly claim: number })[];
   /** Names of deleted objects of which a versioned bucket keeps an old version. */
   readonly versions: readonly string[];
 }
@@ -84,6 +85,20 @@ export interface GroupBackup {
    * @throws DESTINATION_*.
    */
   leftovers(keyIds: readonly number[]): Promise<Leftovers>;
+  /**
+   * Says whose timeline it is, and whether a node still writes it. @throws DESTINATION_*, KEK_*.
+   */
+  describe(name: TimelineName): Promise<{ readonly text: string; readonly isLive: boolean }>;
+  /**
+   * Uploads the applied entries before this node ceases to lead, because no other node may follow.
+   * Waits only briefly.
+   */
+  handOver(): Promise<void>;
+  /**
+   * The same for a node that stops. It waits up to 8 s, and raises an alarm if writes are missing
+   * then. A leader refuses writes afterwards, so it must resign or close.
+   */
+  finish(): Promise<void>;
   /** Downloads and decrypts a base. @throws BACKUP_OBJECT_*, DESTINATION_*, KEK_*. */
   readBack(base: BasePlace): Promise<void>;
   /** Lets the log delete its present entries. Waits up to 10 s for uploads, then risks a gap. */

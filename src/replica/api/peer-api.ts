@@ -176,9 +176,11 @@ export interface ClusterMembership extends ClusterView {
   /**
    * Takes the next step of `cluster recover` in this node's group. Call it until the phase is
    * final.
-   * @throws CLUSTER_NODE_UNKNOWN, RECOVERY_OTHER_DATABASE, RECOVERY_NO_DATA, LOG_UNREACHABLE.
+   * @throws CLUSTER_NODE_UNKNOWN, RECOVERY_*, LOG_UNREACHABLE.
    */
   recover(request: RecoveryRequest): Promise<RecoveryProgress>;
+  /** The first step of a stop: a leader completes the backup, and lets another node lead. */
+  stepAside(): Promise<void>;
   /**
    * Sends a call of the admin service to a node of another group, whose `onAdmin` answers it.
    * @param nodeId - Default: the leader. With it, the group may be that of this node.

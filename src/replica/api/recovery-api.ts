@@ -29,6 +29,7 @@ export interface AdoptionOrder {
   readonly position: Position;
   /** The highest generation of all nodes that have answered. */
   readonly generation: number;
+  readonly ignoresBackup: boolean;
 }
 
 export interface RecoveryRequest {
@@ -38,6 +39,8 @@ export interface RecoveryRequest {
   readonly nodes: number;
   /** Id of the node whose data continues the log; empty: the one with the newest data. */
   readonly from: string;
+  /** Continue although the backup has newer writes, or cannot be read. */
+  readonly ignoresBackup?: boolean;
 }
 
 export interface RecoveryNode extends Position {

@@ -10,6 +10,7 @@ import { listTimelines } from "../../backup/read/summary.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
 import { verifyTimeline } from "../../backup/read/verify.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { systemClock } from "../../platform/process/clock.ts";
 import type { VerifyBackupResponseSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { AdminBackend } from "./backend.ts";
 
@@ -25,7 +26,7 @@ const msOf = ({ time }: { readonly time: string }): bigint => BigInt(Date.parse(
 export async function listBackup(backend: AdminBackend) {
   const { source, keks } = backend.openBackup(AbortSignal.timeout(listMsMax), () => {});
   await using all = new Timelines(source);
-  const { timelines } = await listTimelines(all).catch((cause) => {
+  const { timelines } = await listTimelines(all, systemClock.nowMs()).catch((cause) => {
     if (!source.signal.aborted) throw cause;
     throw new StrongroomError("DESTINATION_UNREACHABLE", "no answer in time", { cause });
   });

@@ -31,6 +31,7 @@ const cluster: ClusterMembership = {
   leads: false,
   groups: null,
   changeUsers: async () => false,
+  stepAside: async () => {},
   compareGroups: async () => [],
   removeGroup: async () => {},
   administer: async (_, request) => request,

@@ -190,11 +190,12 @@ export async function removeNode(backend: AdminBackend, nodeId: string): Promise
 /** Takes one step of a recovery. @throws CLUSTER_NONE, ADMIN_REQUEST_INVALID, RECOVERY_*. */
 export async function recoverLog(
   backend: AdminBackend,
-  { requestId: id, nodes, from }: RecoverLogRequest,
+  { requestId: id, nodes, from, ignoreBackup: ignoresBackup }: RecoverLogRequest,
 ): Promise<RecoverLogResponse> {
   if (!/^[0-9a-f]{32}$/.test(id) || (nodes === 0 && from === ""))
     throw new StrongroomError("ADMIN_REQUEST_INVALID", "it needs request_id, and nodes or from");
-  const { isNew, ...progress } = await clusterOf(backend).recover({ id, nodes, from });
+  const request = { id, nodes, from, ignoresBackup };
+  const { isNew, ...progress } = await clusterOf(backend).recover(request);
   // The audit log records the responses that have this field.
   const applied = { appliedIndex: 0, changed: progress.phase !== "intact", requestId: id };
   return toMessage(RecoverLogResponseSchema, { ...progress, ...(isNew ? { applied } : {}) });

@@ -20,6 +20,13 @@ export interface LogCondition {
   readonly closure: string | null;
 }
 
+/**
+ * True if nobody can lead before a recovery. A missing or old document is then no sign of an
+ * attack: etcd is new, or was restored, and the node raises `recovery-needed`.
+ */
+export const awaitsRecovery = ({ hasEntries, isLost }: LogCondition): boolean =>
+  isLost || !hasEntries;
+
 /** The entry with which a recovery continues the log. */
 export interface Adoption {
   /** The closure during which the node was chosen. */

@@ -1,0 +1,40 @@
+/**
+ * Tells who writes a timeline, and whether that node still runs. Hazard: the timeline of a running
+ * database looks like an old one to a copy of it, and to an operator who sees only ids.
+ * @module
+ */
+import type { Author, Content, Origin } from "../../formats/backup/content.ts";
+import { printable } from "./timeline.ts";
+
+/** An idle group writes at least this often. No restore goes beyond its last record. */
+export const idleMsMax = 10_000;
+/** The same with room for a failover, and for clocks that differ. */
+const liveMsMax = 60_000;
+
+/** `live`: a node has written it within the last minute, and has not said that it stops. */
+export type Activity = "live" | "stopped" | "silent";
+
+/** @param head - The content of the newest record. */
+export function activityOf(head: Content, nowMs: number): Activity {
+  if (head.kind === "entries" && head.isFinal) return "stopped";
+  return nowMs - head.timeMs < liveMsMax ? "live" : "silent";
+}
+
+export function describeAuthor(author: Author | null): string {
+  if (author === null) return "an unknown node";
+  return printable(`node ${author.nodeId} on ${author.host} in ${author.dataDir}`);
+}
+
+export function describeOrigin(origin: Origin | null): string {
+  if (origin === null) return "the original database";
+  const how = origin.kind === "restore" ? "restored" : "branched off";
+  const time = new Date(origin.timeMs).toISOString();
+  return `${how} from timeline ${origin.timeline} at entry ${origin.index} of ${time}`;
+}
+
+/** For a message: origin, author, and the time of the newest record. */
+export function describeTimeline(head: Content, author: Author | null): string {
+  const origin = author === null ? "" : `${describeOrigin(author.origin)}, `;
+  const time = new Date(head.timeMs).toISOString();
+  return `${origin}last written at ${time} by ${describeAuthor(author)}`;
+}

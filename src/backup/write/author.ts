@@ -1,0 +1,61 @@
+/**
+ * Tells who writes a timeline. Hazard: a copy of a database shares its destination, and must not
+ * take the timeline of the running original for its own, or for an old one.
+ * @module
+ */
+import type { Author } from "../../formats/backup/content.ts";
+import type { TimelineName } from "../../formats/backup/names.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { activityOf, describeTimeline } from "../read/authorship.ts";
+import { readOrigin } from "../timeline-row.ts";
+import { isUnreadable, type Reader, type ReadRecord, readAuthor, readHead } from "./claims.ts";
+
+export function authorOf(replica: Replica): Author {
+  const { identity, host, disk, options, keeper } = replica.node;
+  const { historyId, generation } = keeper.document;
+  return {
+    nodeId: identity.id,
+    host,
+    dataDir: disk.realPath(options.dataDir),
+    historyId,
+    generation,
+    origin: readOrigin(replica),
+  };
+}
+
+/** The head of a timeline that a node in another directory may still write. */
+export interface OtherWriter {
+  readonly head: ReadRecord;
+  readonly about: string;
+}
+
+/** @returns null if this directory has written the head, or if its writer has stopped. */
+export async function otherWriter(
+  replica: Replica,
+  reader: Reader,
+  head: ReadRecord,
+): Promise<OtherWriter | null> {
+  if (activityOf(head.content, replica.node.clock.nowMs()) !== "live") return null;
+  const own = authorOf(replica);
+  const author = await readAuthor(reader, head).catch((error) => {
+    if (!isUnreadable(error)) throw error;
+    return own;
+  });
+  const isHere = author.host === own.host && author.dataDir === own.dataDir;
+  if (isHere) return null;
+  const about = `timeline ${head.header.timeline}: ${describeTimeline(head.content, author)}`;
+  return { head, about };
+}
+
+/** `GroupBackup.describe`. */
+export async function describeOther(reader: Reader, name: TimelineName, nowMs: number) {
+  try {
+    const head = await readHead(reader, name);
+    if (head === null) return { text: "it has no record", isLive: false };
+    const text = describeTimeline(head.content, await readAuthor(reader, head));
+    return { text, isLive: activityOf(head.content, nowMs) === "live" };
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    return { text: "this node cannot read it", isLive: false };
+  }
+}

@@ -1,0 +1,154 @@
+// Goal: nothing that is done to a copy of a database changes the original or its backup.
+// Method: restores, snapshots and detached members run beside their original, with its settings.
+import { expect, onTestFinished, test } from "vitest";
+import { listTimelines } from "../../backup/read/summary.ts";
+import { closeAll, recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import {
+  erase,
+  shiftedClock,
+  untilBlocked,
+  untilState,
+} from "../../key-management/testing/erasing.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
+import { convertDirectory } from "../open.ts";
+import { smallOptions, type TestNode } from "../testing/harness.ts";
+import { BackupRig, shipped } from "./testing/rig.ts";
+
+const timelineOf = ({ node }: TestNode): string => node.status().backup?.timeline ?? "";
+
+function closing(test: TestNode): TestNode {
+  onTestFinished(() => test.node.close());
+  return test;
+}
+
+async function originalAndCopy() {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const { shift, clock } = shiftedClock();
+  const original = closing(await rig.open(new MemoryDisk(), {}, { host: "production" }));
+  await original.run("set", "customer:1", "old");
+  await shipped(original);
+  const copy = closing(await rig.open(await rig.restore(), {}, { host: "drill", clock }));
+  await shipped(copy);
+  return { objects, rig, original, copy, shift };
+}
+
+test("copies: the operator decides about an erasure of another timeline", async () => {
+  const { rig, original, copy, shift } = await originalAndCopy();
+  const [own, other] = [timelineOf(original), timelineOf(copy)];
+  const id = await erase(copy, "customer:");
+  await untilState(copy, id, "expiring");
+  const advice = await untilBlocked(copy, id, shift);
+  expect(advice).toMatch(/on production .*a running database writes it/);
+  expect(advice).not.toContain("backup delete");
+  const keys = (apply: string[], ignore: string[]) =>
+    rig.restored({ timelines: [own], foreignErasures: { apply, ignore } }, (one) =>
+      one.run("dbsize"),
+    );
+  const named = `FOREIGN_ERASURE.*${other} .restored from timeline ${own}.* on drill .*${id}`;
+  await expect(keys([], [])).rejects.toThrow(new RegExp(named));
+  expect(await keys([], [other])).toBe(":1\r\n");
+  expect(await keys([other], [])).toBe(":0\r\n");
+  await expect(keys([other], [other])).rejects.toThrow("CONFIG_INVALID");
+  await expect(keys([], [own, other])).rejects.toThrow("CONFIG_INVALID");
+});
+
+test("copies: a timeline that cannot be read may have erasures", async () => {
+  const { objects, rig, original, copy } = await originalAndCopy();
+  const other = timelineOf(copy);
+  await copy.node.close();
+  for (const { name } of await objects.list(`0/${other}/keys/`)) await objects.delete(name);
+  const timelines = [timelineOf(original)];
+  await expect(rig.restore({ timelines })).rejects.toThrow("RESTORE_FOREIGN_ERASURE");
+  await rig.restore({ timelines, foreignErasures: { apply: [], ignore: [other] } });
+});
+
+test("copies: the list shows the origin and the writer of each timeline", async () => {
+  const { rig, original, copy } = await originalAndCopy();
+  const [own, other] = [timelineOf(original), timelineOf(copy)];
+  await copy.node.close();
+  const { timelines } = await rig.reading((all) => listTimelines(all, Date.now()));
+  expect(Object.fromEntries(timelines.map((one) => [one.timeline, one]))).toMatchObject({
+    [own]: { activity: "live", author: { host: "production", dataDir: "/data", origin: null } },
+    [other]: { activity: "stopped", author: { origin: { kind: "restore", timeline: own } } },
+  });
+});
+
+test("copies: a snapshot of an idle node does not take over its timeline", async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const disk = new MemoryDisk();
+  const original = closing(await rig.open(disk, {}, { host: "production" }));
+  await shipped(original);
+  const own = timelineOf(original);
+  const clone = (options = {}) => rig.open(disk.fork({ kind: "kept" }), options, { host: "test" });
+  await expect(clone().then(closing)).rejects.toThrow(/BACKUP_OF_ORIGINAL.*on production/);
+  const beside = closing(await clone({ backupNewTimeline: true }));
+  await shipped(beside);
+  expect(timelineOf(beside)).not.toBe(own);
+  await original.run("set", "k", "v");
+  await original.node.close();
+  expect([timelineOf(original), original.alarms]).toEqual([own, []]);
+  // A directory that has moved continues its timeline.
+  const moved = closing(await clone());
+  await shipped(moved);
+  expect(timelineOf(moved)).toBe(own);
+});
+
+async function liveCluster() {
+  const rig = new BackupRig(new MemoryObjects());
+  const cluster = new TestCluster();
+  const live = closing(await cluster.open("live", rig.options, rig.deps));
+  await live.run("set", "k", "1");
+  await live.node.checkpoint();
+  await shipped(live);
+  return { rig, cluster, live };
+}
+
+type Live = Awaited<ReturnType<typeof liveCluster>>;
+
+const copies: Record<string, (live: Live) => Promise<MemoryDisk>> = {
+  restored: ({ rig }) => rig.restore({ cluster: true }),
+  "restored and recovered elsewhere": async ({ rig }) => {
+    const drill = new TestCluster();
+    const disk = await rig.restore({ cluster: true, nodeId: "copy" });
+    drill.disks.set("copy", disk);
+    const first = await drill.start("copy", rig.options, rig.deps);
+    await recover(first, {});
+    await first.node.joined;
+    const second = await drill.open("second", rig.options, rig.deps);
+    await closeAll([second, first]);
+    // The documented restore is no attack.
+    expect([...first.alarms, ...second.alarms].join()).not.toContain("-refused");
+    return disk;
+  },
+  "detached and attached": async ({ rig, cluster }) => {
+    const disk = (cluster.disks.get("live") as MemoryDisk).fork({ kind: "kept" });
+    for (const how of ["detach", "attach"] as const)
+      await convertDirectory(how, { ...smallOptions, ...rig.options }, { ...rig.deps, disk });
+    return disk;
+  },
+};
+
+test.for(Object.keys(copies))("copies: a member that was %s cannot stop its group", async (how) => {
+  const { rig, cluster, live } = await liveCluster();
+  cluster.disks.set("copy", await copies[how]({ rig, cluster, live }));
+  const options = { ...rig.options, nodeId: undefined as never };
+  const starting = cluster.start("copy", options, rig.deps).then(closing);
+  await expect(starting).rejects.toThrow("RECOVERY_OTHER_COPY");
+  expect(await live.run("set", "k", "2")).toBe("+OK\r\n");
+  expect([[...cluster.storage.nodes.keys()], live.alarms]).toEqual([["live"], []]);
+});
+
+test("copies: a restored member replaces a closed group, but only on request", async () => {
+  const { rig, cluster, live } = await liveCluster();
+  await live.node.close();
+  await cluster.storage.connect().recovery.close();
+  cluster.disks.set("copy", await rig.restore({ cluster: true, nodeId: "copy" }));
+  const copy = closing(await cluster.start("copy", rig.options, rig.deps));
+  await expect(recover(copy, {})).rejects.toThrow("RECOVERY_OTHER_COPY");
+  expect((await recover(copy, { from: "copy" })).phase).toBe("done");
+  await copy.node.joined;
+  expect(await copy.run("incr", "k")).toBe(":2\r\n");
+  await expect(cluster.start("live", rig.options, rig.deps)).rejects.toThrow("OTHER_COPY");
+});

@@ -1,0 +1,101 @@
+// Goal: neither a recovery nor a clean stop silently leaves acknowledged writes behind.
+// Method: clusters in memory with a backup, which lose etcd and their newest node, or which stop.
+import { expect, onTestFinished, test } from "vitest";
+import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
+import { until } from "../../platform/testing/wait.ts";
+import type { NodeDeps } from "../open.ts";
+import type { TestNode } from "../testing/harness.ts";
+import { BackupRig, shipped } from "./testing/rig.ts";
+
+/** Starts a node with an empty etcd. */
+async function survivor(rig: BackupRig, name: string, disk: MemoryDisk, deps: NodeDeps = rig.deps) {
+  const cluster = new TestCluster();
+  cluster.disks.set(name, disk);
+  const started = await cluster.start(name, rig.options, deps);
+  onTestFinished(() => started.node.close());
+  return started;
+}
+
+/** @param isEarly - True: the old node has stopped before the group had a backup. */
+async function twoDisks(isEarly = false) {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const cluster = new TestCluster();
+  const { destination: _, ...withoutBackup } = rig.deps;
+  let leader = await cluster.open("new", rig.options, isEarly ? withoutBackup : rig.deps);
+  await leader.run("set", "k", "1");
+  if (!isEarly) await shipped(leader);
+  await (await cluster.open("old", rig.options, rig.deps)).node.close();
+  await leader.node.close();
+  leader = await cluster.open("new", rig.options, rig.deps);
+  await leader.run("set", "k", "2");
+  await leader.node.close();
+  const diskOf = (name: string) => cluster.disks.get(name) as MemoryDisk;
+  return { objects, rig, withoutBackup, diskOf };
+}
+
+test.for([false, true])("recovery: it refuses data older than the backup (%s)", async (isEarly) => {
+  const { rig, diskOf } = await twoDisks(isEarly);
+  const old = await survivor(rig, "old", diskOf("old"));
+  await expect(recover(old, {})).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
+  await expect(recover(old, { from: "old" })).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
+  expect((await recover(old, { ignoresBackup: true })).phase).toBe("done");
+  await old.node.joined;
+  expect(await old.run("get", "k")).toBe("$1\r\n1\r\n");
+  await shipped(old);
+  await old.node.close();
+  // The timeline that was given up stays, and does not stop the next recovery.
+  expect(await rig.objects.folders("0/")).toHaveLength(2);
+  expect((await recover(await survivor(rig, "old", diskOf("old")), {})).phase).toBe("done");
+});
+
+test("recovery: it needs to read the backup, and ignores the timelines of copies", async () => {
+  const { objects, rig, withoutBackup, diskOf } = await twoDisks();
+  const copy = await rig.open(await rig.restore());
+  await copy.node.close();
+  const forgetful = await survivor(rig, "new", diskOf("new"), withoutBackup);
+  await expect(recover(forgetful, {})).rejects.toThrow(/BACKUP_UNCHECKED.*without --backup/);
+  await forgetful.node.close();
+  const newest = await survivor(rig, "new", diskOf("new"));
+  objects.fault = () => "down";
+  await expect(recover(newest, {})).rejects.toThrow("RECOVERY_BACKUP_UNCHECKED");
+  objects.fault = () => null;
+  expect((await recover(newest, {})).phase).toBe("done");
+});
+
+const endings: Record<string, (leader: TestNode) => Promise<unknown> | undefined> = {
+  "steps aside": ({ node }) => node.cluster?.stepAside(),
+  "fails over": ({ node }) => node.cluster?.resign(),
+  closes: ({ node }) => node.close(),
+};
+
+test.for(Object.keys(endings))("stop: a leader that %s uploads its last writes", async (how) => {
+  const rig = new BackupRig(new MemoryObjects());
+  const cluster = new TestCluster();
+  const leader = await cluster.open("a", { ...rig.options, backupIntervalMs: 60_000 }, rig.deps);
+  await leader.node.takeBase();
+  // No other node takes over, because all of them are stopping.
+  cluster.group.mayLead = () => false;
+  let acknowledged = 0;
+  const writing = (async () => {
+    while ((await leader.run("incr", "k").catch(() => "")).startsWith(":")) acknowledged++;
+  })();
+  await until(() => acknowledged > 10);
+  await endings[how](leader);
+  await leader.node.close();
+  await writing;
+  const found = await rig.restored({}, (one) => one.run("incrby", "k", "0"));
+  expect(found).toBe(`:${acknowledged}\r\n`);
+});
+
+test("stop: a node says so if the backup lacks its last writes", async () => {
+  const objects = new MemoryObjects();
+  const single = await new BackupRig(objects).open(new MemoryDisk());
+  await shipped(single);
+  objects.fault = () => "down";
+  await single.run("set", "k", "v");
+  await single.node.close();
+  expect(single.alarms.join()).toContain("BACKUP_INCOMPLETE");
+});
