@@ -85,6 +85,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     appendfsync: settings.appendfsync,
     valueBytesMax: settings["value-bytes-max"],
     workBudget: settings["work-budget"],
+    busyReplyThreshold: settings["busy-reply-threshold"],
     clock: settings.clock,
     rotateAfter: settings["rotate-after"],
     rotateOnStartup: settings["rotate-on-startup"],

@@ -12,6 +12,7 @@ import { CommandProbe } from "../replica/counters/latency-probe.ts";
 import { Proposer } from "../replica/propose/proposer.ts";
 import { Args } from "../state/commands/args.ts";
 import { set } from "../state/commands/strings/set.ts";
+import { widestLimits } from "../state/keyspace/memory-limits.ts";
 import type { AppendDone, ReplicatedLog } from "../storage/log/log.ts";
 
 interface World {
@@ -37,7 +38,7 @@ function world(): World {
   const outcomes: string[] = [];
   const log = { append: (_: Uint8Array, done: AppendDone) => void appended.push(done) };
   const proposer: Proposer = new Proposer({
-    settings: { workBudget: 2 ** 31 - 1 },
+    settings: { workBudget: 2 ** 31 - 1, memory: widestLimits },
     log: log as unknown as ReplicatedLog,
     clock: { nowMs: () => 1, monotonicMs: () => 1, sinceBootMs: () => 1 },
     sealer: {

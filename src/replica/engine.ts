@@ -38,11 +38,11 @@ import type {
   EngineObserver,
   EngineSettings,
   QueuedCommand,
+  RequestLimits,
   SaveStatus,
   ScriptStats,
   WatchToken,
 } from "./api/engine-api.ts";
-import { commandChangeFor } from "./api/memory-budget.ts";
 import type { Observers } from "./api/observers.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
 import { Histogram } from "./counters/histogram.ts";
@@ -86,6 +86,9 @@ const turnUnitsMax = 20_000_000;
 /** Share of the limit up to which the set may grow within a command, and for pending writes. */
 const keptShare = 5 / 4;
 
+/** The part of the time limit for a run that only finds the records of a read. */
+const lookShare = 1 / 16;
+
 interface EngineDeps extends AdmissionDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
@@ -101,10 +104,9 @@ interface EngineDeps extends AdmissionDeps {
   readonly clock: Clock;
   /** Runs a function at the end of this tick of the event loop. */
   readonly defer: (run: () => void) => void;
-  readonly settings: EngineSettings & { readonly workBudget: number };
+  readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };
   /** See `ClusterGroups.firstSlots`. */
   readonly firstSlots: string | null;
-  readonly valueBytesMax: number;
   readonly scripts: ScriptRuntime;
   readonly probe: CommandProbe;
   readonly observers: Observers;
@@ -123,6 +125,7 @@ export class GroupEngine implements Engine {
   readonly reads = new Histogram();
   private readCount = 0;
   readonly settings: EngineSettings;
+  readonly memoryLimits: Engine["memoryLimits"];
   readonly sharedSettings: Engine["sharedSettings"];
   /** Set by `serve`. */
   users!: UserDirectory;
@@ -148,7 +151,7 @@ export class GroupEngine implements Engine {
   };
   /** Work of the reads in this tick of the event loop. */
   private turnUnits = 0;
-  private readonly readBudget = new ReadBudget();
+  private readonly readBudget: ReadBudget;
   /** Number of the transaction whose reads run now, below 0; 0: none. */
   private transaction = 0;
   private transactions = 0;
@@ -161,6 +164,8 @@ export class GroupEngine implements Engine {
     this.deps = deps;
     this.updateLimit();
     this.settings = deps.settings;
+    this.memoryLimits = deps.settings.memory;
+    this.readBudget = new ReadBudget(deps.settings, deps.clock);
     this.sharedSettings = new ReplicatedSettings(deps.machine.databases, deps.proposer);
     this.slots = new GroupSlots(
       deps.machine.databases.slots,
@@ -174,6 +179,7 @@ export class GroupEngine implements Engine {
     this.observers = deps.observers;
     this.blocked = new BlockedClients(deps.proposer);
     this.keyEvents = new KeyEventQueue(deps.machine.databases, deps.observers);
+    this.keyEvents.bytesMax = this.memoryLimits.temporaryMax;
     this.stopwatch = new CommandTimer(deps);
     const { databases, waiting } = deps.machine;
     this.cold = new ColdReads(databases, deps.store, deps.source, this.keyEvents);
@@ -184,10 +190,7 @@ export class GroupEngine implements Engine {
     for (let n = 0; n < databasesMax; n++)
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
     this.loader = new WritePreloader(databases, this.contexts, proposer, waiting.queue, scripts);
-    this.loader.limits = {
-      settings: deps.settings,
-      bytesMax: commandChangeFor(deps.valueBytesMax),
-    };
+    this.loader.limits = deps.settings;
   }
 
   /**
@@ -374,6 +377,7 @@ export class GroupEngine implements Engine {
     const { cold, turnUnits } = this;
     let failure: unknown = null;
     if (attempt !== undefined) cold.begin(attempt);
+    if (spec.isOwn !== true) reply.refuseAbove?.(this.memoryLimits.temporaryMax);
     try {
       // The size of one value bounds a single GET.
       if (group === 0 && spec === get) spec.run(this.contexts[db], args, reply);
@@ -381,6 +385,7 @@ export class GroupEngine implements Engine {
     } catch (error) {
       failure = error;
     }
+    reply.refuseAbove?.(null);
     const hasMissed = attempt !== undefined && cold.hasMissed;
     // The client would take the next reply for an element of an incomplete one.
     if (hasMissed || failure !== null) reply.retract?.(mark);
@@ -424,7 +429,7 @@ export class GroupEngine implements Engine {
         this.setReadTime();
         databases.beginCommand(true);
         databases.accesses.noting = false;
-        this.readWithin(group, spec, db, args, discardReply);
+        this.readWithin(group, spec, db, args, discardReply, lookShare);
       } catch {
         // The command itself will report the error.
       }
@@ -441,12 +446,21 @@ export class GroupEngine implements Engine {
     this.readCommands.called = (...call) => this.keyEvents.scriptCalled(...call, client);
   }
 
-  /** Runs a read within a budget. */
-  private readWithin(group: number, spec: CommandSpec, db: number, args: Args, reply: Reply): void {
+  /** Runs a read within a budget. @param timeShare - Its part of the time limit. */
+  private readWithin(
+    group: number,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    reply: Reply,
+    timeShare = 1,
+  ): void {
     const { resident } = this.deps.machine.databases;
     const outer = resident.budget;
-    const units = spec.isOwn ? Number.POSITIVE_INFINITY : this.deps.settings.workBudget;
-    const budget = this.readBudget.begin(units, group);
+    const msMax = this.deps.settings.readMsMax * timeShare;
+    const budget = spec.isOwn
+      ? this.readBudget.beginOwn(group)
+      : this.readBudget.begin(group, msMax);
     const { used } = budget;
     resident.budget = budget;
     try {

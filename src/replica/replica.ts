@@ -305,7 +305,6 @@ export class Replica implements ApplyObserver {
       defer: afterTick,
       settings,
       firstSlots: this.node.cluster?.groups?.firstSlots ?? null,
-      valueBytesMax: this.node.options.valueBytesMax,
       scripts,
       probe,
       observers,

@@ -3,6 +3,7 @@
  * @module
  */
 import { budgetMax } from "../state/keyspace/budget.ts";
+import { MemoryLimits } from "../state/keyspace/memory-limits.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { EngineSettings } from "./api/engine-api.ts";
 import { cacheProblem } from "./api/memory-budget.ts";
@@ -13,6 +14,7 @@ const cacheBytesMin = 4 << 20;
 const flushBytesDefault = 16 << 20;
 const flushIntervalMsDefault = 2000;
 const budgetMin = 100_000;
+const readMsDefault = 5000;
 
 /** @param segmentBytes - A run larger than a segment gets a segment of its own size. */
 export function flushLimitsOf(options: NodeOptions, segmentBytes: number): FlushLimits {
@@ -25,9 +27,12 @@ export function flushLimitsOf(options: NodeOptions, segmentBytes: number): Flush
 }
 
 export class NodeSettings implements EngineSettings {
-  readonly names = ["cache-bytes", "clock", "work-budget"] as const;
+  readonly names = ["busy-reply-threshold", "cache-bytes", "clock", "work-budget"] as const;
   cacheBytes: number;
   workBudget: number;
+  /** Time limit of a read in milliseconds; 0: none. */
+  readMsMax: number;
+  readonly memory: MemoryLimits;
   clock: "guarded" | "trusted";
 
   private readonly memoryBytes: number;
@@ -38,17 +43,21 @@ export class NodeSettings implements EngineSettings {
     this.cacheBytes = options.cacheBytes;
     this.clock = options.clock ?? "guarded";
     this.workBudget = options.workBudget ?? budgetMax;
+    this.readMsMax = options.busyReplyThreshold ?? readMsDefault;
+    this.memory = new MemoryLimits(options.valueBytesMax);
   }
 
   get(name: string): string | null {
     if (name === "cache-bytes") return String(this.cacheBytes);
     if (name === "work-budget") return String(this.workBudget);
+    if (name === "busy-reply-threshold") return String(this.readMsMax);
     return name === "clock" ? this.clock : null;
   }
 
   set(name: string, value: string): string | null {
     if (name === "clock") return this.setClock(value.toLowerCase());
     if (name === "work-budget") return this.setBudget(value);
+    if (name === "busy-reply-threshold") return this.setReadLimit(value);
     if (name !== "cache-bytes") return "Unknown option";
     if (!/^\d{1,15}$/.test(value) || Number(value) < cacheBytesMin)
       return `argument must be a number of bytes, at least ${cacheBytesMin}`;
@@ -62,6 +71,12 @@ export class NodeSettings implements EngineSettings {
     if (!/^\d{1,10}$/.test(value) || Number(value) < budgetMin || Number(value) > budgetMax)
       return `argument must be between ${budgetMin} and ${budgetMax} inclusive`;
     this.workBudget = Number(value);
+    return null;
+  }
+
+  private setReadLimit(value: string): string | null {
+    if (!/^\d{1,19}$/.test(value)) return "argument couldn't be parsed into an integer";
+    this.readMsMax = Number(value);
     return null;
   }
 

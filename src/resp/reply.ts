@@ -15,6 +15,12 @@ export interface Reply {
   readonly mark?: number;
   /** Discards the incomplete value that was begun after `mark`, in the same tick. */
   retract?(mark: number): void;
+  /**
+   * While a limit is set, any method may throw REPLY_TOO_LARGE, and `retract` must follow. Only a
+   * read can end like that.
+   * @param bytesMax - For a reply that has no limit of its own. Null: nothing is refused.
+   */
+  refuseAbove?(bytesMax: number | null): void;
   /** `+OK` */
   ok(): void;
   /** `+QUEUED` */

@@ -5,6 +5,7 @@
  * @module
  */
 import { assert } from "../base/assert.ts";
+import { StrongroomError } from "../base/errors.ts";
 import type { Reply } from "./reply.ts";
 
 /** An error reply. `code` is its first word ("ERR", "WRONGTYPE"). */
@@ -52,10 +53,17 @@ function keyOf(value: Value): Value {
   return Buffer.isBuffer(value) ? value.toString("latin1") : value;
 }
 
+/** The memory of a Buffer, besides its bytes. */
+const bufferBytes = 96;
+
 export class ValueReply implements Reply {
   resp3: boolean;
   private readonly stack: Open[] = [];
   private readonly done: Value[] = [];
+  /** The memory of the bulk strings in the incomplete reply: now, and before the current read. */
+  private bytes = 0;
+  private bytesBefore = 0;
+  private bytesMax: number | null = null;
 
   constructor(resp3 = true) {
     this.resp3 = resp3;
@@ -78,6 +86,19 @@ export class ValueReply implements Reply {
 
   retract(mark: number): void {
     this.stack.length = Math.min(mark, this.stack.length);
+    this.bytes = this.bytesBefore;
+  }
+
+  refuseAbove(bytesMax: number | null): void {
+    this.bytesMax = bytesMax;
+    if (bytesMax !== null) this.bytesBefore = this.bytes;
+  }
+
+  /** Counts a bulk string before it is copied. */
+  private admit(length: number): void {
+    if (this.bytesMax !== null && this.bytes + length > this.bytesMax)
+      throw new StrongroomError("REPLY_TOO_LARGE");
+    this.bytes += length + bufferBytes;
   }
 
   private add(value: Value): void {
@@ -86,6 +107,7 @@ export class ValueReply implements Reply {
       const open = this.stack.at(-1);
       if (open === undefined) {
         this.done.push(current);
+        this.bytes = 0;
         return;
       }
       open.items.push(current);
@@ -120,13 +142,16 @@ export class ValueReply implements Reply {
     this.add(safe ? Number(n) : n);
   }
   bulk(data: Uint8Array): void {
+    this.admit(data.length);
     this.add(Buffer.from(data));
   }
   bulkFrom(buffer: Buffer, start: number, end: number): void {
+    this.admit(end - start);
     this.add(Buffer.from(buffer.subarray(start, end)));
   }
   bulkOf(pieces: readonly Buffer[]): void {
-    this.bulk(Buffer.concat(pieces));
+    this.admit(pieces.reduce((sum, { length }) => sum + length, 0));
+    this.add(Buffer.concat(pieces));
   }
   bulkText(text: string): void {
     this.add(Buffer.from(text));

@@ -48,8 +48,11 @@ export type Receive = (chunk: Chunk, from: number, to: number) => void;
 
 /** Checks the size of the pending output whenever a chunk is full. */
 export interface OutputGuard {
-  /** @param bytes - Pending output, including a long value that will be written next. */
-  overflows(bytes: number): boolean;
+  /**
+   * @param bytes - Pending output, including a long value that will be written next.
+   * @param mayRefuse - The guard may throw REPLY_TOO_LARGE instead of ending all output.
+   */
+  overflows(bytes: number, mayRefuse: boolean): boolean;
 }
 
 export class RespWriter implements Reply, ChunkHolder {
@@ -65,6 +68,7 @@ export class RespWriter implements Reply, ChunkHolder {
 
   private silent = false;
   private shut = false;
+  private mayRefuse = false;
   /** True in the middle of a forwarded reply. */
   private isCut = false;
   private readonly delayed: ((reply: Reply) => void)[] = [];
@@ -92,6 +96,11 @@ export class RespWriter implements Reply, ChunkHolder {
 
   get mark(): number {
     return this.pending;
+  }
+
+  /** The guard knows the limit. */
+  refuseAbove(bytesMax: number | null): void {
+    this.mayRefuse = bytesMax !== null;
   }
 
   retract(mark: number): void {
@@ -281,8 +290,10 @@ export class RespWriter implements Reply, ChunkHolder {
       return;
     }
     const { muted } = this;
-    this.muted = false;
+    const { mayRefuse } = this;
+    this.muted = this.mayRefuse = false;
     write(this);
+    this.mayRefuse = mayRefuse;
     this.muted = muted;
   }
   push(count: number): void {
@@ -399,7 +410,7 @@ export class RespWriter implements Reply, ChunkHolder {
     this.endRegion();
     let room = bytes;
     const grown = this.fullBytes + (bytes > smallBytesMax ? bytes : 0);
-    if (grown > 0 && this.guard?.overflows(grown) === true) {
+    if (grown > 0 && this.guard?.overflows(grown, this.mayRefuse) === true) {
       this.close();
       // Callers that need more space check `silent` again.
       room = Math.min(bytes, smallBytesMax);

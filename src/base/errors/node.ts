@@ -61,7 +61,7 @@ export const nodeErrors = {
   },
   SCRIPT_TOO_LARGE: {
     retryable: false,
-    what: "the script needs more than 128 MiB of memory",
+    what: "the script needs more memory than it may have: 128 MiB, or less on a small node",
     kept: "its changes up to this moment remain, as after any other error of a script",
     todo: "process the data in smaller parts",
   },
@@ -118,6 +118,24 @@ export const nodeErrors = {
     what: "the command, or its transaction or script, needs more work than `work-budget` allows",
     kept: "this command was not executed",
     todo: "split the work into smaller commands or transactions, and use simpler patterns",
+  },
+  READ_TIMED_OUT: {
+    retryable: false,
+    what: "the read, or its transaction or script, took longer than `busy-reply-threshold` allows",
+    kept: "no data was changed",
+    todo: "read in smaller parts, for example with SCAN, or raise `busy-reply-threshold`",
+  },
+  REQUEST_TOO_LARGE: {
+    retryable: false,
+    what: "the command needs more temporary memory than this node has for one request",
+    kept: "this command was not executed",
+    todo: "work on smaller values, or give the node more memory and a larger --value-bytes-max",
+  },
+  REPLY_TOO_LARGE: {
+    retryable: true,
+    what: "the reply does not fit into the memory that this node has for the replies of all clients",
+    kept: "no data was changed",
+    todo: "read in smaller parts, for example with GETRANGE or SCAN, or try again later",
   },
   ENTRY_TOO_LONG: {
     retryable: true,

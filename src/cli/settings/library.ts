@@ -20,6 +20,7 @@ const shared = [
   "backup-keep",
   "backup-new-timeline",
   "backup-required",
+  "busy-reply-threshold",
   "cache-bytes",
   "clock",
   "cluster-id",

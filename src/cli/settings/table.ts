@@ -342,6 +342,13 @@ export const settingTable = {
     default: 2 ** 31 - 1,
     help: "units of work of one command, transaction or script; the default is about ten seconds",
   },
+  "busy-reply-threshold": {
+    kind: "count",
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+    default: 5000,
+    help: "milliseconds after which a read or a read-only script ends with an error; 0: no limit",
+  },
   clock: {
     kind: "choice",
     choices: ["guarded", "trusted"],

@@ -30,7 +30,7 @@ const headHex = ["010203040506", "0708", "00000003"].join("");
 const samples: BatchItem[] = [set, transaction, expired];
 
 test("batch: codes and bytes are as documented", () => {
-  expect([transactionCode, expireCode, commandCodeMin, batchHeaderBytes]).toEqual([1, 2, 256, 16]);
+  expect([transactionCode, expireCode, commandCodeMin, batchHeaderBytes]).toEqual([1, 2, 256, 20]);
   const whole = writeBatch(hlc, samples);
   expect(whole.toString("hex")).toBe(
     [headHex, "7fffffff", setHex, transactionHex, expiredHex].join(""),
@@ -121,7 +121,7 @@ test("batch: the encoder keeps headroom and tailroom free, and can move to a lar
   const larger = Buffer.alloc(400, 0xee);
   writer.moveTo(larger);
   expect(writer.fits(300)).toBe(true);
-  writer.seal(1, 2, 3);
+  writer.seal(1, 2, 3, 4);
   expect(larger.subarray(0, 10)).toEqual(Buffer.alloc(10, 0xee));
   const batch = readBatch(larger.subarray(10, writer.at));
   expect(batch).toEqual({ ms: 1, logical: 2, items: [{ code: 0x0201, database: 1, args: [] }] });

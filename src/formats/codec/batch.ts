@@ -3,6 +3,7 @@
 //   hlc        u64   48 bits of milliseconds, 16 bits of logical count
 //   count      u32   commands
 //   budget     u32   units of work that each request may use, 1 to 2^31-1
+//   value      u32   bytes of the largest value, from which the limits of memory follow
 //   command    code u16 | database u8 | argc u32 | argc × (length u32 | bytes)
 //   code 1     a transaction: database u8 (unused, 0) | watched u32 | watched × (database u8 |
 //              index u64 | ordinal u32, 2^32-1 = absent when the log was at index | length u32 |
@@ -25,8 +26,8 @@ export const evictCode = 5;
 /** Lowest code of the commands in src/state/commands. */
 export const commandCodeMin = 0x100;
 
-/** Bytes of hlc, count and budget. */
-export const batchHeaderBytes = 16;
+/** Bytes of hlc, count, budget and value. */
+export const batchHeaderBytes = 20;
 
 /** Reads a batch. Counts are checked against the remaining bytes. */
 export class BatchDecoder {
@@ -38,6 +39,7 @@ export class BatchDecoder {
   hlcLogical = 0;
   count = 0;
   budget = 0;
+  valueBytesMax = 0;
   /** Fields of the last command read. */
   code = 0;
   database = 0;
@@ -60,6 +62,7 @@ export class BatchDecoder {
     this.hlcLogical = buffer.readUInt16BE(at + 6);
     this.count = buffer.readUInt32BE(at + 8);
     this.budget = buffer.readInt32BE(at + 12);
+    this.valueBytesMax = buffer.readUInt32BE(at + 16);
     if (this.budget < 1) throw new StrongroomError("FORMAT_RANGE", "the budget of a batch");
   }
 
@@ -261,10 +264,11 @@ export class BatchEncoder {
   }
 
   /** Writes the batch's header. Called last, so that the timestamp is as late as possible. */
-  seal(hlcMs: number, hlcLogical: number, budget: number): void {
+  seal(hlcMs: number, hlcLogical: number, budget: number, valueBytesMax: number): void {
     this.buffer.writeUIntBE(hlcMs, this.headroom, 6);
     this.buffer.writeUInt16BE(hlcLogical, this.headroom + 6);
     this.buffer.writeUInt32BE(this.count, this.headroom + 8);
     this.buffer.writeInt32BE(budget, this.headroom + 12);
+    this.buffer.writeUInt32BE(valueBytesMax, this.headroom + 16);
   }
 }

@@ -42,6 +42,8 @@ export interface NodeOptions {
   readonly valueBytesMax: number;
   /** Units of work of one command, transaction or script: 100,000 to 2^31 - 1, the default. */
   readonly workBudget?: number;
+  /** Milliseconds after which a read or a read-only script ends. Default 5000; 0: no limit. */
+  readonly busyReplyThreshold?: number;
   /**
    * `guarded` (default): the node refuses writes while its clock is hours away from the last
    * commit.

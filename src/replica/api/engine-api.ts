@@ -18,6 +18,7 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ScriptCounts } from "../../state/commands/scripting/stored-scripts.ts";
 import type { SubscribersByChannel } from "../../state/commands/scripting/subscribers.ts";
+import type { MemoryLimits } from "../../state/keyspace/memory-limits.ts";
 import type { AccessPolicy } from "../../state/keyspace/resident/access.ts";
 import { cachePrefetchKeysMax } from "../../state/keyspace/resident/bulk-entries.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
@@ -168,6 +169,13 @@ export interface EngineSettings {
   get(name: string): string | null;
   /** @returns null if the value was accepted, else the reason, as Redis words it. */
   set(name: string, value: string): string | null;
+}
+
+/** The limits of one command, transaction or script. */
+export interface RequestLimits {
+  /** Units of work. */
+  readonly workBudget: number;
+  readonly memory: MemoryLimits;
 }
 
 /** CONFIG parameters whose values all replicas share, because they affect the data. */
@@ -396,6 +404,7 @@ export interface CommandEngine {
 /** Status, settings and maintenance of a replica. */
 export interface EngineControl {
   readonly settings: EngineSettings;
+  readonly memoryLimits: MemoryLimits;
   readonly sharedSettings: SharedSettings;
   /** Selects what is measured. */
   readonly probe: LatencyProbe;

@@ -21,8 +21,6 @@ const valueBytesMin = mebibyte;
 const valueBytesMax = 512 * mebibyte;
 /** A value takes several times its size while it is received, logged and flushed. */
 const valueShare = 1 / 16;
-const commandChangeMin = 64 * mebibyte;
-const commandChangeMax = 512 * mebibyte;
 
 function within(bytes: number, min: number, max: number): number {
   return Math.floor(Math.min(Math.max(bytes, min), max) / mebibyte) * mebibyte;
@@ -41,11 +39,6 @@ export function cacheBytesFor(memoryBytes: number): number {
 /** Default of `--value-bytes-max`. */
 export function valueBytesFor(memoryBytes: number): number {
   return within((memoryBytes - spareBytes) * valueShare, valueBytesMin, valueBytesMax);
-}
-
-/** Bytes of pages that one command may change. They take less memory than a value of that size. */
-export function commandChangeFor(largestValueBytes: number): number {
-  return within(4 * largestValueBytes, commandChangeMin, commandChangeMax);
 }
 
 /** Returns why a cache of this size cannot fit into the memory; null if it can. */

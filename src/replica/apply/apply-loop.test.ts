@@ -10,6 +10,7 @@ import { entryHeaderBytes, logDigestOf, writeEntryHeader } from "../../formats/c
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { set } from "../../state/commands/strings/set.ts";
+import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { Rig } from "../../state/machine/testing/rig.ts";
 import type { AppendDone, LogEntry, ReplicatedLog } from "../../storage/log/log.ts";
 import type { Client } from "../api/engine-api.ts";
@@ -97,7 +98,7 @@ function member(shared: SharedLog, isShared = false) {
   const rest = { machine, flusher: { backpressure: false }, probe, clock };
   const defer = (run: () => void): void => void turns.push(run);
   const proposer = new Proposer({
-    settings: { workBudget: 2 ** 31 - 1 },
+    settings: { workBudget: 2 ** 31 - 1, memory: widestLimits },
     log,
     sealer,
     applier,

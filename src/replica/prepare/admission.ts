@@ -4,7 +4,7 @@
  * @module
  */
 
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Args } from "../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { outOfMemory, transactionRefused } from "../../state/commands/errors.ts";
@@ -56,8 +56,9 @@ export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCom
     if (spec !== null && isWrite(spec)) bytes += admitWrite(to, spec, args, bytes);
 }
 
-/** The error reply for the reader of a damaged record. */
+/** The error reply for a read that met a damaged record, or whose reply has no room. */
 export function readError(error: unknown): unknown {
+  if (isStrongroomError(error, "REPLY_TOO_LARGE")) return commandErrorOf(error, "ERR ");
   return error instanceof StrongroomError ? new CommandError(`ERR ${error.message}`) : error;
 }
 

@@ -31,6 +31,7 @@ import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budge
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
+import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { RehearsalKeyspace } from "../../state/keyspace/rehearsal/database.ts";
 import type { Pending } from "../../state/keyspace/rehearsal/renamed.ts";
 import { existsByIndex, unreadable } from "../../state/keyspace/removal.ts";
@@ -47,7 +48,7 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 import { firstOf, type Place, type WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
-import type { QueuedCommand } from "../api/engine-api.ts";
+import type { QueuedCommand, RequestLimits } from "../api/engine-api.ts";
 import { type ChangeEstimate, estimateChange } from "../propose/change-estimate.ts";
 import { commandErrorOf } from "./admission.ts";
 import { type LoadKeys, RehearsedCommands } from "./rehearsed-commands.ts";
@@ -72,19 +73,11 @@ const resultPerByteMax = 2;
 const briefUnitsMax = 500_000;
 /** A request keeps so many bytes of its records in memory, however full that is. */
 const keptBytesMin = 4 << 20;
-/** A transaction may always change so much. It holds no long value in a request's buffers. */
-const transactionBytesMin = 256 << 20;
 /** Room for the names and records beside a value of the greatest size. */
 const overheadShare = 1 / 512;
 /** The parts of the budget for the rehearsal of a transaction, and for those of its scripts. */
 const transactionShare = 1 / 2;
 const scriptsShare = 1 / 8;
-
-export interface RehearsalLimits {
-  readonly settings: { readonly workBudget: number };
-  /** Bytes that one request may change beyond the size of its arguments. */
-  readonly bytesMax: number;
-}
 
 /** Tracks submitted writes that were not applied yet. */
 export interface PendingWrites extends Pending {
@@ -119,7 +112,7 @@ export class WritePreloader implements KeyPreload {
   private readonly whole: WholeCollections;
   /** Entry of a collection that the current write uses, and whose pages may be on disk. Or 0. */
   private paged = 0;
-  limits: RehearsalLimits = { settings: { workBudget: budgetMax }, bytesMax: 512 << 20 };
+  limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits };
   /** Work of the rehearsals since the engine has reset it. */
   turnUnits = 0;
   /** Counts the rehearsal of the current request. */
@@ -179,7 +172,7 @@ export class WritePreloader implements KeyPreload {
   load(spec: CommandSpec, parsed: unknown, db: number, args: Args, nowMs: number): boolean {
     const { entries } = this.resident;
     const before = entries.count;
-    const outer = this.begin(nowMs, 1, argumentBytes(args), this.limits.bytesMax);
+    const outer = this.begin(nowMs, 1, argumentBytes(args));
     try {
       this.loadFor(spec, parsed, db, args);
     } catch (error) {
@@ -218,8 +211,7 @@ export class WritePreloader implements KeyPreload {
   loadMany(commands: readonly QueuedCommand[], watches: readonly Watch[], nowMs: number): void {
     const writes = commands.filter(({ spec }) => isWrite(spec)) as readonly Write[];
     const bytes = writes.reduce((sum, { args }) => sum + argumentBytes(args), 0);
-    const bytesMax = Math.max(this.limits.bytesMax, transactionBytesMin);
-    const outer = this.begin(nowMs, transactionShare, bytes, bytesMax);
+    const outer = this.begin(nowMs, transactionShare, bytes);
     let isLight = false;
     try {
       for (const { database, key } of watches) this.ask(database, key, 0, key.length);
@@ -257,7 +249,8 @@ export class WritePreloader implements KeyPreload {
       units += (args.count + 1) * unitsPerArgumentMax;
       const { namedBytes } = this;
       const isSmall =
-        namedBytes <= unrehearsedBytesMax && units + namedBytes * unitsPerByteMax <= unitsMax;
+        namedBytes <= Math.min(unrehearsedBytesMax, this.limits.memory.entryChangeMax) &&
+        units + namedBytes * unitsPerByteMax <= unitsMax;
       return isSmall && this.paged === 0 && !this.isRehearsed;
     });
   }
@@ -274,9 +267,9 @@ export class WritePreloader implements KeyPreload {
    * @param share - The part of the budget that it may use.
    * @returns the budget that `end` must restore: a request may arrive while an entry is applied.
    */
-  private begin(nowMs: number, share: number, bytes: number, bytesMax: number): Budget {
+  private begin(nowMs: number, share: number, bytes: number): Budget {
     const { budget, resident } = this;
-    const { workBudget } = this.limits.settings;
+    const { workBudget, memory } = this.limits;
     this.nowMs = nowMs;
     this.everywhere = this.pending.swapping > 0;
     if (this.targets.size > 0) this.targets.clear();
@@ -285,7 +278,8 @@ export class WritePreloader implements KeyPreload {
     this.rehearsal.changes.beginRequest();
     budget.reset();
     budget.allow(workBudget * share);
-    budget.allowChanges(bytes + bytesMax * (1 + overheadShare));
+    budget.memory = memory;
+    budget.allowChanges(bytes + memory.requestChangeMax * (1 + overheadShare));
     const outer = resident.budget;
     resident.budget = budget;
     return outer;
@@ -332,12 +326,9 @@ export class WritePreloader implements KeyPreload {
       this.admitString(spec.stringEnd(parsed, this.namedBytes - namedBytes));
   }
 
-  /**
-   * A long string costs little to make, but GETDEL, DUMP and others copy all of it. Hazard: the
-   * copy does not fit into the memory, and a logged write makes it again at each start.
-   */
+  /** Refuses the whole request if a string would reject one of its writes as too long. */
   private admitString(length: number): void {
-    const { bytesMax } = this.limits;
+    const bytesMax = this.limits.memory.requestChangeMax;
     // Above the limit of all nodes, the command gives the error of Redis.
     if (length > bytesMax && length <= stringBytesMax)
       throw new StrongroomError("STRING_TOO_LONG", `at most ${bytesMax} bytes`);
@@ -386,7 +377,8 @@ export class WritePreloader implements KeyPreload {
     const { namedBytes, limits } = this;
     if (!this.holdsAll || this.isRehearsed || this.everywhere) return false;
     const bytes = namedBytes * resultPerByteMax;
-    const isSmall = bytes <= limits.bytesMax && bytes * unitsPerByteMax <= this.budget.left;
+    const isSmall =
+      bytes <= limits.memory.requestChangeMax && bytes * unitsPerByteMax <= this.budget.left;
     return isSmall && args.count <= shortArgumentsMax && argumentBytes(args) <= namedBytes;
   }
 

@@ -12,6 +12,7 @@ import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { set } from "../../state/commands/strings/set.ts";
 import { commandNamed } from "../../state/commands/table.ts";
+import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { chunkBytes } from "../../state/keyspace/pages/chunks.ts";
 import { Rig } from "../../state/machine/testing/rig.ts";
 import type { AppendDone, ReplicatedLog } from "../../storage/log/log.ts";
@@ -114,7 +115,7 @@ function rigProposer() {
   const state = { backpressure: false };
   const log = { append: (_: Uint8Array, done: AppendDone) => void appended.push(done) };
   const proposer: Proposer = new Proposer({
-    settings: { workBudget: 2 ** 31 - 1 },
+    settings: { workBudget: 2 ** 31 - 1, memory: widestLimits },
     log: log as unknown as ReplicatedLog,
     clock: { nowMs: () => 1, monotonicMs: () => 1, sinceBootMs: () => 1 },
     sealer: {

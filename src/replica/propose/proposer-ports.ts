@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../../base/ports.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
+import type { RequestLimits } from "../api/engine-api.ts";
 import type { CommandProbe } from "../counters/latency-probe.ts";
 import type { PendingBatch } from "./pending-batch.ts";
 
@@ -55,6 +56,6 @@ export interface ProposerDeps {
   /** Runs a function at the end of this tick of the event loop. */
   readonly defer: (run: () => void) => void;
   readonly probe: CommandProbe;
-  /** `workBudget`: the units that each request of a new batch may use. */
-  readonly settings: { readonly workBudget: number };
+  /** The limits of each request of a new batch. */
+  readonly settings: RequestLimits;
 }

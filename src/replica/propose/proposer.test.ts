@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { noLogDigest } from "../../formats/codec/log-entry.ts";
 import { Args } from "../../state/commands/args.ts";
 import { set } from "../../state/commands/strings/set.ts";
+import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import type { AppendDone, ReplicatedLog } from "../../storage/log/log.ts";
 import type { Client } from "../api/engine-api.ts";
 import { CommandProbe } from "../counters/latency-probe.ts";
@@ -16,7 +17,7 @@ test("proposer: a batch that cannot be sealed is answered after the earlier one"
   let sealing = 0;
   const log = { append: (_: Uint8Array, done: AppendDone) => void appended.push(done) };
   const proposer: Proposer = new Proposer({
-    settings: { workBudget: 2 ** 31 - 1 },
+    settings: { workBudget: 2 ** 31 - 1, memory: widestLimits },
     log: log as unknown as ReplicatedLog,
     clock: { nowMs: () => 1, monotonicMs: () => 1, sinceBootMs: () => 1 },
     sealer: {

@@ -28,7 +28,7 @@ const batchBytesMax = 960 << 10;
 const inFlightMax = 2;
 /** Most bytes on their way to the disk. A larger entry goes alone, so large values wait. */
 const sentBytesMax = 32 << 20;
-/** Estimated change at which a batch is proposed, and limit for all unapplied batches together. */
+/** Limit for the estimated change of all unapplied batches together. */
 const growthMax = 128 << 20;
 /** A batch that comes back more often is answered with an error, because something is wrong. */
 const returnsMax = 8;
@@ -125,7 +125,7 @@ export class Proposer {
    */
   expect(bytes: number, units: number): void {
     const { growth, keeps, swaps } = this.open;
-    if (growth.bytes + bytes > growthMax || growth.units + units > this.unitsMax) {
+    if (growth.bytes + bytes > this.changeMax || growth.units + units > this.unitsMax) {
       this.close();
       // The request may have set these marks.
       if (keeps) this.keeps();
@@ -133,6 +133,11 @@ export class Proposer {
     }
     this.open.growth.bytes += bytes;
     this.open.growth.units += units;
+  }
+
+  /** Estimated change at which a batch is proposed. */
+  private get changeMax(): number {
+    return this.deps.settings.memory.entryChangeMax / 2;
   }
 
   /** Estimated work at which a batch is proposed. */
@@ -186,7 +191,7 @@ export class Proposer {
     this.bytes += bytes;
     const { growth } = batch;
     const isLarge =
-      growth.bytes >= growthMax || (growth.units > 0 && growth.units >= this.unitsMax);
+      growth.bytes >= this.changeMax || (growth.units > 0 && growth.units >= this.unitsMax);
     if (batch.writer.at >= batchBytesMax || isLarge) this.close();
     if (this.scheduled) return;
     this.scheduled = true;
@@ -294,7 +299,8 @@ export class Proposer {
       this.lastMs++;
       this.lastLogical = 0;
     }
-    writer.seal(this.lastMs, this.lastLogical, this.deps.settings.workBudget);
+    const { workBudget, memory } = this.deps.settings;
+    writer.seal(this.lastMs, this.lastLogical, workBudget, memory.valueBytesMax);
   }
 
   private failUnsealed(): void {

@@ -29,6 +29,8 @@ type Changes = ReadonlySet<string> | null;
 
 /** Limits the memory for a script that reads in a loop. */
 const earlierMax = 10_000;
+/** The memory of an event or a field, besides its name. */
+const eventBytes = 64;
 
 export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   private readonly databases: Databases;
@@ -44,6 +46,12 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   private readonly earlier: { readonly keys: Changes; readonly job: () => void }[] = [];
   /** True while a transaction runs, whose replies are one reply. */
   held = false;
+  /**
+   * Further events of one request are dropped. A subscriber reaches its output limit before that,
+   * and is disconnected.
+   */
+  bytesMax = Number.POSITIVE_INFINITY;
+  private bytes = 0;
 
   constructor(databases: Databases, observers: Observers) {
     this.databases = databases;
@@ -82,8 +90,10 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     key: Uint8Array,
     given: readonly Uint8Array[] = [],
   ): void {
-    if (!this.wants(type)) return;
+    if (!this.wants(type) || this.bytes > this.bytesMax) return;
     const fields = this.wants("f") ? given.map((field) => Buffer.from(field)) : [];
+    this.bytes += eventBytes + key.length;
+    for (const field of fields) this.bytes += eventBytes + field.length;
     this.waiting.push({ type, database, event, key: Buffer.from(key), fields });
   }
 
@@ -119,6 +129,7 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   deliver(by: Client | null): void {
     if (this.held) return;
     if (this.hasChanges) this.deliverChanges(by);
+    this.bytes = 0;
     if (this.waiting.length === 0) return;
     const events = this.waiting;
     this.waiting = [];

@@ -5,6 +5,7 @@
  * the limits of pub/sub apply to it.
  * @module
  */
+import { StrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { parseMemory } from "./memory-size.ts";
 
@@ -98,6 +99,8 @@ export interface OutputHolder {
 /** The output of all clients may take this part of the memory, but at least `totalBytesMin`. */
 const totalShare = 1 / 16;
 const totalBytesMin = 2 ** 30;
+/** On a small node, it may take the longest reply and a quarter more for the other clients. */
+const replyFactor = 5 / 4;
 /** The output is summed again when it may have grown by this part of its limit. */
 const growthShare = 1 / 32;
 /** A new chunk of a reply counts as at least so many bytes. */
@@ -118,17 +121,21 @@ export class TotalOutput {
     clients: ReadonlyMap<number, OutputHolder>,
     limits: OutputLimits,
     memoryBytes: number,
+    replyBytesMax: number,
   ) {
     this.clients = clients;
     this.limits = limits;
-    this.bytesMax = Math.max(totalBytesMin, memoryBytes * totalShare);
+    const usualBytes = Math.max(totalBytesMin, memoryBytes * totalShare);
+    this.bytesMax = Math.min(usualBytes, replyBytesMax * replyFactor);
   }
 
   /**
    * Called before `bytes` are added to a reply. Drops the output of the clients with the most of
    * it, until the rest fits.
+   * @param mayRefuse - The reply is that of a read, which can still become an error.
+   * @throws REPLY_TOO_LARGE instead of dropping the output of that client.
    */
-  grows(growing: OutputHolder, bytes: number): void {
+  grows(growing: OutputHolder, bytes: number, mayRefuse: boolean): void {
     this.grown += Math.max(bytes, chunkBytesMin);
     if (this.grown < this.bytesMax * growthShare) return;
     this.grown = 0;
@@ -140,6 +147,7 @@ export class TotalOutput {
     if (excess <= 0) return;
     for (const one of all.sort((a, b) => b.bytes - a.bytes)) {
       if (excess <= 0) return;
+      if (mayRefuse && one.client === growing) throw new StrongroomError("REPLY_TOO_LARGE");
       one.client.dropOutput();
       excess -= one.bytes;
     }

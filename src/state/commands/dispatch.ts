@@ -48,6 +48,7 @@ export function payForArguments(budget: Budget, spec: CommandSpec, args: Args): 
   for (let n = first; n < first + count; n++) bytes += ends[n] - starts[n];
   const units = price.command + count * (spec.argumentUnits ?? price.argument);
   budget.isStrict = spec.code === 0;
+  budget.held = 0;
   budget.pay(units + bytes * price.copiedByte);
   if (!budget.isStrict) budget.need(count * price.change, bytes + 1);
 }

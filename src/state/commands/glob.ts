@@ -11,6 +11,7 @@ import { type Budget, OverBudget } from "../keyspace/budget.ts";
 const nestingMax = 1000;
 const stepUnits = 2;
 const matchUnits = 10;
+const stepsPerCheck = 1 << 18;
 /** Steps of a match outside of any budget: for a start, and for each byte of the text. */
 const freeSteps = 1 << 16;
 const freeStepsPerByte = 32;
@@ -23,10 +24,15 @@ class Matcher {
   private exhausted = false;
   /** Below 0, the match has ended without a result. */
   stepsLeft: number;
+  /** Its time limit can end the match. */
+  budget: Budget | null = null;
+  /** The value of `stepsLeft` at which the match looks at that limit. */
+  private checkAt: number;
 
   constructor(pattern: Uint8Array, text: Uint8Array, textEnd: number, stepsMax: number) {
     this.textEnd = textEnd;
     this.stepsLeft = stepsMax;
+    this.checkAt = stepsMax - stepsPerCheck;
     this.pattern = pattern;
     this.text = text;
   }
@@ -72,6 +78,9 @@ class Matcher {
     for (let t = textAt; t < this.textEnd; t++) {
       if (this.match(p + 1, t, nesting + 1)) return true;
       if (this.exhausted || this.stepsLeft < 0) return false;
+      if (this.stepsLeft > this.checkAt) continue;
+      this.checkAt = this.stepsLeft - stepsPerCheck;
+      this.budget?.checkTime();
     }
     this.exhausted = true;
     return false;
@@ -140,6 +149,7 @@ export function paidMatch(
 ): boolean {
   const stepsMax = Math.min(Math.floor(budget.left / stepUnits), 2 ** 30 - 1);
   const matcher = new Matcher(pattern, text, end, stepsMax);
+  matcher.budget = budget;
   const matches = matcher.match(0, start, 0);
   const { stepsLeft } = matcher;
   budget.pay(matchUnits + (stepsMax - stepsLeft) * stepUnits);

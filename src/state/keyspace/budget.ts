@@ -9,6 +9,7 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { CommandError } from "./errors.ts";
+import { type MemoryLimits, widestLimits } from "./memory-limits.ts";
 
 /** The greatest budget of a request, and the default: about ten seconds. */
 export const budgetMax = 2 ** 31 - 1;
@@ -59,7 +60,16 @@ export function sortingUnits(count: number, bytes: number): number {
 
 type Limit =
   | ("REQUEST_TOO_LONG" | "ENTRY_TOO_LONG")
-  | ("COMMAND_CHANGES_TOO_MUCH" | "ENTRY_CHANGES_TOO_MUCH");
+  | ("COMMAND_CHANGES_TOO_MUCH" | "ENTRY_CHANGES_TOO_MUCH")
+  | ("REQUEST_TOO_LARGE" | "STRING_TOO_LONG" | "READ_TIMED_OUT");
+
+/** Work between two looks at a deadline: about a quarter of a millisecond. */
+const deadlineUnits = 50_000;
+
+/** The time limit of a read outside the log. The layer that has a clock provides it. */
+export interface Deadline {
+  hasPassed(): boolean;
+}
 
 const explanations = new Map<Limit, string>();
 
@@ -105,6 +115,13 @@ export class Budget {
   compiledBytes = 0;
   /** The limit that has stopped a command last. */
   reached: OverBudget | null = null;
+  memory: MemoryLimits = widestLimits;
+  /** Bytes of the temporary copies that the current command has made. */
+  held = 0;
+  /** Null in a log entry, whose result must not depend on time. */
+  deadline: Deadline | null = null;
+  /** The count of work at which `pay` looks at the deadline. */
+  private deadlineAt = Number.POSITIVE_INFINITY;
   private usedMax = Number.POSITIVE_INFINITY;
   private changedMax = Number.POSITIVE_INFINITY;
   private tooLong: Limit = "REQUEST_TOO_LONG";
@@ -117,7 +134,7 @@ export class Budget {
 
   /** Forgets all counts. */
   reset(): void {
-    this.used = this.changed = 0;
+    this.used = this.changed = this.held = 0;
     this.reached = null;
     if (this.pages.size > 0) this.pages.clear();
     if (this.compiledBytes > 0) this.forgetCompiled();
@@ -137,6 +154,42 @@ export class Budget {
   /** Sets the limit of `changed`. */
   allowChanges(bytesMax: number): void {
     this.changedMax = bytesMax;
+  }
+
+  /** Runs a part of the request that may change at most `bytes` more. */
+  changingAtMost<Result>(bytes: number, run: () => Result): Result {
+    const { changedMax } = this;
+    this.changedMax = Math.min(changedMax, this.changed + bytes);
+    try {
+      return run();
+    } finally {
+      this.changedMax = changedMax;
+    }
+  }
+
+  /**
+   * Lets a deadline stop the next read. A short read never looks at it.
+   * @param graceUnits - Work before the first look.
+   */
+  limitTime(deadline: Deadline | null, graceUnits = deadlineUnits): void {
+    this.deadline = deadline;
+    this.deadlineAt = deadline === null ? Number.POSITIVE_INFINITY : this.used + graceUnits;
+  }
+
+  /** For a long loop that does not pay as it goes. @throws OverBudget if the time is over. */
+  checkTime(): void {
+    if (this.deadline === null) return;
+    if (this.deadline.hasPassed()) this.stop("READ_TIMED_OUT");
+    this.deadlineAt = this.used + deadlineUnits;
+  }
+
+  /**
+   * Counts temporary memory before it is allocated, and before the first change of a command.
+   * @throws OverBudget
+   */
+  hold(bytes: number): void {
+    this.held += bytes;
+    if (this.held > this.memory.temporaryMax) this.stop("REQUEST_TOO_LARGE");
   }
 
   /** False for the budget that counts the work outside of all requests. */
@@ -166,6 +219,7 @@ export class Budget {
       this.stop(this.tooLong);
     }
     this.used += units;
+    if (this.used > this.deadlineAt) this.checkTime();
   }
 
   /** Counts changed bytes, and the work to write them. Never throws. */

@@ -13,6 +13,9 @@ import { sortedIndexes } from "./pages/sorting.ts";
 const firstBytes = 128;
 const sortKey = new NumberKey();
 
+/** The memory of a member in a buffer that grows by doubling, and in the arrays. */
+export const memberBytes = (length: number): number => 2 * length + 48;
+
 /** Member `n` is `bytes[starts[n], ends[n])`. */
 export class Members {
   bytes: Buffer = Buffer.allocUnsafe(firstBytes);
@@ -35,6 +38,7 @@ export class Members {
   /** Appends a copy of `buffer[start, end)`. It is a visitor for views. @throws OverBudget */
   readonly add = (buffer: Buffer, start: number, end: number, score = 0): void => {
     this.budget?.pay(keptTextUnits(end - start));
+    this.budget?.hold(memberBytes(end - start));
     const at = this.usedBytes;
     this.usedBytes += end - start;
     if (this.usedBytes > this.bytes.length) {

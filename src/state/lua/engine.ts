@@ -6,6 +6,8 @@
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Reply } from "../../resp/reply.ts";
+import type { Budget } from "../keyspace/budget.ts";
+import { widestLimits } from "../keyspace/memory-limits.ts";
 import { globalsIndex, registryIndex } from "./api.ts";
 import { JsonOptions } from "./cjson/options.ts";
 import { addFunctions } from "./host-functions.ts";
@@ -59,6 +61,8 @@ export interface ScriptCall {
   /** First seed of `math.random`, 32 bits. */
   readonly seed: number;
   readonly host: ScriptHost;
+  /** The limits of memory and time. Default: none but the size of the interpreter's memory. */
+  readonly budget?: Pick<Budget, "memory" | "deadline">;
 }
 
 /** A script or a function that is ready to run. */
@@ -88,6 +92,7 @@ const stopText = (reason: StopReason): string => {
     fuel: "SCRIPT_TOO_LONG",
     depth: "SCRIPT_TOO_DEEP",
     memory: "SCRIPT_TOO_LARGE",
+    time: "READ_TIMED_OUT",
     crash: "SCRIPT_CRASHED",
   } as const;
   return new StrongroomError(codes[reason]).explain();
@@ -161,6 +166,7 @@ export class LuaEngine {
     this.state.firstFuel = this.lua.fuel;
     this.state.json = new JsonOptions();
     this.state.tape.resp3 = false;
+    this.state.tape.bytesMax = widestLimits.scriptReplyMax;
     // A library may draw numbers while it is loaded.
     this.state.random.seed(0);
   }
@@ -268,6 +274,7 @@ export class LuaEngine {
     state.host = call.host;
     state.thrown = null;
     state.random.seed(call.seed);
+    this.limit(call);
     try {
       this.execute(script, call);
     } catch (error) {
@@ -282,11 +289,24 @@ export class LuaEngine {
       state.host = null;
     }
     const used = this.usedOf(call.fuel);
-    state.tape.replay(reply);
-    const { firstError } = state.tape;
-    if (firstError !== null) call.host.failed?.(firstError);
-    state.tape.clear();
+    try {
+      state.tape.replay(reply);
+      const { firstError } = state.tape;
+      if (firstError !== null) call.host.failed?.(firstError);
+    } finally {
+      state.tape.clear();
+    }
     return used + this.fixedFuel(script.image);
+  }
+
+  /** The heap is checked at fixed counts of fuel, so a script ends alike on every replica. */
+  private limit({ budget }: ScriptCall): void {
+    const { scriptHeapMax, scriptReplyMax } = budget?.memory ?? widestLimits;
+    this.state.tape.bytesMax = scriptReplyMax;
+    this.lua.watch(() => {
+      if (this.heapBytes > scriptHeapMax) throw new ScriptStopped("memory");
+      if (budget?.deadline?.hasPassed() === true) throw new ScriptStopped("time");
+    });
   }
 
   /** Fuel for the work around the code that has just run. */

@@ -7,7 +7,7 @@
 import type { LuaApi } from "./api.ts";
 
 /** The limit that a script has exceeded. */
-export type StopReason = "fuel" | "depth" | "memory" | "crash";
+export type StopReason = "fuel" | "depth" | "memory" | "time" | "crash";
 
 /** A script has reached a limit. Lua cannot catch it. */
 export class ScriptStopped extends Error {
@@ -37,13 +37,19 @@ const longJump = Symbol("longjmp");
 export interface Instance {
   readonly api: LuaApi;
   readonly bytes: Uint8Array;
+  /**
+   * Called when the counter of the module has fallen to `left`, below 0. Refills it.
+   * @throws ScriptStopped
+   */
+  refuel(left: number): void;
 }
 
 /** Takes fuel. @throws ScriptStopped if there is not enough. */
-export function charge({ fuel }: LuaApi, units: number): void {
+export function charge(instance: Instance, units: number): void {
+  const { fuel } = instance.api;
   const left = fuel.value - Math.ceil(units);
-  fuel.value = Math.max(left, -1);
-  if (left < 0) throw new ScriptStopped("fuel");
+  if (left < 0) instance.refuel(left);
+  else fuel.value = left;
 }
 
 const fails = (): number => -1;
@@ -73,15 +79,18 @@ export function importsFor(instance: Instance): object {
     env: {
       ...withoutSystem,
       emscripten_memcpy_js(to: number, from: number, bytes: number): void {
-        charge(instance.api, bytes / bytesPerFuel);
+        charge(instance, bytes / bytesPerFuel);
         instance.bytes.copyWithin(to, from, from + bytes);
       },
-      _emscripten_throw_longjmp(): never {
+      _emscripten_throw_longjmp(): void {
         // The meter calls this function, too.
         const { fuel, depth } = instance.api;
-        if (fuel.value < 0) throw new ScriptStopped("fuel");
+        if (fuel.value < 0) {
+          instance.refuel(fuel.value);
+          return;
+        }
         if (depth.value > depthMax) throw new ScriptStopped("depth");
-        charge(instance.api, longJumpFuel);
+        charge(instance, longJumpFuel);
         throw longJump;
       },
       /** Calls a function that may end with `longjmp`. */

@@ -31,6 +31,8 @@ const debugRecord = { what: 12, source: 16, line: 20 };
 const capitalC = 67;
 /** Access to the counter of the module takes longer than a short piece of work. */
 const owedMax = 1000;
+/** Fuel between two calls of `watch`: about a millisecond, or copies of 13 MB. */
+const watchedFuel = 200_000;
 
 export class LuaInstance implements Instance {
   readonly api: LuaApi;
@@ -50,6 +52,9 @@ export class LuaInstance implements Instance {
   private readonly names = new Map<string, number>();
   /** Fuel that `charge` has not taken from the module yet. */
   private owed = 0;
+  /** Fuel that the counter of the module has not got yet. */
+  private reserve = 0;
+  private watcher: (() => void) | null = null;
   /** No more names can be added, because a restored memory would not have them. */
   isComplete = false;
 
@@ -93,11 +98,34 @@ export class LuaInstance implements Instance {
 
   /** Remaining fuel. */
   get fuel(): number {
-    return Math.max(0, this.api.fuel.value - Math.ceil(this.owed));
+    return Math.max(0, this.api.fuel.value + this.reserve - Math.ceil(this.owed));
   }
   set fuel(units: number) {
     this.owed = 0;
+    this.reserve = 0;
+    this.watcher = null;
     this.api.fuel.value = units;
+  }
+
+  /**
+   * Calls `watcher` at fixed intervals of fuel, until `fuel` is set again.
+   * @param watcher - May throw ScriptStopped. It must not call the module.
+   */
+  watch(watcher: () => void): void {
+    this.watcher = watcher;
+    this.fill(this.api.fuel.value);
+  }
+
+  refuel(left: number): void {
+    this.fill(Math.max(left + this.reserve, -1));
+    if (this.api.fuel.value < 0) throw new ScriptStopped("fuel");
+    this.watcher?.();
+  }
+
+  private fill(units: number): void {
+    const given = Math.min(units, watchedFuel);
+    this.api.fuel.value = given;
+    this.reserve = units - given;
   }
 
   /** Takes fuel for work in TypeScript. @throws ScriptStopped */
@@ -106,7 +134,7 @@ export class LuaInstance implements Instance {
     if (this.owed < owedMax) return;
     const { owed } = this;
     this.owed = 0;
-    charge(this.api, owed);
+    charge(this, owed);
   }
 
   /** The same for work on this many bytes. */

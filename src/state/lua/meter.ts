@@ -6,13 +6,13 @@
  * of a NaN depends on the processor, so the code gets a fixed one wherever it looks at the bits of
  * a number.
  *
- * If a counter passes its limit, the code calls `stop`, an import that must throw.
+ * If a counter passes its limit, the code calls `stop`, an import that throws or adds fuel.
  * @module
  */
 import { refuseModule, type Section, sectionId, sectionsOf, WasmReader } from "./wasm-reader.ts";
 
 export interface MeterOptions {
-  /** Name of the import that throws. */
+  /** Name of the import that a counter calls at its limit. */
   readonly stop: string;
   /** Positions in the code of the functions that can call themselves, also through others. */
   readonly recursive: ReadonlySet<number>;

@@ -5,6 +5,7 @@
  * because its client may only see a complete reply.
  * @module
  */
+import { detachBuffer } from "../../base/bytes.ts";
 import type { Reply } from "../../resp/reply.ts";
 
 export const kind = {
@@ -29,9 +30,8 @@ export const kind = {
 /** The tape keeps a larger buffer only for one reply. */
 const bytesKeptMax = 1 << 20;
 const valuesKeptMax = 10_000;
-/** A longer reply does not fit into the memory of a script. The tape then only counts it. */
-const bytesMax = 128 << 20;
-const valuesMax = 4 << 20;
+/** The memory of a value in the arrays. */
+const valueBytes = 32;
 /** Shorter data is copied byte by byte, because a call into C++ costs more. */
 const shortBytes = 128;
 
@@ -51,24 +51,28 @@ export class ReplyTape implements Reply {
   private textLength = 0;
   data: Buffer = Buffer.allocUnsafeSlow(4096);
   dataEnd = 0;
+  /** A longer reply does not fit into the memory of a script. The tape then only counts it. */
+  bytesMax = 128 << 20;
 
   /** The reply is incomplete. */
   get isTooLong(): boolean {
-    return this.dataEnd + this.textLength > bytesMax || this.count > valuesMax;
+    return (
+      this.dataEnd + this.textLength > this.bytesMax || this.count * valueBytes > this.bytesMax
+    );
   }
 
   clear(): void {
     this.count = 0;
     this.textCount = this.textLength = 0;
     this.dataEnd = 0;
-    if (this.data.length > bytesKeptMax) this.data = Buffer.allocUnsafeSlow(4096);
+    if (this.data.length > bytesKeptMax) this.moveTo(4096, 0);
     if (this.kinds.length > valuesKeptMax)
       this.kinds.length = this.numbers.length = this.ends.length = this.texts.length = 0;
   }
 
   private add(code: number, number = 0, end = 0): void {
     const n = this.count++;
-    if (n >= valuesMax) return;
+    if (n * valueBytes >= this.bytesMax) return;
     this.kinds[n] = code;
     this.numbers[n] = number;
     this.ends[n] = end;
@@ -125,16 +129,23 @@ export class ReplyTape implements Reply {
   private room(length: number): number {
     const start = this.dataEnd;
     this.dataEnd += length;
-    if (this.dataEnd > this.data.length && !this.isTooLong) {
-      const old = this.data;
-      this.data = Buffer.allocUnsafeSlow(this.dataEnd * 2);
-      old.copy(this.data, 0, 0, start);
-    }
+    if (this.dataEnd > this.data.length && !this.isTooLong) this.moveTo(this.dataEnd * 2, start);
     return start;
   }
 
+  /** Frees the old buffer at once, because the garbage collector may take long to do so. */
+  private moveTo(bytes: number, keptBytes: number): void {
+    const old = this.data;
+    this.data = Buffer.allocUnsafeSlow(bytes);
+    old.copy(this.data, 0, 0, keptBytes);
+    detachBuffer(old);
+  }
+
   bulkOf(pieces: readonly Buffer[]): void {
-    this.bulk(Buffer.concat(pieces));
+    const start = this.room(pieces.reduce((sum, { length }) => sum + length, 0));
+    let at = start;
+    if (!this.isTooLong) for (const piece of pieces) at += piece.copy(this.data, at);
+    this.add(kind.bulk, start, this.dataEnd);
   }
   bulkText(text: string): void {
     const { length } = text;

@@ -6,13 +6,11 @@
  * A request gets its limits when it starts, and is refused whole if the entry has no room for it.
  * @module
  */
+import type { BatchDecoder } from "../../formats/codec/batch.ts";
 import { Budget, OverBudget } from "../keyspace/budget.ts";
+import { MemoryLimits } from "../keyspace/memory-limits.ts";
 import type { ResidentSet } from "../keyspace/resident/resident.ts";
 
-/** A request starts only while its entry has changed at most so many bytes beyond its own size. */
-const changeMax = 256 << 20;
-/** The last defence: no command takes an entry beyond this multiple of `changeMax`. */
-const lastChanges = 3;
 /**
  * After an entry has used one budget, its single commands still share this part of another one. So
  * an endless script does not make the INCR of another client fail.
@@ -27,8 +25,8 @@ const waiterUnitsMin = 100_000;
 const scriptMemory = 0.9;
 
 export class EntryBudget {
-  /** Must be the same on every replica. Tests may change it. */
-  changeMax = changeMax;
+  /** For tests: replaces `entryChangeMax`. Must be the same on every replica. */
+  changeMax: number | null = null;
   /**
    * For tests: called after each request that has started, with the units that it has used. They
    * may exceed the budget by the changes of its last command.
@@ -42,7 +40,8 @@ export class EntryBudget {
   private readonly idle: Budget;
   private units = 0;
   private spareUnits = 0;
-  private bytes = 0;
+  /** A request starts only while the entry has changed at most so many bytes. */
+  private startBytesMax = 0;
   private usedBefore = 0;
   /** Units for the clients that this entry has served. */
   private waiterUnits = 0;
@@ -57,20 +56,25 @@ export class EntryBudget {
     return this.budget.used;
   }
 
-  /** @param units - The budget in the header of the batch. @param bytes - Size of the entry. */
-  beginEntry(units: number, requests: number, bytes: number): void {
+  /** @param bytes - Size of the entry. */
+  beginEntry({ budget: units, count: requests, valueBytesMax }: BatchDecoder, bytes: number): void {
+    if (this.budget.memory.valueBytesMax !== valueBytesMax)
+      this.budget.memory = new MemoryLimits(valueBytesMax);
+    const { entryChangeMax, requestChangeMax } = this.budget.memory;
     this.units = units;
     this.spareUnits = (units * spareShare) / requests;
-    this.bytes = bytes;
+    this.startBytesMax = bytes + (this.changeMax ?? entryChangeMax);
     this.waiterUnits = 0;
     this.idle.reset();
     this.budget.reset();
-    this.budget.allowChanges(bytes + lastChanges * this.changeMax);
+    // The last defence: the request that starts last has room for its greatest change.
+    const lastBytes = this.changeMax === null ? requestChangeMax : 2 * this.changeMax;
+    this.budget.allowChanges(this.startBytesMax + lastBytes);
   }
 
   /** The error for a request if the entry has changed too much; else null. */
   get changeRefusal(): OverBudget | null {
-    const isFull = this.budget.changed > this.bytes + this.changeMax;
+    const isFull = this.budget.changed > this.startBytesMax;
     return isFull ? new OverBudget("ENTRY_CHANGES_TOO_MUCH") : null;
   }
 
@@ -94,6 +98,7 @@ export class EntryBudget {
    * entry has used. After that, each still gets enough for a few elements.
    */
   beginWaiter(): void {
+    this.budget.held = 0;
     this.usedBefore = this.budget.used;
     const left = this.units - this.waiterUnits;
     if (this.waiterUnits === 0) this.budget.allow(left);

@@ -172,7 +172,7 @@ export class StateMachine {
   ): void {
     const { reader } = this;
     reader.begin(payload, at, end);
-    this.budget.beginEntry(reader.budget, reader.count, end - at);
+    this.budget.beginEntry(reader, end - at);
     this.advanceTime(reader.hlcMs, reader.hlcLogical);
     const { count } = reader;
     let togetherFrom = 0;

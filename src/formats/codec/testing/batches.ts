@@ -28,6 +28,7 @@ export interface BatchTime {
   readonly logical: number;
   /** Default: the greatest one. */
   readonly budget?: number;
+  readonly valueBytesMax?: number;
 }
 
 function commandBytes({ args }: Command): number {
@@ -48,7 +49,7 @@ function writeCommand(writer: BatchEncoder, { code, database, args }: Command): 
 
 /** Encodes the body of opcode 0x01. */
 export function writeBatch(
-  { ms, logical, budget = 2 ** 31 - 1 }: BatchTime,
+  { ms, logical, budget = 2 ** 31 - 1, valueBytesMax = 512 << 20 }: BatchTime,
   items: readonly BatchItem[],
   headroom = 0,
   tailroom = 0,
@@ -73,7 +74,7 @@ export function writeBatch(
     writer.u32(item.commands.length);
     for (const command of item.commands) writeCommand(writer, command);
   }
-  writer.seal(ms, logical, budget);
+  writer.seal(ms, logical, budget, valueBytesMax);
   return writer.buffer.subarray(headroom, writer.at);
 }
 

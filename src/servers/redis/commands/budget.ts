@@ -5,9 +5,12 @@
 import { Budget, budgetMax } from "../../../state/keyspace/budget.ts";
 import type { ServerContext } from "../context.ts";
 
-/** A budget for one command: half of `work-budget`. */
-export function serverBudget({ engine }: ServerContext): Budget {
+/** A budget for one command: half of `work-budget`, and the time limit of a read. */
+export function serverBudget({ engine, host }: ServerContext): Budget {
   const budget = new Budget();
   budget.allow(Number(engine.settings.get("work-budget") ?? budgetMax) / 2);
+  const msMax = Number(engine.settings.get("busy-reply-threshold") ?? 0);
+  const endMs = host.clock.monotonicMs() + msMax;
+  if (msMax > 0) budget.limitTime({ hasPassed: () => host.clock.monotonicMs() >= endMs });
   return budget;
 }

@@ -49,7 +49,10 @@ function ofClients(server: ServerContext, options: ServerOptions): Acting[] {
     Number(text) <= clientsMax ? null : `${tooManyClients} ${clientsMax}`;
   const maxclients = Math.min(options.maxclients ?? 10_000, clientsMax);
   const output: Act = (text) => server.outputLimits.set(text);
+  const readMsMax = server.engine.settings.get("busy-reply-threshold") ?? "5000";
+  const readLimit: Act = (text) => server.engine.settings.set("busy-reply-threshold", text);
   return [
+    ["busy-reply-threshold", readMsMax, readLimit],
     ["maxclients", String(maxclients), clients],
     ["timeout", String(options.timeout ?? 0)],
     ["protected-mode", options["protected-mode"] ?? "yes"],

@@ -9,6 +9,7 @@ import { canonical } from "./parameters.ts";
 
 const groupNames = new Set([
   "acl-pubsub-default",
+  "busy-reply-threshold",
   "lfu-decay-time",
   "lfu-log-factor",
   "work-budget",

@@ -62,9 +62,14 @@ class Parameters implements ConfigParameters {
     return [...this.own.keys(), ...Object.keys(shared), ...Object.keys(aliases), ...ofNode];
   }
 
+  /** True for a parameter that the node checks and stores by itself. */
+  private isOfNode(name: string): boolean {
+    return this.server.engine.settings.names.includes(name) && !this.own.has(name);
+  }
+
   get(name: string): string | null {
     const { settings } = this.server.engine;
-    if (settings.names.includes(name)) return settings.get(name);
+    if (this.isOfNode(name)) return settings.get(name);
     // Another node may have set it.
     if (name === "requirepass" && this.server.cluster !== null)
       return this.server.users.default.nopass ? "" : shownValue(name, "set");
@@ -98,7 +103,7 @@ class Parameters implements ConfigParameters {
 
   set(name: string, value: string): string | null {
     const { settings } = this.server.engine;
-    if (settings.names.includes(name)) {
+    if (this.isOfNode(name)) {
       const size = name === "cache-bytes" ? bytes(value) : null;
       return settings.set(name, size !== null && "text" in size ? size.text : value);
     }

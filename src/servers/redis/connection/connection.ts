@@ -347,10 +347,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   /** Checks the limits while a reply is written. The connection is closed after its command. */
-  overflows(bytes: number): boolean {
+  overflows(bytes: number, mayRefuse: boolean): boolean {
     const { hardBytes } = this.server.outputLimits.of(this.listens);
     if (hardBytes > 0 && bytes + this.transport.unsentBytes >= hardBytes) this.dropOutput();
-    else this.server.totalOutput.grows(this, bytes - this.writer.pending);
+    else this.server.totalOutput.grows(this, bytes - this.writer.pending, mayRefuse);
     return this.unread.isOver;
   }
 

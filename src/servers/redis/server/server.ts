@@ -149,7 +149,14 @@ export class RedisServer implements ConnectionServer {
     this.host = options.host;
     this.pubsub = new PubSubChannels(options.host);
     const { totalMemoryBytes } = options.host.processStats();
-    this.totalOutput = new TotalOutput(this.clients, this.outputLimits, totalMemoryBytes);
+    const { temporaryMax } = options.engine.memoryLimits;
+    this.totalOutput = new TotalOutput(
+      this.clients,
+      this.outputLimits,
+      totalMemoryBytes,
+      temporaryMax,
+    );
+    this.limits.queryBytesMax = Math.min(this.limits.queryBytesMax, temporaryMax);
     this.aclFile = options.settings.aclFile ?? null;
     this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
     this.table = makeTable(options.commands, serverCommands);

@@ -15,6 +15,7 @@ import { commands } from "../../../state/commands/table.ts";
 import { OracleKeyspace } from "../../../state/commands/testing/oracle.ts";
 import { type LimitName, limitNames } from "../../../state/keyspace/encoding-limits.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
+import { widestLimits } from "../../../state/keyspace/memory-limits.ts";
 import type { ClusterAccess } from "../cluster-api.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Connection } from "../connection/connection.ts";
@@ -32,6 +33,7 @@ interface Pending {
 }
 
 export class FakeEngine implements Engine {
+  readonly memoryLimits = widestLimits;
   isTurnLong = false;
   readonly nextTurn = (): Promise<void> => Promise.resolve();
   busy = false;

@@ -98,6 +98,7 @@ function compute(keyspace: Keyspace, db: Database, call: Parsed): Buffer {
   });
   const bytePrice = call.operation === "one" ? price.examinedByte : price.copiedByte;
   db.budget.pay((bytes + length) * 2 * bytePrice);
+  db.budget.hold(call.operation === "one" ? 2 * length : length);
   // These look-ups were also the accesses.
   keyspace.accesses.noting = false;
   // A rehearsal ends at `reserve`, and must have read the chunks by then.

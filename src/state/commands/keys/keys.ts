@@ -7,7 +7,7 @@
  */
 import type { KeyCatalog } from "../../keyspace/api.ts";
 import type { MemberVisitor } from "../../keyspace/collections.ts";
-import { Members } from "../../keyspace/members.ts";
+import { Members, memberBytes } from "../../keyspace/members.ts";
 import { defineCommand } from "../command.ts";
 import { matchesAll, paidMatch } from "../glob.ts";
 
@@ -37,13 +37,16 @@ export const keys = defineCommand<Buffer>({
   complexity: "O(keys of the database)",
   arguments: "pattern:pattern",
   parse: (args) => args.bytes(0),
-  run({ db, keyspace }, pattern, reply) {
+  run({ db, keyspace, inner }, pattern, reply) {
     const { budget } = db;
     // The catalog charges for each name.
     const found = new Members(null);
     const every = matchesAll(pattern);
     eachKey(keyspace.directory, db.number, (buffer, start, end) => {
-      if (every || paidMatch(budget, pattern, buffer, start, end)) found.add(buffer, start, end);
+      if (!every && !paidMatch(budget, pattern, buffer, start, end)) return;
+      // The order of the names differs between replicas, so a logged script must see them all.
+      if (inner?.isRead === true) budget.hold(memberBytes(end - start));
+      found.add(buffer, start, end);
     });
     const { length, bytes, starts, ends } = found;
     reply.array(length);

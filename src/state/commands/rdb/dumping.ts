@@ -29,6 +29,7 @@ function paying(budget: Budget, visitor: MemberVisitor): MemberVisitor {
   let bytes = 0;
   return (buffer, start, end) => {
     budget.pay(encodingUnits(end - start));
+    budget.hold(2 * (end - start));
     bytes += end - start;
     checkStringLength(bytes, 0);
     visitor(buffer, start, end);
@@ -124,6 +125,7 @@ export function payloadOf(
   if (type === "string") {
     const value = db.getString(key) ?? Buffer.alloc(0);
     db.budget.pay(encodingUnits(value.length));
+    db.budget.hold(value.length);
     return stringPayload(value);
   }
   if (type === "stream") return streamPayload(db, key);

@@ -176,13 +176,14 @@ function decodeWith(reader: RdbReader, payload: Buffer): LoadedValue | null {
 
 /** The same for a request, which pays one unit for each byte of memory. @throws OverBudget */
 export function decodePaid(budget: Budget, payload: Buffer): LoadedValue | null {
-  const bytesMax = Math.min(decodedBytesMax, budget.left);
+  const bytesMax = Math.min(decodedBytesMax, budget.left, budget.memory.temporaryMax);
   const reader = readerOf(payload, bytesMax);
   const loaded = decodeWith(reader, payload);
   const bytes = Math.min(bytesMax - reader.room, bytesMax + 1);
   // A node that fails at its end has made an element of every two bytes, and admitted none.
   const wasted = loaded === null ? Math.min(32 * (payload.length + bytes), decodedBytesMax / 2) : 0;
   budget.pay(bytes + wasted);
+  if (bytes > budget.memory.temporaryMax) budget.hold(bytes);
   return loaded;
 }
 

@@ -129,7 +129,9 @@ export function runScript(
   host.refusesGrowth = inner.isOutOfMemory === true && mayWrite && allowsOom !== true;
   if (host.refusesGrowth && allowsOom === false) throw new CommandError(outOfMemory);
   const seed = keyspace.random(randomBound);
-  const call = { args: values, keyCount: values.keyCount, fuel: host.fuel, host, seed };
-  const used = inner.scripts.run(script, call, reply);
+  const { budget } = keyspace;
+  const call = { args: values, keyCount: values.keyCount, fuel: host.fuel, host, seed, budget };
+  const run = (): number => inner.scripts.run(script, call, reply);
+  const used = mayWrite ? budget.changingAtMost(budget.memory.scriptChangeMax, run) : run();
   host.settle(host.fuel - used);
 }

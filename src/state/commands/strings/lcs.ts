@@ -15,6 +15,9 @@ import { type CommandContext, defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
 import { stringBytesMax } from "../limits.ts";
 
+/** Cells of the table between two looks at the time limit. */
+const cellsPerCheck = 1 << 20;
+
 interface Parsed {
   readonly one: Buffer;
   readonly other: Buffer;
@@ -49,17 +52,24 @@ function optionsOf(args: Args): Options {
   return options;
 }
 
-/** lengths[i * (other.length + 1) + j]: length of the LCS of the first i and j bytes. */
-function lengthsOf(budget: Budget, one: Uint8Array, other: Uint8Array): Uint32Array {
-  const row = other.length + 1;
-  const cells = (one.length + 1) * row;
+/** Pays for the table and for copies of both strings. @throws CommandError */
+function payFor(budget: Budget, oneLength: number, otherLength: number): void {
+  const cells = (oneLength + 1) * (otherLength + 1);
   if (cells * 4 > stringBytesMax)
     throw new CommandError(
       "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
     );
-  budget.pay(cells + (one.length + other.length) * price.examinedByte);
-  const lengths = new Uint32Array(cells);
+  budget.hold(cells * 4 + oneLength);
+  budget.pay(cells + oneLength * price.copiedByte + (oneLength + otherLength) * price.examinedByte);
+}
+
+/** lengths[i * (other.length + 1) + j]: length of the LCS of the first i and j bytes. */
+function lengthsOf(budget: Budget, one: Uint8Array, other: Uint8Array): Uint32Array {
+  const row = other.length + 1;
+  const lengths = new Uint32Array((one.length + 1) * row);
+  const rowsPerCheck = Math.ceil(cellsPerCheck / row);
   for (let i = 1; i <= one.length; i++) {
+    if (i % rowsPerCheck === 0) budget.checkTime();
     const byte = one[i - 1];
     for (let j = 1; j <= other.length; j++) {
       const at = i * row + j;
@@ -132,7 +142,7 @@ function run({ keyspace, db }: CommandContext, { one, other, args }: Parsed, rep
   keyspace.counting = keyspace.accesses.noting = false;
   const options = optionsOf(args);
   const empty = Buffer.alloc(0);
-  db.budget.pay(Math.max(0, db.stringLength(one)) * price.copiedByte);
+  payFor(db.budget, Math.max(0, db.stringLength(one)), Math.max(0, db.stringLength(other)));
   // Copy the view of the first key, because reading the second key may move it.
   const first = Buffer.from(db.getString(one) ?? empty);
   const second = db.getString(other) ?? empty;

@@ -3,7 +3,7 @@
  * so a command loads, and a flush writes, only the part that the command uses.
  * @module
  */
-import { keyOverheadBytes, price } from "../budget.ts";
+import { keyOverheadBytes, OverBudget, price } from "../budget.ts";
 import type { PieceVisitor, StringView } from "../collections.ts";
 import { chunkAt, chunkBytes, shortStringBytesMax } from "../pages/chunks.ts";
 import { treeKind } from "../pages/kinds.ts";
@@ -50,6 +50,8 @@ export class StoredString extends CollectionView implements StringView {
   read(from: number, to: number): Buffer {
     if (this.id === 0) return none;
     if (this.isLong) {
+      const bytes = Math.min(to, this.length) - from;
+      if (bytes > shortStringBytesMax) this.resident.budget.hold(bytes);
       const pieces = this.pieces(from, to);
       return pieces.length === 1 ? pieces[0] : Buffer.concat(pieces);
     }
@@ -95,9 +97,16 @@ export class StoredString extends CollectionView implements StringView {
     if (bytes > 2 * chunkBytes) this.resident.budget.need(count * price.change, bytes);
   }
 
+  /**
+   * @throws OverBudget before any change if the string would grow too long. A gap costs nothing to
+   *   make, but GETDEL, DUMP and others copy all of it.
+   */
   write(offset: number, bytes: Uint8Array): void {
+    const end = offset + bytes.length;
+    if (end > this.resident.budget.memory.requestChangeMax && end > this.length)
+      throw new OverBudget("STRING_TOO_LONG");
     if (this.id === 0) this.create();
-    if (this.isLong || offset + bytes.length > shortStringBytesMax) this.writeLong(offset, bytes);
+    if (this.isLong || end > shortStringBytesMax) this.writeLong(offset, bytes);
     else this.writeShort(offset, bytes);
     const { entries } = this.resident;
     entries.setFlags(this.id, entries.flags(this.id) | flag.raw);

@@ -75,13 +75,20 @@ const info: SessionCommand = {
   },
 };
 
+/** The objects that hold a message. */
+const messageOverheadBytes = 256;
+
 function publishing(isShard: boolean): SessionCommand {
   return {
     arity: 3,
     publishes: true,
     run({ inner, keyspace }, args, reply) {
       // The message stays in memory until the entry is applied.
-      keyspace.budget.pay(publishingUnits + keptTextUnits(args.length(0) + args.length(1)));
+      const { budget } = keyspace;
+      const bytes = args.length(0) + args.length(1);
+      budget.pay(publishingUnits + keptTextUnits(bytes));
+      budget.need(0, bytes + messageOverheadBytes);
+      budget.change(bytes + messageOverheadBytes);
       inner.publish(Buffer.from(args.bytes(0)), Buffer.from(args.bytes(1)), isShard);
       const { direct, matching, shard } = subscribersOf(inner, args, 0);
       reply.integer(isShard ? shard : direct + matching);

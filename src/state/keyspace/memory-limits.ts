@@ -1,0 +1,47 @@
+/**
+ * The memory that one request may use. All limits follow from `--value-bytes-max`, whose default is
+ * a share of the node's memory. Hazard: the kernel kills a process that exceeds the limit of its
+ * container, and a logged write would exceed it again at each start.
+ *
+ * The limits decide replies, so a log entry carries the value of the node that proposed it, and the
+ * formulas are part of the log's format. docs/decisions/0103-work-budget.md.
+ * @module
+ */
+
+const mebibyte = 1 << 20;
+/** From this size of a value on, the work budget alone bounds temporary memory. */
+const unlimitedValueBytes = 512 * mebibyte;
+
+const within = (bytes: number, mebibytesMin: number, mebibytesMax: number): number =>
+  Math.min(Math.max(bytes, mebibytesMin * mebibyte), mebibytesMax * mebibyte);
+
+/** All sizes are bytes. */
+export class MemoryLimits {
+  readonly valueBytesMax: number;
+  /** Changes of a command or transaction beyond its arguments, and the length of a string. */
+  readonly requestChangeMax: number;
+  /** Changes of a script, including the messages that it publishes. */
+  readonly scriptChangeMax: number;
+  /** A request starts only while its log entry has changed at most so much beyond its own size. */
+  readonly entryChangeMax: number;
+  /** Temporary copies of one command, and the reply of one read. */
+  readonly temporaryMax: number;
+  /** The heap of the Lua interpreter. */
+  readonly scriptHeapMax: number;
+  /** The reply of a script, or of a command that it calls. */
+  readonly scriptReplyMax: number;
+
+  constructor(valueBytesMax: number) {
+    this.valueBytesMax = valueBytesMax;
+    this.requestChangeMax = within(4 * valueBytesMax, 64, 512);
+    this.scriptChangeMax = within(2 * valueBytesMax, 64, 768);
+    this.entryChangeMax = within(valueBytesMax, 32, 256);
+    this.temporaryMax =
+      valueBytesMax < unlimitedValueBytes ? within(4 * valueBytesMax, 64, Infinity) : Infinity;
+    this.scriptHeapMax = within(4 * valueBytesMax, 64, 128);
+    this.scriptReplyMax = within(2 * valueBytesMax, 32, 128);
+  }
+}
+
+/** The limits of a node with plenty of memory, and of the node's own work. */
+export const widestLimits = new MemoryLimits(unlimitedValueBytes);
