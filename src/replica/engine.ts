@@ -21,6 +21,7 @@ import {
 import { get } from "../state/commands/strings/get.ts";
 import type { Modified } from "../state/keyspace/api.ts";
 import { databasesMax } from "../state/keyspace/encoding-limits.ts";
+import type { RequestLimits } from "../state/keyspace/memory-limits.ts";
 import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
 import type { ScriptRuntime } from "../state/lua/runtime.ts";
 import { discardReply } from "../state/machine/discard.ts";
@@ -38,7 +39,6 @@ import type {
   EngineObserver,
   EngineSettings,
   QueuedCommand,
-  RequestLimits,
   SaveStatus,
   ScriptStats,
   WatchToken,
@@ -189,7 +189,14 @@ export class GroupEngine implements Engine {
     this.readCommands = inner;
     for (let n = 0; n < databasesMax; n++)
       this.contexts.push({ keyspace: databases, db: databases.database(n), inner });
-    this.loader = new WritePreloader(databases, this.contexts, proposer, waiting.queue, scripts);
+    this.loader = new WritePreloader(
+      databases,
+      this.contexts,
+      proposer,
+      waiting.queue,
+      scripts,
+      deps.clock,
+    );
     this.loader.limits = deps.settings;
   }
 

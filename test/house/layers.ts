@@ -32,7 +32,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/state": [["keyspace", "lua"], ["commands"], ["acl"], ["machine"]],
   "src/state/keyspace": [
-    ["deletions.ts", "errors.ts"],
+    ["deletions.ts", "errors.ts", "memory-limits.ts"],
     ["pages"],
     ["budget.ts", "encoding-limits.ts"],
     ["members.ts"],

@@ -5,9 +5,16 @@ import { expect, test } from "vitest";
 import { rotStore } from "../../src/node/testing/damage.ts";
 import { damagePages } from "../../src/node/testing/page-audit.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
+import { call } from "../../src/replica/api/call.ts";
 import { type Json, redrive, TestQueues, urlOf } from "../../src/servers/sqs/testing/harness.ts";
+import { receiveMessages } from "../../src/state/commands/queues/receive.ts";
 
-async function filled(name: string, batches: number, bodyOf = (n: number) => `message ${n}`) {
+async function filled(
+  name: string,
+  batches: number,
+  bodyOf = (n: number) => `message ${n}`,
+  groups = 13,
+) {
   await using sqs = await new TestQueues().open();
   await sqs.create(`dead-${name}`);
   await sqs.create(name, redrive(`dead-${name}`, 1));
@@ -15,7 +22,7 @@ async function filled(name: string, batches: number, bodyOf = (n: number) => `me
     const Entries = Array.from({ length: 10 }, (_, at) => first + at).map((n) => ({
       ...{ Id: `${n}`, MessageBody: bodyOf(n) },
       ...(name.endsWith(".fifo") && {
-        MessageGroupId: `${n % 13}`,
+        MessageGroupId: `${n % groups}`,
         MessageDeduplicationId: `${n}`,
       }),
     }));
@@ -58,6 +65,33 @@ test.each(["plain", "ordered.fifo"])("damage: no page of the queue %s halts", as
   }
   // The pages of the settings, and those above them.
   expect(unpurged).toBeLessThanOrEqual(4);
+});
+
+test("damage: receives in flight that pass many messages of one group do not halt", async () => {
+  const name = "ordered.fifo";
+  const whole = await filled(name, 15, undefined, 1);
+  for (let page = 0, pages = 1; page < pages; page += sized(3, 1)) {
+    const sqs = new TestQueues();
+    sqs.disk = whole.fork({ kind: "kept" });
+    const { node, alarms } = (await sqs.open()).test;
+    await node.engine.evictAll();
+    pages = damagePages(node, sqs.disk, (n) => n === page);
+    // With no retention, each receive deletes ten messages.
+    const fields = {
+      countMax: 10,
+      visibilityMs: 0,
+      retentionMs: 0,
+      target: "",
+      receivesMax: 9,
+      attempt: "",
+    };
+    const receive = () =>
+      call(node.engine, receiveMessages.spec, 0, receiveMessages.args(name, fields));
+    await Promise.all(Array.from({ length: 14 }, receive));
+    expect(node.status().state, `page ${page}`).toBe("serving");
+    alarms.length = 0;
+    await sqs.close().catch(() => expect(sqs.bugs).toEqual([]));
+  }
 });
 
 test("damage: a receive leaves out a damaged body, and delivers the others", async () => {

@@ -133,7 +133,7 @@ export const nodeErrors = {
   },
   REPLY_TOO_LARGE: {
     retryable: true,
-    what: "the reply does not fit into the memory that this node has for the replies of all clients",
+    what: "the reply does not fit into the memory for the replies of all clients",
     kept: "no data was changed",
     todo: "read in smaller parts, for example with GETRANGE or SCAN, or try again later",
   },

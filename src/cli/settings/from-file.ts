@@ -135,7 +135,7 @@ export class FileSettings {
       this.withoutEffect.push({ name, origin });
     } else if (name === "appendfsync") this.takeFsync(entry);
     else {
-      const own = renamed.get(name) ?? name;
+      const own = renamed.get(name) ?? (name === "lua-time-limit" ? canonical(name) : name);
       const row = findSetting(own);
       if (row === null || sharedKind(own) !== undefined) this.takeParameter(entry);
       else this.takeSetting(own, row, entry);

@@ -33,7 +33,7 @@ test("batch: codes and bytes are as documented", () => {
   expect([transactionCode, expireCode, commandCodeMin, batchHeaderBytes]).toEqual([1, 2, 256, 20]);
   const whole = writeBatch(hlc, samples);
   expect(whole.toString("hex")).toBe(
-    [headHex, "7fffffff", setHex, transactionHex, expiredHex].join(""),
+    [headHex, "7fffffff", "20000000", setHex, transactionHex, expiredHex].join(""),
   );
   expect(readBatch(whole)).toEqual({ ...hlc, items: samples });
 });
@@ -110,9 +110,9 @@ test("batch: random batches survive a round trip, with any headroom and tailroom
 });
 
 test("batch: the encoder keeps headroom and tailroom free, and can move to a larger buffer", () => {
-  const small = Buffer.alloc(44, 0xee);
+  const small = Buffer.alloc(48, 0xee);
   const writer = new BatchEncoder(small, 10, 8);
-  expect(writer.at).toBe(26);
+  expect(writer.at).toBe(30);
   expect(writer.fits(10)).toBe(true);
   expect(writer.fits(11)).toBe(false);
   writer.head(0x0201, 1);

@@ -171,13 +171,6 @@ export interface EngineSettings {
   set(name: string, value: string): string | null;
 }
 
-/** The limits of one command, transaction or script. */
-export interface RequestLimits {
-  /** Units of work. */
-  readonly workBudget: number;
-  readonly memory: MemoryLimits;
-}
-
 /** CONFIG parameters whose values all replicas share, because they affect the data. */
 export interface SharedSettings {
   readonly names: readonly string[];

@@ -177,7 +177,10 @@ test("preload: with all records in memory, the sizes of large keys replace the r
     };
     const queue = new WaitingQueue(keyspace);
     const needed = new WritePreloader(keyspace, contextsOf(subject), pending, queue, openScripts());
-    needed.limits = { ...needed.limits, bytesMax };
+    needed.limits = {
+      ...needed.limits,
+      memory: { ...needed.limits.memory, requestChangeMax: bytesMax },
+    };
     resident.holds = holds;
     const visits = vi.spyOn(Budget.prototype, "charge");
     try {

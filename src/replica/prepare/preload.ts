@@ -5,7 +5,7 @@
  * damaged record and one ordinary write could stop the whole node.
  *
  * A collection with pages loads those that the write will need: the write runs once without
- * changing anything. The random members of SPOP are the exception, because they are not known yet.
+ * changing anything. If that dry run may be inexact, all pages are checked (dependent-writes.ts).
  * The same run estimates the work and the changes of the whole request, and refuses a request that
  * a limit could stop halfway. It is not necessary for a collection of moderate size whose pages are
  * all in memory, nor for a transaction that uses few bytes. While all records are in memory, a long
@@ -14,6 +14,7 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
 import type { Watch } from "../../formats/codec/batch.ts";
 import type { Args } from "../../state/commands/args.ts";
 import {
@@ -31,7 +32,7 @@ import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budge
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
-import { widestLimits } from "../../state/keyspace/memory-limits.ts";
+import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { RehearsalKeyspace } from "../../state/keyspace/rehearsal/database.ts";
 import type { Pending } from "../../state/keyspace/rehearsal/renamed.ts";
 import { existsByIndex, unreadable } from "../../state/keyspace/removal.ts";
@@ -48,9 +49,11 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 import { firstOf, type Place, type WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
-import type { QueuedCommand, RequestLimits } from "../api/engine-api.ts";
+import type { QueuedCommand } from "../api/engine-api.ts";
 import { type ChangeEstimate, estimateChange } from "../propose/change-estimate.ts";
 import { commandErrorOf } from "./admission.ts";
+import { DependentWrites } from "./dependent-writes.ts";
+import { PageCheck } from "./page-check.ts";
 import { type LoadKeys, RehearsedCommands } from "./rehearsed-commands.ts";
 import { ServedWaiters } from "./served-waiters.ts";
 
@@ -110,6 +113,7 @@ export class WritePreloader implements KeyPreload {
   readonly rehearsal: RehearsalKeyspace;
   private readonly scripts: RehearsedCommands;
   private readonly whole: WholeCollections;
+  private readonly dependent: DependentWrites;
   /** Entry of a collection that the current write uses, and whose pages may be on disk. Or 0. */
   private paged = 0;
   limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits };
@@ -136,6 +140,7 @@ export class WritePreloader implements KeyPreload {
     pending: PendingWrites,
     waiting: WaitingQueue,
     scripts: ScriptRuntime,
+    clock: Pick<Clock, "monotonicMs"> = { monotonicMs: () => 0 },
   ) {
     this.databases = databases;
     this.resident = databases.resident;
@@ -154,6 +159,7 @@ export class WritePreloader implements KeyPreload {
       databases.collections.reset();
     };
     this.scripts = new RehearsedCommands(scripts, permissions, this.rehearsal, loadKeys);
+    this.dependent = new DependentWrites(new PageCheck(databases.resident, clock), pending);
     this.whole = new WholeCollections(databases.resident);
   }
 
@@ -180,6 +186,7 @@ export class WritePreloader implements KeyPreload {
     } finally {
       this.end(outer);
     }
+    this.dependent.accept();
     const { changed, used } = this.budget;
     const unrehearsed = isWide(spec) && this.paged === 0 ? this.namedBytes : 0;
     const units = used + Math.min(unrehearsed, unrehearsedRangeBytesMax) * unitsPerByteMax;
@@ -216,15 +223,18 @@ export class WritePreloader implements KeyPreload {
     try {
       for (const { database, key } of watches) this.ask(database, key, 0, key.length);
       isLight = this.loadLight(writes, bytes);
-      if (!isLight)
+      if (!isLight) {
+        this.dependent.beginRequest();
         eachParsed(writes, ({ spec, db, args }, parsed) =>
           this.loadFor(spec, parsed, db, args, true),
         );
+      }
     } catch (error) {
       throw this.refusal(error, transactionRefused);
     } finally {
       this.end(outer);
     }
+    this.dependent.accept();
     const count = writes.reduce((sum, { args }) => sum + args.count + 1, 0);
     const { changed, used } = this.budget;
     this.pending.expect(changed, isLight ? count * price.change : used);
@@ -276,6 +286,7 @@ export class WritePreloader implements KeyPreload {
     this.namedBytes = 0;
     this.scriptUnitsLeft = workBudget * scriptsShare;
     this.rehearsal.changes.beginRequest();
+    this.dependent.beginRequest();
     budget.reset();
     budget.allow(workBudget * share);
     budget.memory = memory;
@@ -316,12 +327,15 @@ export class WritePreloader implements KeyPreload {
     this.paged = 0;
     this.isRehearsed = false;
     if (spec.readsNothing?.(parsed) === true) return;
+    this.dependent.beginCommand();
     this.isWide = isWide(spec);
     this.addedMax = spec.changes === "copies" || spec === swapdb ? Infinity : args.count;
     if (this.awaited.length > 0) this.awaited.length = 0;
     const { namedBytes } = this;
     if (spec.preload !== undefined) spec.preload(this.contexts[db], parsed, this);
     else this.loadAll(spec, db, args);
+    if (this.waiting.size > 0 && spec.changes === "copies") this.askDestinations(spec, db, args);
+    this.dependent.endCommand(spec, parsed, this.awaited.length > 0);
     if (spec.stringEnd !== undefined)
       this.admitString(spec.stringEnd(parsed, this.namedBytes - namedBytes));
   }
@@ -345,11 +359,19 @@ export class WritePreloader implements KeyPreload {
     this.pending.swaps();
     this.everywhere = true;
     // Any key that a client waits for may exist in the other database.
+    this.dependent.beginCommand();
     for (const database of [args.long(0), args.long(1)])
       for (const { key } of this.waiting.awaited(database)) {
         this.budget.pay(price.key);
         this.ask(database, key, 0, key.length);
       }
+    const { pendingWaits } = this.dependent;
+    for (let n = 0; n < pendingWaits.length; n++)
+      for (const key of pendingWaits.at(n)?.keys ?? []) {
+        this.budget.pay(price.key);
+        this.ask(0, key, 0, key.length);
+      }
+    this.dependent.endCommand(spec, null, true);
   }
 
   /**
@@ -469,18 +491,36 @@ export class WritePreloader implements KeyPreload {
 
   deletes({ number }: Database, key: Buffer): void {
     try {
-      this.ask(number, key, 0, key.length);
+      this.askKey(number, key, 0, key.length);
     } catch (error) {
       if (!isStrongroomError(error, ...unreadable) || !this.isKnown(number, key)) throw error;
     }
   }
 
   private ask(db: number, buffer: Buffer, start: number, end: number): void {
+    this.askKey(db, buffer, start, end);
+    if (this.waiting.size > 0) this.askWaiting(db, buffer, start, end);
+  }
+
+  private askKey(db: number, buffer: Buffer, start: number, end: number): void {
     const { ids } = this.databases;
     if (!this.everywhere) this.lookup(ids[db], buffer, start, end);
     else for (const id of ids) this.lookup(id, buffer, start, end);
     if (!this.rehearsal.renamed.isEmpty) this.askRenamed(db, buffer.subarray(start, end));
-    if (this.waiting.size === 0) return;
+  }
+
+  /**
+   * A write need not read the key that it replaces, but clients may wait for it. Any argument may
+   * be that key, and COPY and MOVE can put it into another database.
+   */
+  private askDestinations({ name }: CommandSpec, db: number, args: Args): void {
+    for (let number = 0; number < this.databases.databaseCount; number++)
+      if (number === db || name === "copy" || name === "move")
+        for (let n = 0; n < args.count; n++)
+          this.askWaiting(number, args.buffer, args.start(n), args.end(n));
+  }
+
+  private askWaiting(db: number, buffer: Buffer, start: number, end: number): void {
     const place = this.waiting.place(db, buffer, start, end);
     if (place === undefined) return;
     this.awaited.push(place);
@@ -502,13 +542,27 @@ export class WritePreloader implements KeyPreload {
       if (this.targets.has(name)) return;
       this.targets.add(name);
       this.ask(place.database, target, 0, target.length);
+      this.loadEnds(place.database, target);
     });
+  }
+
+  /** Loads the pages to which a waiting client may move an element. */
+  private loadEnds(db: number, key: Buffer): void {
+    if (this.paged === 0 || this.holdsAll) return;
+    const { databases } = this;
+    databases.nowMs = this.nowMs;
+    databases.counting = databases.accesses.noting = false;
+    const database = this.rehearsal.database(db);
+    if (database.typeOf(key) !== "list") return;
+    const list = database.list(key);
+    for (const index of [0, list.length - 1]) list.visit(index, 1, () => true, 0);
   }
 
   private lookup(keyspace: number, buffer: Buffer, start: number, end: number): void {
     const { resident } = this;
     const { count } = resident.entries;
     const id = resident.lookup(keyspace, buffer, start, end, this.nowMs);
+    this.dependent.usesKey();
     if (id === 0) return;
     const pagesBytes = allPagesBytes(resident.entries, id);
     this.namedBytes += resident.entries.valueLength(id) + pagesBytes;
@@ -522,6 +576,7 @@ export class WritePreloader implements KeyPreload {
       return;
     }
     const isWhole = this.holdsAll || (this.hasRoom && resident.pages.isWhole(id));
+    if (!isWhole && !isLong) this.dependent.usesPages(id);
     const bytesMax = this.isWide ? unrehearsedRangeBytesMax : unrehearsedBytesMax;
     if (isWhole && pagesBytes <= bytesMax) this.pending.keeps();
     else this.paged = id;

@@ -70,7 +70,10 @@ class Large extends ResidentSubject {
     };
     const queue = new WaitingQueue(keyspace);
     const needed = new WritePreloader(keyspace, [this.context], pending, queue, openScripts());
-    needed.limits = { ...needed.limits, bytesMax };
+    needed.limits = {
+      ...needed.limits,
+      memory: { ...needed.limits.memory, requestChangeMax: bytesMax },
+    };
     const [spec, args] = this.call(line, more);
     needed.load(spec, spec.parse(args), 0, args, keyspace.nowMs);
     return changeEstimate.bytes;

@@ -3,8 +3,8 @@
  * @module
  */
 import type { Clock } from "../../base/ports.ts";
+import type { RequestLimits } from "../../state/keyspace/memory-limits.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
-import type { RequestLimits } from "../api/engine-api.ts";
 import type { CommandProbe } from "../counters/latency-probe.ts";
 import type { PendingBatch } from "./pending-batch.ts";
 

@@ -7,8 +7,7 @@
  */
 import type { Clock } from "../../base/ports.ts";
 import { Budget, type Deadline } from "../../state/keyspace/budget.ts";
-import { widestLimits } from "../../state/keyspace/memory-limits.ts";
-import type { RequestLimits } from "../api/engine-api.ts";
+import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
 
 /** The part of a budget that a read still gets after others have used the shared one. */
 const spareShare = 1 / 4096;

@@ -299,6 +299,11 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
    */
   stringEnd?(parsed: Parsed, storedBytes: number): number;
   /**
+   * True if the write only adds at an end of its collection. Such writes do not move each other to
+   * another existing page, so they may be in flight together although the collection is damaged.
+   */
+  appends?(parsed: Parsed): boolean;
+  /**
    * Runs the command and writes exactly one reply. Databases and views charge the budget for their
    * work, and the command charges for its own loops. The budget stops a read anywhere, but never a
    * write. So a write whose arguments do not bound its work reads inside `budget.reading`, and asks

@@ -180,8 +180,9 @@ export interface StreamView extends Collection<FieldVisitor> {
    * first records of something, because pending writes may take those before it.
    * @param load - Gets the number of records that pending writes take, and reads those behind
    *   them. Returns the number that this write takes.
+   * @param part - Names the records, if the tree has several such sequences.
    */
-  loadAhead?(load: (taken: number) => number): void;
+  loadAhead?(load: (taken: number) => number, part?: string): void;
   /** Does not read the value. */
   has(section: number, key: Uint8Array): boolean;
   get(section: number, key: Uint8Array): Buffer | null;

@@ -43,5 +43,12 @@ export class MemoryLimits {
   }
 }
 
+/** The limits of one command, transaction or script. */
+export interface RequestLimits {
+  /** Units of work. */
+  readonly workBudget: number;
+  readonly memory: MemoryLimits;
+}
+
 /** The limits of a node with plenty of memory, and of the node's own work. */
 export const widestLimits = new MemoryLimits(unlimitedValueBytes);

@@ -6,8 +6,6 @@
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Reply } from "../../resp/reply.ts";
-import type { Budget } from "../keyspace/budget.ts";
-import { widestLimits } from "../keyspace/memory-limits.ts";
 import { globalsIndex, registryIndex } from "./api.ts";
 import { JsonOptions } from "./cjson/options.ts";
 import { addFunctions } from "./host-functions.ts";
@@ -23,7 +21,7 @@ import {
   type LibraryFunctions,
   registerFunction,
 } from "./register-function.ts";
-import { ReplyTape } from "./reply-tape.ts";
+import { ReplyTape, tapeBytesMax } from "./reply-tape.ts";
 import { takeResult } from "./values.ts";
 import { isTrap, type WasmModule } from "./webassembly.ts";
 
@@ -61,8 +59,16 @@ export interface ScriptCall {
   /** First seed of `math.random`, 32 bits. */
   readonly seed: number;
   readonly host: ScriptHost;
-  /** The limits of memory and time. Default: none but the size of the interpreter's memory. */
-  readonly budget?: Pick<Budget, "memory" | "deadline">;
+  /** Default: no limit but the size of the interpreter's memory. */
+  readonly budget?: ScriptBudget;
+}
+
+/** The limits of a run besides its fuel. */
+export interface ScriptBudget {
+  /** In bytes. */
+  readonly memory: { readonly scriptHeapMax: number; readonly scriptReplyMax: number };
+  /** Null for a script in the log. */
+  readonly deadline: { hasPassed(): boolean } | null;
 }
 
 /** A script or a function that is ready to run. */
@@ -166,7 +172,7 @@ export class LuaEngine {
     this.state.firstFuel = this.lua.fuel;
     this.state.json = new JsonOptions();
     this.state.tape.resp3 = false;
-    this.state.tape.bytesMax = widestLimits.scriptReplyMax;
+    this.state.tape.bytesMax = tapeBytesMax;
     // A library may draw numbers while it is loaded.
     this.state.random.seed(0);
   }
@@ -301,11 +307,12 @@ export class LuaEngine {
 
   /** The heap is checked at fixed counts of fuel, so a script ends alike on every replica. */
   private limit({ budget }: ScriptCall): void {
-    const { scriptHeapMax, scriptReplyMax } = budget?.memory ?? widestLimits;
+    if (budget === undefined) return;
+    const { scriptHeapMax, scriptReplyMax } = budget.memory;
     this.state.tape.bytesMax = scriptReplyMax;
     this.lua.watch(() => {
       if (this.heapBytes > scriptHeapMax) throw new ScriptStopped("memory");
-      if (budget?.deadline?.hasPassed() === true) throw new ScriptStopped("time");
+      if (budget.deadline?.hasPassed() === true) throw new ScriptStopped("time");
     });
   }
 

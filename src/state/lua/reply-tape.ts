@@ -30,6 +30,8 @@ export const kind = {
 /** The tape keeps a larger buffer only for one reply. */
 const bytesKeptMax = 1 << 20;
 const valuesKeptMax = 10_000;
+/** The whole memory of the interpreter. */
+export const tapeBytesMax = 128 << 20;
 /** The memory of a value in the arrays. */
 const valueBytes = 32;
 /** Shorter data is copied byte by byte, because a call into C++ costs more. */
@@ -52,7 +54,7 @@ export class ReplyTape implements Reply {
   data: Buffer = Buffer.allocUnsafeSlow(4096);
   dataEnd = 0;
   /** A longer reply does not fit into the memory of a script. The tape then only counts it. */
-  bytesMax = 128 << 20;
+  bytesMax = tapeBytesMax;
 
   /** The reply is incomplete. */
   get isTooLong(): boolean {

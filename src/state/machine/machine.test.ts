@@ -310,8 +310,16 @@ test("machine: entries that the encoder never makes halt", () => {
   const cases: [string, number, string][] = [
     ["FORMAT_TRUNCATED", opcode.hlcCeiling, "00000000000000"],
     ["FORMAT_TRAILING", opcode.hlcCeiling, "000000000000000000"],
-    ["FORMAT_VERSION", opcode.batch, "000000000000000000000001000186a00001010000000000000000"],
-    ["FORMAT_RANGE", opcode.batch, "000000000000000000000001000186a00201100000000000000000"],
+    [
+      "FORMAT_VERSION",
+      opcode.batch,
+      "000000000000000000000001000186a0200000000001010000000000000000",
+    ],
+    [
+      "FORMAT_RANGE",
+      opcode.batch,
+      "000000000000000000000001000186a0200000000201100000000000000000",
+    ],
   ];
   for (const [code, opcodeOf, body] of cases) {
     const rig = new Rig();

@@ -9,7 +9,7 @@ const range = (count: number): number[] => Array.from({ length: count }, (_, n) 
 const words = (count: number, word: (n: number) => string): string =>
   range(count).map(word).join(" ");
 
-test("output: the client with the most unread output is disconnected, and no other", () => {
+test("output: the client with the most unread output gets an error, and no other", () => {
   const server = new FakeServer();
   server.redis.totalOutput.bytesMax = 1 << 20;
   const [greedy, other] = [server.connect(), server.connect()];
@@ -17,8 +17,8 @@ test("output: the client with the most unread output is disconnected, and no oth
   other.transport.stuck = true;
   other.call("GET k");
   expect(greedy.call(`MGET ${words(10, () => "k")}`).length).toBeGreaterThan(500_000);
-  expect(greedy.call(`MGET ${words(100, () => "k")}`)).toBe("");
-  expect([greedy, other].map(({ transport }) => transport.destroyed)).toEqual([true, false]);
+  expect(greedy.call(`MGET ${words(100, () => "k")}`)).toMatch(/^-ERR \[REPLY_TOO_LARGE\].*\r\n$/);
+  expect([greedy, other].map(({ transport }) => transport.destroyed)).toEqual([false, false]);
 });
 
 test("output: the limit holds for the sum of many clients", () => {
@@ -30,8 +30,9 @@ test("output: the limit holds for the sum of many clients", () => {
     client.transport.stuck = true;
     client.call("GET k");
   }
-  expect(server.redis.clients.size).toBeLessThan(25);
-  expect(server.redis.clients.size).toBeGreaterThan(15);
+  const holders = [...server.redis.clients.values()].filter((one) => one.unreadBytes > 400_000);
+  expect(holders.length).toBeLessThan(25);
+  expect(holders.length).toBeGreaterThan(15);
 });
 
 test("patterns: a costly subscriber is disconnected, and the others get the message", () => {

@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { Observers } from "../../../replica/api/observers.ts";
+import { readError } from "../../../replica/prepare/admission.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Args } from "../../../state/commands/args.ts";
@@ -111,7 +112,16 @@ export class FakeEngine implements Engine {
   prepareRead(): void {}
 
   read(spec: CommandSpec, db: number, args: Args, reply: Reply): void {
-    this.perform(spec, db, args, reply);
+    const mark = reply.mark ?? 0;
+    reply.refuseAbove?.(this.memoryLimits.temporaryMax);
+    try {
+      this.perform(spec, db, args, reply);
+    } catch (error) {
+      reply.retract?.(mark);
+      throw readError(error);
+    } finally {
+      reply.refuseAbove?.(null);
+    }
   }
 
   mayRead(client: Client): boolean {

@@ -16,6 +16,7 @@ export const lpushx = defineCommand<Elements>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
   isShort: always,
+  appends: always,
   group: "list",
   since: "2.2.0",
   summary: "Works like LPUSH, but never creates the list",

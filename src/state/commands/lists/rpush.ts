@@ -16,6 +16,7 @@ export const rpush = defineCommand<Elements>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
   isShort: always,
+  appends: always,
   group: "list",
   since: "1.0.0",
   summary: "Adds elements at the tail of a list",

@@ -46,6 +46,8 @@ interface Definition<Head extends Layout, Each extends Layout>
   extends Pick<CommandSpec, "name" | "code" | "summary" | "frees"> {
   readonly fields?: Head;
   readonly each?: Each;
+  /** See `CommandSpec.appends`. */
+  readonly appends?: true;
   /** "only": the write does not read its queue, whose record may be damaged. */
   readonly usesCatalog?: true | "only";
   /** For a write that may move messages: their queue; null if the messages decide it. */
@@ -117,6 +119,7 @@ export function queueCommand<
     keys: { first: 0, last: 0, step: 0 },
     group: "server",
     isOwn: true,
+    appends: () => definition.appends === true,
     touches: false,
     parse(args) {
       const rest = args.count - 1 - head.length;

@@ -222,14 +222,18 @@ export class Queue {
     });
   }
 
-  /** As `loadNext`, for changes that may end the wait of FIFO groups, which then come first. */
-  loadGroups(changes: readonly Change[]): void {
-    if (!this.isFifo) return;
-    this.tree.loadAhead?.(() => {
-      for (const group of new Set(changes.map(({ from }) => (from as Message).group)))
-        for (const one of this.members(group, receivedMax + aheadInGroup)) this.load(one, null);
-      return 0;
-    });
+  /**
+   * As `loadNext`, for changes that may end the wait of FIFO groups, which then come first. Each
+   * call covers the messages of a group behind those that pending writes remove.
+   */
+  loadGroups(changes: readonly Change[], target: Queue | null = null): void {
+    if (!this.isFifo || this.tree.loadAhead === undefined) return;
+    for (const [group, own] of Map.groupBy(changes, ({ from }) => (from as Message).group))
+      this.tree.loadAhead((taken) => {
+        const count = receivedMax + aheadInGroup;
+        for (const one of this.members(group, count, taken)) this.load(one, target);
+        return own.filter(({ to }) => to === null).length;
+      }, `group ${group}`);
   }
 
   private load(message: Message, target: Queue | null): void {
@@ -244,8 +248,8 @@ export class Queue {
   }
 
   /** The first messages of a group of a FIFO queue. */
-  private members(group: string, countMax: number): Message[] {
-    return recordsOf(this.tree, sections.members, group, countMax).map(
+  private members(group: string, countMax: number, skipped = 0): Message[] {
+    return recordsOf(this.tree, sections.members, group, countMax, "", skipped).map(
       ({ value }) => this.message(decodeKey(value)) as Message,
     );
   }

@@ -92,6 +92,8 @@ export const receiveMessages = queueCommand({
         : plan(queue, target?.exists ? target : null, asked);
     const count = Math.min(asked.countMax, receivedMax);
     queue.loadNext(count, (one) => (target?.exists && isDead(one, asked) ? target : null));
+    const removed = changes.filter(({ to }) => to === null);
+    queue.loadGroups(removed, dead.length > 0 ? target : null);
     queue.change(changes);
     target?.add(dead);
     const taken = changes.flatMap(({ to }) => to ?? []);

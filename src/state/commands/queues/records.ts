@@ -44,6 +44,8 @@ export function recordsOf(
   name: string,
   countMax: number,
   rest = "",
+  skipped = 0,
 ): TreeRecord[] {
-  return recordsIn(tree, section, latin1(`${name}\0${rest}`), latin1(`${name}\x01`), countMax);
+  const from = latin1(`${name}\0${rest}`);
+  return recordsIn(tree, section, from, latin1(`${name}\x01`), countMax, skipped);
 }

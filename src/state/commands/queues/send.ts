@@ -13,6 +13,7 @@ const groupPattern = /^[^\0]{0,255}$/;
 
 export const sendMessages = queueCommand({
   name: "queuesend",
+  appends: true,
   code: 0x0d04,
   summary: "Add messages to a queue",
   each: { id: "id", delayMs: "number", group: "text", token: "text", content: "bytes" },

@@ -138,6 +138,7 @@ export const xadd = defineCommand<Parsed>({
   // Without LIMIT, an approximate trim removes a bounded number of neighbours.
   isShort: ({ trim, sent }) =>
     sent === null && (trim === null || (trim.limit < 0 && trim.rule === "keepref")),
+  appends: ({ trim, sent }) => trim === null && sent === null,
   wakes: true,
   group: "stream",
   since: "5.0.0",

@@ -292,10 +292,11 @@ export class RehearsedSortedSet extends RehearsedView<StoredSortedSet> implement
 }
 
 export class RehearsedStream extends RehearsedView<StoredStream> implements StreamView {
-  loadAhead(load: (taken: number) => number): void {
+  loadAhead(load: (taken: number) => number, part = ""): void {
     if (this.view.isResident) return;
     const { takings } = this.key.changes;
-    takings.add(this.key.name, load(takings.of(this.key.name)));
+    const name = `${this.key.name} ${part}`;
+    takings.add(name, load(takings.of(name)));
   }
   get(section: number, key: Uint8Array): Buffer | null {
     return this.view.get(section, key);

@@ -82,6 +82,15 @@ export class ResidentPages implements PageStore {
     return slot;
   }
 
+  /** Reads a page from the store, if it has one with this number. @throws if that fails. */
+  verify(page: number): void {
+    if (this.findResident(page) !== 0) return;
+    const { resident, keyspace, key } = this;
+    // A deleted page that is not flushed yet has an entry, and is never read again.
+    if (resident.peek(keyspace, key, 0, keyBytes, 0) === 0)
+      resident.readThrough(keyspace, key, 0, keyBytes, 0);
+  }
+
   newSlot(): number {
     return -this.passing.push(this.buffer);
   }

@@ -1,0 +1,119 @@
+// Goal: no damaged page halts the node, although a write may reach other pages than its dry run.
+// Method: each scenario runs on copies of one disk, each with another damaged page.
+import { beforeAll, expect, test } from "vitest";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { openTestNode, type TestNode } from "./testing/harness.ts";
+import { damagePages } from "./testing/page-audit.ts";
+
+const options = { segmentBytes: 16 << 20, flushIntervalMs: 60_000, flushBytes: 1 << 20 };
+const values = Array.from({ length: 200 }, (_, n) => `${n}`.padStart(100, "0"));
+const disks = new Map<string, MemoryDisk>();
+
+beforeAll(async () => {
+  for (const [name, ...args] of [
+    ["rpush", ...values],
+    ["sadd", ...values],
+    ["zadd", ...values.flatMap((value, n) => [`${n}`, value])],
+  ]) {
+    const disk = new MemoryDisk();
+    const node = await openTestNode(disk, options);
+    await node.run(name, "k", ...args);
+    await node.node.close();
+    disks.set(name, disk);
+  }
+});
+
+const run = (node: TestNode, line: string) => node.run(...(line.split(" ") as [string]));
+const together = (node: TestNode, ...lines: string[]) =>
+  Promise.all(lines.map((line) => run(node, line)));
+
+/** Resolves once the clients wait. */
+async function wait(node: TestNode, ...lines: string[]): Promise<void> {
+  for (const line of lines) void run(node, line);
+  await run(node, "set other 1");
+}
+
+const branching = `redis.call('incr', 'n')
+  if redis.call('get', 'n') then redis.call('lset', KEYS[1], 100, 'v') end`;
+
+const scenarios: [name: string, filledBy: string, (node: TestNode) => Promise<unknown>][] = [
+  ["a pending BLMOVE", "rpush", (node) => wait(node, "blmove from k left right 0", "rpush from v")],
+  [
+    "a pending push before LMOVE",
+    "rpush",
+    (node) => together(node, "rpush from v", "lmove from k left left"),
+  ],
+  ["a pending trim", "rpush", (node) => together(node, "ltrim k 50 -1", "lset k 70 v")],
+  [
+    "a transaction",
+    "zadd",
+    (node) => node.exec(...Array(3).fill(["zincrby", "k", "60", values[0]])),
+  ],
+  ["a script that branches", "rpush", (node) => node.run("eval", branching, "1", "k")],
+  [
+    "a pending waiter and a rename",
+    "rpush",
+    (node) => wait(node, "blmpop 0 1 to left count 190", "rename k to"),
+  ],
+  [
+    "a pending waiter and a swap",
+    "rpush",
+    async (node) => {
+      await run(node, "swapdb 0 1");
+      await wait(node, "blmpop 0 1 k left count 190", "swapdb 0 1");
+    },
+  ],
+  ["random members", "sadd", (node) => run(node, "spop k 30")],
+  [
+    "waiters for a renamed list",
+    "rpush",
+    async (node) => {
+      await wait(node, "blmpop 0 1 to left count 190");
+      await run(node, "rename k to");
+    },
+  ],
+];
+
+async function withEachPage(
+  filledBy: string,
+  scenario: (node: TestNode, damage: () => Promise<void>) => Promise<unknown>,
+) {
+  for (let page = 0, pages = 1; page < pages; page++) {
+    const disk = (disks.get(filledBy) as MemoryDisk).fork({ kind: "kept" });
+    const node = await openTestNode(disk, options);
+    await scenario(node, async () => {
+      await node.node.engine.evictAll();
+      pages = damagePages(node.node, disk, (n) => n === page);
+    });
+    expect(node.node.status().state, `page ${page}`).toBe("serving");
+    expect(await run(node, "del k")).toMatch(/^:/);
+    await node.node.close();
+  }
+}
+
+test.each(scenarios)("damage: no page halts the node through %s", (_name, filledBy, scenario) =>
+  withEachPage(filledBy, async (node, damage) => {
+    await damage();
+    await scenario(node);
+  }),
+);
+
+test.each(["rpush from a b", "copy new from", "rename new from", "sort new alpha store from"])(
+  "damage: no page halts the node through the destination of a waiting BLMOVE: %s",
+  (line) =>
+    withEachPage("rpush", async (node, damage) => {
+      await wait(node, "rpush new a b", "blmove from k left right 0", "blmove from k left left 0");
+      await damage();
+      await run(node, line);
+    }),
+);
+
+test("damage: a write that does not need the damaged page succeeds when it is alone", async () => {
+  let done = 0;
+  await withEachPage("rpush", async (node, damage) => {
+    await damage();
+    await together(node, "lpop k", "lpop k");
+    if ((await run(node, "lset k 100 v")) === "+OK\r\n") done++;
+  });
+  expect(done).toBeGreaterThan(5);
+});

@@ -1,0 +1,132 @@
+/**
+ * Finds the writes whose pages may depend on changes that their dry run does not see, and has the
+ * pages of their collections checked (page-check.ts). A command counts as such unless it is known
+ * to be independent, so a new command is covered without a declaration.
+ * @module
+ */
+import { Queue } from "../../base/queue.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
+import type { Pending } from "../../state/keyspace/rehearsal/renamed.ts";
+import type { PageCheck } from "./page-check.ts";
+
+/** Commands of these groups find their pages by their arguments, or read all pages or none. */
+const independentGroups = new Set(["generic", "string", "bitmap", "hyperloglog", "hash"]);
+const independentNames = new Set(["sadd", "srem", "smove", "queuepurge", "queuedrop"]);
+/** These can give a whole collection to waiting clients, whose commands get no dry run. */
+const movingNames = new Set(["rename", "renamenx", "swapdb"]);
+const collectionsMax = 100_000;
+
+/** The numbers of the last writes to a collection; -1: none. */
+interface Writes {
+  any: number;
+  notAppending: number;
+}
+
+interface PendingWait {
+  readonly write: number;
+  readonly keys: readonly Buffer[];
+}
+
+export class DependentWrites {
+  private readonly pages: PageCheck;
+  private readonly pending: Pending;
+  /** By the id of the collection. */
+  private readonly submitted = new Map<string, Writes>();
+  /** The collections of the current request, each with whether it has only been appended to. */
+  private readonly requested = new Map<string, boolean>();
+  private readonly waits = new Queue<PendingWait>();
+  /** Copies of the keys of the request's blocking command. */
+  private wait: Buffer[] | null = null;
+  private commands = 0;
+  /** The number of keys of the current command, and the roots that may have pages on disk. */
+  private keys = 0;
+  private readonly roots: number[] = [];
+
+  constructor(pages: PageCheck, pending: Pending) {
+    this.pages = pages;
+    this.pending = pending;
+  }
+
+  beginRequest(): void {
+    this.commands = 0;
+    this.wait = null;
+    if (this.requested.size > 0) this.requested.clear();
+  }
+
+  beginCommand(): void {
+    this.commands++;
+    this.keys = 0;
+    if (this.roots.length > 0) this.roots.length = 0;
+  }
+
+  /** The command uses a key. */
+  usesKey(): void {
+    this.keys++;
+  }
+
+  /** That key is a collection which may have pages on disk. @param root - Its entry. */
+  usesPages(root: number): void {
+    this.roots.push(root);
+  }
+
+  /**
+   * Call it after all keys of the command were looked up.
+   * @param isAwaited - Clients wait for one of the keys.
+   * @throws StrongroomError if the command may reach a page that cannot be read.
+   */
+  endCommand(spec: CommandSpec, parsed: unknown, isAwaited: boolean): void {
+    if (spec.waits !== undefined)
+      this.noteWait(spec.waits.keys(parsed), spec.waits.target?.(parsed));
+    if (this.roots.length === 0) return;
+    const servesWaiters = movingNames.has(spec.name) && (isAwaited || this.pendingWaits.length > 0);
+    const isIndependent =
+      independentGroups.has(spec.group ?? "") || independentNames.has(spec.name);
+    const isAppending = spec.appends?.(parsed) === true;
+    // A change of one key decides what a command does with the others.
+    const followsOtherKeys = this.keys > 1 && (this.commands > 1 || this.pending.writes > 0);
+    const isUnforeseen =
+      spec.runsScripts || spec.waits?.target !== undefined || spec.name === "spop";
+    for (const root of this.roots) {
+      const id = this.pages.idOf(root);
+      const isDependent = isUnforeseen || followsOtherKeys || this.follows(id, isAppending);
+      if (servesWaiters || (isDependent && !isIndependent)) this.pages.check(root);
+      this.requested.set(id, isAppending && this.requested.get(id) !== false);
+    }
+  }
+
+  /** The blocking commands in flight. They may be waiting when the next write is applied. */
+  get pendingWaits(): Queue<PendingWait> {
+    const { waits, pending } = this;
+    while ((waits.first?.write ?? Infinity) < pending.written - pending.writes) waits.shift();
+    return waits;
+  }
+
+  private noteWait(keys: readonly Buffer[], target: Buffer | undefined): void {
+    const all = target === undefined ? keys : [...keys, target];
+    this.wait = all.map((key) => Buffer.from(key));
+  }
+
+  /** True if a change of the collection that is not applied yet can move the command. */
+  private follows(id: string, isAppending: boolean): boolean {
+    const onlyAppended = this.requested.get(id);
+    if (onlyAppended !== undefined && !(onlyAppended && isAppending)) return true;
+    const last = this.submitted.get(id);
+    const { written, writes } = this.pending;
+    return last !== undefined && (isAppending ? last.notAppending : last.any) >= written - writes;
+  }
+
+  /** The request will be the next write. */
+  accept(): void {
+    const { submitted, requested } = this;
+    const { written, writes } = this.pending;
+    if (this.wait !== null) this.pendingWaits.push({ write: written, keys: this.wait });
+    if (requested.size === 0) return;
+    if (writes === 0) submitted.clear();
+    else if (submitted.size > collectionsMax + 2 * writes)
+      for (const [id, { any }] of submitted) if (any < written - writes) submitted.delete(id);
+    for (const [id, onlyAppended] of requested) {
+      const notAppending = onlyAppended ? (submitted.get(id)?.notAppending ?? -1) : written;
+      submitted.set(id, { any: written, notAppending });
+    }
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Checks all pages of a collection for a write whose dry run may not find the pages that it needs.
+ * A dry run sees the data without the writes in flight, and without the earlier commands of its
+ * transaction or script. Hazard: these can move the write to any page of the collection, and a
+ * damaged page that a logged write meets cannot become an error reply.
+ *
+ * A collection with a damaged page therefore takes only writes whose dry run is exact. The check
+ * keeps no page in memory, and takes a bounded share of the time. For a very large collection it
+ * continues with later writes. docs/decisions/0080-load-before-propose.md.
+ * @module
+ */
+import { isStrongroomError } from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
+import { collectionOffset, nextPageOffset } from "../../state/keyspace/pages/root.ts";
+import { ResidentPages } from "../../state/keyspace/resident/page-store.ts";
+import type { ResidentSet } from "../../state/keyspace/resident/resident.ts";
+
+/** The share of the time for checks, and the most of it that can be saved up. */
+const timeShare = 1 / 32;
+const savedMsMax = 250;
+/** A page can be damaged at any time, so a collection is checked again, in short steps. */
+const validMs = 60_000;
+const stepMsMax = 2;
+/** So many pages are fetched from the disk together, which counts as so much time. */
+const fetchedPages = 64;
+const fetchMs = 16;
+const pagesPerLook = 16;
+const collectionsMax = 10_000;
+
+interface Progress {
+  /** The next page. The check goes down from the newest one, and stays at a damaged one. */
+  page: number;
+  isDamaged: boolean;
+  /** Monotonic time at which the last pass has ended; null during the first one. */
+  endedMs: number | null;
+}
+
+export class PageCheck {
+  private readonly resident: ResidentSet;
+  private readonly clock: Pick<Clock, "monotonicMs">;
+  private readonly pages: ResidentPages;
+  /** By the id of the collection, which a RENAME does not change. */
+  private readonly progress = new Map<string, Progress>();
+  private savedMs = savedMsMax;
+  private lastMs = 0;
+
+  constructor(resident: ResidentSet, clock: Pick<Clock, "monotonicMs">) {
+    this.resident = resident;
+    this.clock = clock;
+    this.pages = new ResidentPages(resident);
+  }
+
+  /** The id of a collection. @param root - Entry of a key that has pages. */
+  idOf(root: number): string {
+    const { entries } = this.resident;
+    const at = entries.valueAt(root) + collectionOffset;
+    this.pages.select(entries.keyspace(root), entries.buffer(root), at);
+    return this.pages.selected;
+  }
+
+  /**
+   * Continues the check of a collection.
+   * @throws StrongroomError if it has a page that cannot be read, or STORE_RECORD_COLD.
+   */
+  check(root: number): void {
+    const beginMs = this.clock.monotonicMs();
+    const progress = this.progressOf(root, beginMs);
+    if (progress.page === 0) return;
+    if (progress.isDamaged) this.verify(progress);
+    this.savedMs = Math.min(savedMsMax, this.savedMs + (beginMs - this.lastMs) * timeShare);
+    this.lastMs = beginMs;
+    const endMs =
+      beginMs + Math.min(this.savedMs, progress.endedMs === null ? Infinity : stepMsMax);
+    try {
+      while (progress.page > 0 && this.clock.monotonicMs() < endMs)
+        for (let n = 0; n < pagesPerLook && progress.page > 0; n++) this.verify(progress);
+    } finally {
+      this.savedMs -= this.clock.monotonicMs() - beginMs;
+    }
+    if (progress.page === 0) progress.endedMs = beginMs;
+  }
+
+  /** Also selects the collection. */
+  private progressOf(root: number, nowMs: number): Progress {
+    const id = this.idOf(root);
+    const known = this.progress.get(id);
+    if (known !== undefined && (known.page > 0 || nowMs < (known.endedMs ?? 0) + validMs))
+      return known;
+    const { entries } = this.resident;
+    const page = entries.buffer(root).readUIntBE(entries.valueAt(root) + nextPageOffset, 6) - 1;
+    const progress = { page, isDamaged: false, endedMs: known?.endedMs ?? null };
+    if (this.progress.size >= collectionsMax) this.progress.clear();
+    this.progress.set(id, progress);
+    return progress;
+  }
+
+  private verify(progress: Progress): void {
+    try {
+      this.pages.verify(progress.page);
+    } catch (error) {
+      if (isStrongroomError(error, "STORE_RECORD_COLD")) this.fetchBelow(progress.page);
+      else progress.isDamaged = true;
+      throw error;
+    }
+    progress.isDamaged = false;
+    progress.page--;
+  }
+
+  /** Lets the write wait for the next pages too, because each miss is noted for the fetch. */
+  private fetchBelow(first: number): void {
+    this.savedMs -= fetchMs;
+    for (let page = first - 1; page > 0 && page > first - fetchedPages; page--)
+      try {
+        this.pages.verify(page);
+      } catch {
+        // The check reports a damaged page when it gets there.
+      }
+  }
+}
