@@ -12,6 +12,7 @@ import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
 import { isStrongroomError, type StrongroomError } from "../base/errors.ts";
+import { installCollector } from "../base/garbage.ts";
 import type { CliContext } from "../cli/context.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
 import { alarmMessages } from "../cli/serve/alarms.ts";
@@ -24,10 +25,12 @@ import type { StrongroomNode } from "../node/open.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemClock } from "../platform/process/clock.ts";
+import { collectorAbove } from "../platform/process/collector.ts";
 import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
 import { exitNow } from "../platform/process/exit.ts";
 import { isService, notifyReady } from "../platform/process/systemd.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
+import { usualResidentBytes } from "../replica/api/memory-budget.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 
 // Every small Buffer keeps the whole pool that it was cut from. With the default pool of 64 KiB,
@@ -133,6 +136,8 @@ async function openServed(
   };
   const revoked = (error: StrongroomError): void => stop.request({ kind: "fatal", error });
   const deps = { alarm, audit, shutdown, stopping, revoked, version: version(), ...hooks };
+  const residentBytes = usualResidentBytes(settings["cache-bytes"], settings["value-bytes-max"]);
+  installCollector(collectorAbove(residentBytes));
   if (settings.etcd.length === 0) return openNode(nodeOptions(settings), deps);
   const { clusterOf } = await import("./cluster.ts");
   const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);

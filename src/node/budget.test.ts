@@ -56,7 +56,7 @@ test.each([
   ],
   [
     "results as long as a new string",
-    [["setrange", "k0", "59999999", "x"], ...numbers(5).map((n) => ["bitop", "not", n, "k0"])],
+    [["setrange", "k0", "29999999", "x"], ...numbers(5).map((n) => ["bitop", "not", n, "k0"])],
   ],
 ])("budget: a transaction that changes too much is refused whole: %s", async (_name, commands) => {
   await open(2 ** 31 - 1);

@@ -16,6 +16,10 @@ export interface RespLimits {
   inlineBytesMax: number;
   /** Maximum size of one incomplete command in bytes. */
   queryBytesMax: number;
+  /** Maximum size of the long incomplete commands of several clients together. */
+  totalBytesMax: number;
+  /** Their present size. The parsers count it. */
+  totalBytes: number;
   /** Maximum size of the commands that wait because a client does not read its replies. */
   readonly waitingBytesMax: number;
 }
@@ -26,6 +30,8 @@ export function defaultRespLimits(): RespLimits {
     bulkBytesMax: 512 * 1024 * 1024,
     inlineBytesMax: 64 * 1024,
     queryBytesMax: 1024 * 1024 * 1024,
+    totalBytesMax: Number.POSITIVE_INFINITY,
+    totalBytes: 0,
     waitingBytesMax: 64 * 1024 * 1024,
   };
 }

@@ -26,6 +26,10 @@ const heldBytesKept = 16 * 1024;
 /** Longer arrays of offsets are freed after their command. */
 const offsetsKept = 4096;
 
+/** Only longer buffers count for the limit of all clients. */
+const longBytesMin = 1 << 20;
+const countedBytes = ({ length }: Buffer): number => (length > longBytesMin ? length : 0);
+
 const CR = 13;
 const LF = 10;
 const more = 0;
@@ -126,8 +130,8 @@ export class RespParser {
   /** Releases all memory at once, without waiting for the garbage collector. */
   close(): void {
     this.error ??= "ERR closed";
-    detachBuffer(this.held);
-    this.held = this.chunk = this.buffer = nothing;
+    this.replaceHeld(nothing);
+    this.chunk = this.buffer = nothing;
     this.heldEnd = this.chunkAt = this.chunkEnd = this.argc = 0;
   }
 
@@ -146,8 +150,8 @@ export class RespParser {
   /** Releases the memory of the current command. */
   private forget(): void {
     if (this.held.length > heldBytesKept && this.heldEnd === 0) {
-      detachBuffer(this.held);
-      this.held = this.buffer = nothing;
+      this.replaceHeld(nothing);
+      this.buffer = nothing;
     }
     if (this.argc > offsetsKept) {
       this.starts = [];
@@ -187,6 +191,8 @@ export class RespParser {
     const bytes = Math.min(missing, this.chunkEnd - this.chunkAt);
     if (this.heldEnd + bytes > this.limits.queryBytesMax)
       return this.fail("Protocol error: query buffer limit reached");
+    if (this.isCrowdedOut(this.heldEnd + bytes))
+      return this.fail("Protocol error: too many long commands at once; send this one again later");
     this.room(this.heldEnd + bytes);
     this.chunk.copy(this.held, this.heldEnd, this.chunkAt, this.chunkAt + bytes);
     this.heldEnd += bytes;
@@ -206,8 +212,20 @@ export class RespParser {
     const enough = this.bulk < 0 ? bytes * 2 : Math.max(bytes, this.at + this.bulk + 2);
     const larger = Buffer.allocUnsafeSlow(Math.max(Math.min(bytes * 2, enough), 1024));
     this.held.copy(larger, 0, 0, this.heldEnd);
+    this.replaceHeld(larger);
+  }
+
+  private replaceHeld(buffer: Buffer): void {
+    this.limits.totalBytes += countedBytes(buffer) - countedBytes(this.held);
     detachBuffer(this.held);
-    this.held = larger;
+    this.held = buffer;
+  }
+
+  /** True if a long command must not grow, because those of other clients fill the memory. */
+  private isCrowdedOut(bytes: number): boolean {
+    if (bytes <= this.held.length || bytes <= longBytesMin) return false;
+    const others = this.limits.totalBytes - countedBytes(this.held);
+    return others > 0 && others + bytes > this.limits.totalBytesMax;
   }
 
   /** Continues to parse the command at `this.at` in `source[.., end)`. */
@@ -335,7 +353,7 @@ export class RespParser {
 
   private fail(text: string): number {
     this.error = `ERR ${text}`;
-    this.held = nothing;
+    this.replaceHeld(nothing);
     this.chunk = nothing;
     this.heldEnd = this.chunkAt = this.chunkEnd = this.argc = 0;
     return broken;

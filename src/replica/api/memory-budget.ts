@@ -41,6 +41,11 @@ export function valueBytesFor(memoryBytes: number): number {
   return within((memoryBytes - spareBytes) * valueShare, valueBytesMin, valueBytesMax);
 }
 
+/** The size of a process above which garbage must not wait. Infinity with plenty of memory. */
+export function usualResidentBytes(cacheBytes: number, largestValueBytes: number): number {
+  return largestValueBytes < valueBytesMax ? cacheBytes + spareBytes : Number.POSITIVE_INFINITY;
+}
+
 /** Returns why a cache of this size cannot fit into the memory; null if it can. */
 export function cacheProblem(cacheBytes: number, memoryBytes: number): string | null {
   const needed = cacheBytes + runtimeBytes;

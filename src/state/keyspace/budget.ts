@@ -8,6 +8,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import { CommandError } from "./errors.ts";
 import { type MemoryLimits, widestLimits } from "./memory-limits.ts";
 
@@ -65,6 +66,9 @@ type Limit =
 
 /** Work between two looks at a deadline: about a quarter of a millisecond. */
 const deadlineUnits = 50_000;
+
+/** V8 collects smaller copies soon enough by itself. */
+const largeCopyBytes = 1 << 20;
 
 /** The time limit of a read outside the log. The layer that has a clock provides it. */
 export interface Deadline {
@@ -190,6 +194,9 @@ export class Budget {
   hold(bytes: number): void {
     this.held += bytes;
     if (this.held > this.memory.temporaryMax) this.stop("REQUEST_TOO_LARGE");
+    if (bytes < largeCopyBytes) return;
+    makeRoom(bytes);
+    noteGarbage(bytes);
   }
 
   /** False for the budget that counts the work outside of all requests. */

@@ -2,13 +2,14 @@
  * Collects the bytes of a string that a library makes. Lua gets it as a whole at the end.
  * @module
  */
+import { detachBuffer } from "../../base/bytes.ts";
 import { ScriptStopped } from "./imports.ts";
 import type { LuaInstance } from "./instance.ts";
 
 const smallestBytes = 4096;
 const bytesKeptMax = 1 << 20;
-/** A longer string does not fit into the memory of a script. */
-const bytesMax = 128 << 20;
+/** A longer string does not fit into the memory of a script, which needs it twice. */
+const bytesMax = 64 << 20;
 
 export class ByteCollector {
   buffer: Buffer = Buffer.allocUnsafeSlow(smallestBytes);
@@ -26,6 +27,7 @@ export class ByteCollector {
     const old = this.buffer;
     this.buffer = Buffer.allocUnsafeSlow((this.at + bytes) * 2);
     old.copy(this.buffer, 0, 0, this.at);
+    detachBuffer(old);
   }
 
   /** Adds text in latin1. */

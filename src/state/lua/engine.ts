@@ -5,6 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import type { Reply } from "../../resp/reply.ts";
 import { globalsIndex, registryIndex } from "./api.ts";
 import { JsonOptions } from "./cjson/options.ts";
@@ -163,10 +164,21 @@ export class LuaEngine {
     return heapEnd(this.lua) - this.lua.stackBase;
   }
 
+  private get isSpent(): boolean {
+    return this.hasCrashed || this.heapBytes > heapKeptBytesMax;
+  }
+
+  /** Only the garbage collector can free the memory of an instance. */
+  private renewIfSpent(): void {
+    if (!this.isSpent) return;
+    noteGarbage(this.hasCrashed ? heapKeptBytesMax : this.heapBytes);
+    this.begin();
+  }
+
   private restore(image: MemoryImage, fuel: number): void {
     // The functions of the module need fuel, too.
     this.lua.fuel = fuelMax;
-    if (this.hasCrashed || this.heapBytes > heapKeptBytesMax) this.begin();
+    this.renewIfSpent();
     restoreImage(this.lua, image);
     this.lua.fuel = Math.min(fuel, fuelMax);
     this.state.firstFuel = this.lua.fuel;
@@ -302,7 +314,9 @@ export class LuaEngine {
     } finally {
       state.tape.clear();
     }
-    return used + this.fixedFuel(script.image);
+    const fuel = used + this.fixedFuel(script.image);
+    this.renewIfSpent();
+    return fuel;
   }
 
   /** The heap is checked at fixed counts of fuel, so a script ends alike on every replica. */
@@ -311,15 +325,16 @@ export class LuaEngine {
     const { scriptHeapMax, scriptReplyMax } = budget.memory;
     this.state.tape.bytesMax = scriptReplyMax;
     this.lua.watch(() => {
-      if (this.heapBytes > scriptHeapMax) throw new ScriptStopped("memory");
+      const { heapBytes } = this;
+      if (heapBytes > scriptHeapMax) throw new ScriptStopped("memory");
+      if (heapBytes > heapKeptBytesMax) makeRoom(scriptHeapMax);
       if (budget.deadline?.hasPassed() === true) throw new ScriptStopped("time");
     });
   }
 
   /** Fuel for the work around the code that has just run. */
   private fixedFuel(image: MemoryImage): number {
-    const isRenewed = this.hasCrashed || this.heapBytes > heapKeptBytesMax;
-    return beginningFuel + imageBytes(image) / bytesPerFuel + (isRenewed ? renewalFuel : 0);
+    return beginningFuel + imageBytes(image) / bytesPerFuel + (this.isSpent ? renewalFuel : 0);
   }
 
   private execute(script: LoadedScript, { args, keyCount }: ScriptCall): void {

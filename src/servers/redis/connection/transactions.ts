@@ -36,7 +36,8 @@ export function queueCommand(
   args: Args,
 ): string | null {
   const bytes = transaction.bytes + args.buffer.length + overheadBytes;
-  if (bytes > transactionBytesMax) return "ERR Transaction is larger than this server takes";
+  const bytesMax = Math.min(transactionBytesMax, server.engine.memoryLimits.temporaryMax);
+  if (bytes > bytesMax) return "ERR Transaction is larger than this server takes";
   transaction.bytes = bytes;
   if (mayReplicate(entry)) transaction.replicates = true;
   const { spec } = entry;

@@ -128,3 +128,21 @@ test("prefix index: it finds exactly the prefixes of a key", () => {
       expect([...index.of(key)].reverse()).toEqual(prefixes.filter((one) => key.startsWith(one)));
   }
 });
+
+test("input: long commands of several clients share a limit, and free it when they end", () => {
+  const server = new FakeServer();
+  server.redis.limits.totalBytesMax = 5 << 20;
+  const [first, second, third] = range(3).map(() => server.connect());
+  const bytes = 4 << 20;
+  const parts = [`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${bytes}\r\n`, "v".repeat(bytes), "\r\n"];
+  const send = ({ connection }: typeof first, texts: string[]): void => {
+    for (const text of texts) connection.receive(Buffer.from(text), 0, text.length);
+  };
+  send(first, parts.slice(0, 2));
+  send(second, parts.slice(0, 2));
+  expect(second.transport.sent()).toContain("too many long commands");
+  first.connection.gone();
+  send(third, parts);
+  expect(third.call("STRLEN k")).toContain(`:${bytes}`);
+  expect(server.redis.limits.totalBytes).toBe(0);
+});

@@ -157,6 +157,7 @@ export class RedisServer implements ConnectionServer {
       temporaryMax,
     );
     this.limits.queryBytesMax = Math.min(this.limits.queryBytesMax, temporaryMax);
+    this.limits.totalBytesMax = temporaryMax;
     this.aclFile = options.settings.aclFile ?? null;
     this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
     this.table = makeTable(options.commands, serverCommands);

@@ -98,7 +98,8 @@ function compute(keyspace: Keyspace, db: Database, call: Parsed): Buffer {
   });
   const bytePrice = call.operation === "one" ? price.examinedByte : price.copiedByte;
   db.budget.pay((bytes + length) * 2 * bytePrice);
-  db.budget.hold(call.operation === "one" ? 2 * length : length);
+  // The flush of the result needs another copy.
+  db.budget.hold((call.operation === "one" ? 3 : 2) * length);
   // These look-ups were also the accesses.
   keyspace.accesses.noting = false;
   // A rehearsal ends at `reserve`, and must have read the chunks by then.

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { noteGarbage } from "../../../../base/garbage.ts";
 import type { Reply } from "../../../../resp/reply.ts";
 import { redisVersion } from "../../../../resp/version.ts";
 import type { Keyspace } from "../../../keyspace/api.ts";
@@ -89,6 +90,7 @@ function publishing(isShard: boolean): SessionCommand {
       budget.pay(publishingUnits + keptTextUnits(bytes));
       budget.need(0, bytes + messageOverheadBytes);
       budget.change(bytes + messageOverheadBytes);
+      noteGarbage(bytes);
       inner.publish(Buffer.from(args.bytes(0)), Buffer.from(args.bytes(1)), isShard);
       const { direct, matching, shard } = subscribersOf(inner, args, 0);
       reply.integer(isShard ? shard : direct + matching);
