@@ -462,12 +462,19 @@ export class WritePreloader implements KeyPreload {
     databases.nowMs = this.nowMs;
     databases.counting = false;
     databases.collections.reset();
-    this.budget.isStrict = false;
-    for (const place of awaited)
-      for (const line of waiting.linesAt(place)) {
-        const { spec, parsed } = firstOf(line) as Waiter;
-        spec.waits.preload?.(contexts[place.database], parsed, place.key);
-      }
+    this.budget.isStrict = true;
+    try {
+      for (const place of awaited)
+        for (const line of waiting.linesAt(place)) {
+          const { spec, parsed } = firstOf(line) as Waiter;
+          spec.waits.preload?.(contexts[place.database], parsed, place.key);
+        }
+    } catch (error) {
+      // The budget of the waiting clients will stop them as well. The write itself is not at fault.
+      if (!(error instanceof OverBudget)) throw error;
+    } finally {
+      this.budget.isStrict = false;
+    }
   }
 
   private loadAll(spec: CommandSpec, db: number, args: Args): void {

@@ -91,3 +91,16 @@ get b;setrange b 0 x;set b x px 1`;
   expect(changes).toHaveLength(2);
   await node.node.close();
 });
+
+test("key events: each command reports the change of a long key", async () => {
+  const node = await openTestNode(new MemoryDisk());
+  const key = "k".repeat(1000);
+  const changed: string[] = [];
+  node.node.engine.attach({ keysChanged: (keys) => changed.push(...(keys ?? [])) });
+  await node.run("rpush", key, "a", "b");
+  await node.run("rpush", key, "c", "d");
+  await node.run("pexpire", key, "1");
+  await until(() => changed.length === 4);
+  expect(changed).toEqual(Array(4).fill(key));
+  await node.node.close();
+});

@@ -29,7 +29,11 @@ export function serveFirst<Parsed>(
   const { db } = context;
   for (const key of waits.keys(parsed)) {
     const { length } = waits.type === "list" ? db.list(key) : db.sortedSet(key);
-    if (length === 0) continue;
+    // A client that is served has paid for its keys only in the entry in which it began to wait.
+    if (length === 0) {
+      db.budget.need(0, 0);
+      continue;
+    }
     waits.serve?.(context, parsed, key, reply);
     return true;
   }

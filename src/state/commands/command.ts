@@ -340,7 +340,7 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
    * Indices of the keys in args, for commands with "movablekeys". All but the first are written.
    */
   findKeys?(args: Args): number[];
-  /** Access flags of the keys for these arguments, if the key spec has "variable_flags". */
+  /** Access flags of the keys for these arguments, in place of those of the key spec. */
   keyFlags?(args: Args): string;
   /**
    * The first option with which the command reads keys that are not among its arguments, such as

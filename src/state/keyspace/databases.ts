@@ -142,6 +142,7 @@ export class Databases implements Keyspace, SharedState {
     this.accesses.noting = true;
     this.collections.reset();
     this.implied.begin();
+    this.resident.reportedId = 0;
     this.draws.begin(isRead && !this.isScripted, this.resident.index, this.resident.ordinal);
   }
 

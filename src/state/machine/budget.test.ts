@@ -3,6 +3,9 @@
 import { expect, test } from "vitest";
 import { sealPayload } from "../commands/rdb/payload.ts";
 import { encodeLength, encodeString } from "../commands/rdb/strings.ts";
+import { timedHashPayload } from "../commands/rdb/timed-hash.ts";
+import { wakeKeys } from "../commands/server/wake-keys.ts";
+import { waiterUnitsMin } from "./entry-budget.ts";
 import { command, Rig } from "./testing/rig.ts";
 
 const count = 3000;
@@ -94,6 +97,81 @@ test("budget: XREAD with BLOCK cannot reply with one stream again and again", ()
   const read = line(`xread block 0 streams ${times("large", 9)} ${times("0", 9)}`);
   const waiting = { ...read, args: [...read.args, Buffer.alloc(8)] };
   expect(limited(waiting)).toContain("REQUEST_TOO_LONG");
+});
+
+const longName = "n".repeat(100_000);
+const streams = (...ids: string[]): string => {
+  const all = ids.join(" ").split(" ");
+  return `streams ${times("s", all.length)} ${all.join(" ")}`;
+};
+const entries = numbers.slice(0, 200).map((n) => `xadd s ${n}-1 f v`);
+const deletedPending = [...entries, "xreadgroup group g c claim 0 streams s >", "xtrim s maxlen 0"];
+const withLongEntry = ["xadd s 1-1 f v", `xadd s 2-1 f ${long}`];
+
+function rigWith(lines: readonly string[]): Rig {
+  const own = new Rig();
+  own.budget = 2 ** 31 - 1;
+  own.batch(1, ...["xgroup|create s g 0 mkstream", ...lines].map(line));
+  own.budget = 2_000_000;
+  return own;
+}
+
+function waits(text: string, number = 0) {
+  const read = line(text);
+  const last = Buffer.alloc(8);
+  last.writeUInt32BE(number, 4);
+  return text.includes(" block ") ? { ...read, args: [...read.args, last] } : read;
+}
+
+test.each([
+  ["a long consumer", [], `g ${longName} ${streams(times(">", 500))}`],
+  [
+    "a long group",
+    [`xgroup|create s ${longName} 0`],
+    `${longName} c block 0 claim 1000 ${streams(times(">", 500))}`,
+  ],
+  [
+    "deleted entries",
+    [...deletedPending, "xgroup|setid s g $"],
+    `g c block 0 claim 1000 ${streams(times(">", 200))}`,
+  ],
+  ["its own deliveries as history", entries, `g c ${streams(">", times("0", 200))}`],
+  ["its own deliveries with CLAIM", entries, `g c claim 0 ${streams(times(">", 20))}`],
+  ["a long entry behind COUNT", withLongEntry, `g c count 1 ${streams("> >", times("1-1", 99))}`],
+])("budget: XREADGROUP cannot repeat a stream to multiply %s", (_name, data, text) => {
+  const own = rigWith(data);
+  const state = own.hash();
+  expect(own.replies(1, waits(`xreadgroup group ${text}`))[0]).toContain("REQUEST_TOO_LONG");
+  expect(own.machine.budget.used).toBeLessThanOrEqual(own.budget);
+  expect(own.hash()).toBe(state);
+});
+
+test("budget: a write also asks for the entries that its reply reads again", () => {
+  const own = rigWith([...withLongEntry, "xreadgroup group g c streams s >"]);
+  const claim = `xclaim s g d 0 ${times("2-1", 30)}`;
+  for (const text of [claim, `xread block 0 ${streams(times("0", 30))}`])
+    expect(own.replies(1, waits(text))[0]).toContain("REQUEST_TOO_LONG");
+});
+
+test("budget: clients that wait cannot multiply the work of each write to their key", () => {
+  const own = rigWith(deletedPending);
+  const clients = 40;
+  for (let n = 0; n < clients; n++)
+    own.batch(1, waits(`xreadgroup group g c block 0 claim ${1000 + n} streams s >`, n));
+  expect(own.machine.waiting.queue.size).toBe(clients);
+  const wake = { code: wakeKeys.code, database: 0, args: [Buffer.from("s")] };
+  const replies = own.replies(1, ...Array(20).fill(wake));
+  expect(replies.filter((reply) => reply.includes("ENTRY_TOO_LONG"))).toHaveLength(clients);
+  expect(own.machine.budget.used).toBeLessThan(1.1 * (own.budget + clients * waiterUnitsMin));
+});
+
+test("budget: RESTORE pays for a long key with each field that expires earlier", () => {
+  const values = numbers.slice(0, 200).flatMap((n) => [Buffer.from(n), Buffer.from(n)]);
+  const expiries = numbers.slice(0, 200).map((n) => 1000 + Number(n));
+  const payload = timedHashPayload({ values, expiries }, false, "redis");
+  const own = new Rig();
+  expect(own.replies(1, command(0, "restore", long, "0", payload))[0]).toContain("TOO_LONG");
+  expect(own.replies(1, command(0, "restore", "short", "0", payload))).toEqual(["OK"]);
 });
 
 const slowPattern = "'*' .. string.rep('a', 5e4) .. 'b'";

@@ -19,7 +19,7 @@ const spareShare = 1 / 8;
 /** After so many budgets, no request starts. Only clients that are served can get that far. */
 const budgetsMax = 3;
 /** The least budget of a client that is served. 10,000 clients then use half a default budget. */
-const waiterUnitsMin = 100_000;
+export const waiterUnitsMin = 100_000;
 
 /** The part of `scriptUnits` that remains after a shorter script. */
 const scriptMemory = 0.9;
@@ -45,6 +45,8 @@ export class EntryBudget {
   private usedBefore = 0;
   /** Units for the clients that this entry has served. */
   private waiterUnits = 0;
+  /** The part of them for each client that was looked at, and may be looked at again. */
+  private readonly lookUnits = new Map<object, number>();
 
   constructor(resident: ResidentSet) {
     this.resident = resident;
@@ -65,6 +67,7 @@ export class EntryBudget {
     this.spareUnits = (units * spareShare) / requests;
     this.startBytesMax = bytes + (this.changeMax ?? entryChangeMax);
     this.waiterUnits = 0;
+    if (this.lookUnits.size > 0) this.lookUnits.clear();
     this.idle.reset();
     this.budget.reset();
     // The last defence: the request that starts last has room for its greatest change.
@@ -94,15 +97,24 @@ export class EntryBudget {
   }
 
   /**
-   * Begins to serve a client that waits. These clients share a budget of their own, whatever the
-   * entry has used. After that, each still gets enough for a few elements.
+   * Begins to serve a client that waits, or to look whether it can be served. These clients share a
+   * budget of their own, whatever the entry has used. After that, each still gets enough for a few
+   * elements, once in an entry.
    */
-  beginWaiter(): void {
+  beginWaiter(waiter: object): void {
     this.budget.held = 0;
     this.usedBefore = this.budget.used;
     const left = this.units - this.waiterUnits;
+    const least = waiterUnitsMin - (this.lookUnits.get(waiter) ?? 0);
     if (this.waiterUnits === 0) this.budget.allow(left);
-    else this.budget.allow(Math.max(left, waiterUnitsMin), "ENTRY_TOO_LONG");
+    else this.budget.allow(Math.max(left, least, 0), "ENTRY_TOO_LONG");
+  }
+
+  /** Ends a look. A client can be looked at after each command of an entry. */
+  endLook(waiter: object): void {
+    const units = this.budget.used - this.usedBefore;
+    this.lookUnits.set(waiter, (this.lookUnits.get(waiter) ?? 0) + units);
+    this.endWaiter();
   }
 
   endWaiter(): void {

@@ -63,7 +63,7 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
   if (loaded === null) throw new CommandError("ERR Bad data format");
   // The sum wraps at 64 bits, as in Redis. Such a key expires at once.
   const when = absolute ? ttl : BigInt.asIntN(64, ttl + BigInt(db.nowMs));
-  db.reserve(key, sizeOf(loaded));
+  db.reserve(key, sizeOf(loaded, key.length));
   const replaced = db.delete(key);
   if (ttl !== 0n && when <= BigInt(db.nowMs)) {
     if (replaced) db.notify("g", "del", key);

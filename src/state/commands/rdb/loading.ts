@@ -187,8 +187,8 @@ export function decodePaid(budget: Budget, payload: Buffer): LoadedValue | null 
   return loaded;
 }
 
-/** The cost of `storeLoaded`. */
-export function sizeOf(loaded: LoadedValue): ValueSize {
+/** The cost of `storeLoaded` for a key of this length. */
+export function sizeOf(loaded: LoadedValue, keyBytes: number): ValueSize {
   if (loaded.type === "string") return ValueSize.ofString(loaded.value.length);
   if (loaded.type === "stream") return streamSize(loaded);
   const { type, values } = loaded;
@@ -197,6 +197,13 @@ export function sizeOf(loaded: LoadedValue): ValueSize {
   else
     for (let n = 0; n < values.length; n += 2)
       size.add(values[n].length + values[n + 1].length, "expiries" in loaded ? 2 : 1);
+  // Each field that expires before all that were stored moves the key in the index of timed hashes.
+  let first = Number.POSITIVE_INFINITY;
+  for (const expireAt of "expiries" in loaded ? loaded.expiries.toReversed() : []) {
+    if (expireAt === 0 || expireAt >= first) continue;
+    first = expireAt;
+    size.add(keyBytes, 2);
+  }
   return size;
 }
 

@@ -6,7 +6,7 @@
  */
 
 import type { Keyspace } from "../../keyspace/api.ts";
-import { type Budget, price } from "../../keyspace/budget.ts";
+import { type Budget, price, storedBytes } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { LoadedLibrary } from "../../lua/engine.ts";
 import { type LibraryFunction, namePattern, wrongName } from "../../lua/register-function.ts";
@@ -145,7 +145,12 @@ export function addLibraries(
   const replacing = added.filter(
     ({ name }) => internal.hash(librariesKey).valueLength(bytesOf(name)) >= 0,
   );
-  const bytes = added.reduce((sum, { source }) => sum + source.length, 0);
+  let bytes = 0;
+  for (const { name, source, functions } of added) {
+    bytes += source.length;
+    // The row of each function names its library.
+    for (const each of functions.keys()) bytes += storedBytes(each.length + name.length);
+  }
   budget.need(functionCount * (2 * price.change + replacing.length * price.search), bytes);
   if (policy === "flush") removeLibraries(keyspace);
   for (const { name, source, functions } of added) {
@@ -167,7 +172,7 @@ export function removeLibrary({ internal }: Keyspace, name: string): boolean {
   const owned: Buffer[] = [];
   rows.visit(0, rows.length, (names, from, to, values, start, end) => {
     internal.budget.charge(price.search);
-    if (values.toString("latin1", start + 1, end) === name)
+    if (end - start - 1 === name.length && values.toString("latin1", start + 1, end) === name)
       owned.push(Buffer.from(names.subarray(from, to)));
   });
   for (const each of owned) rows.delete(each);

@@ -111,6 +111,15 @@ export class Addition {
   }
 }
 
+/** Whether ZADD has the option INCR. */
+export function increments(args: Args): boolean {
+  for (let at = 1; at < args.count; at++) {
+    const option = optionAt(args, at);
+    if (option === null || option === "incr") return option === "incr";
+  }
+  return false;
+}
+
 function optionAt(args: Args, at: number): Option | null {
   // Almost all scores start with a digit, a sign or a point.
   if (args.buffer[args.start(at)] < 0x41) return null;

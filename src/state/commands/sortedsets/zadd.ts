@@ -7,7 +7,7 @@
  * @module
  */
 import { always, defineCommand } from "../command.ts";
-import { Addition } from "./adding.ts";
+import { Addition, increments } from "./adding.ts";
 
 const call = new Addition();
 
@@ -18,6 +18,8 @@ export const zadd = defineCommand<Addition>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
+  // With INCR the reply is the score. Redis asks only for permission to write.
+  keyFlags: (args) => (increments(args) ? "RW access update" : "RW update"),
   isShort: always,
   group: "sorted-set",
   since: "1.2.0",

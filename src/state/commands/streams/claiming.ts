@@ -13,6 +13,7 @@ import {
   type Pending,
 } from "../../keyspace/streams/groups.ts";
 import { idText } from "../../keyspace/streams/ids.ts";
+import type { Args } from "../args.ts";
 import { consumerOf, endDelivery } from "./delivering.ts";
 import { writeEntryOf } from "./writing.ts";
 
@@ -30,6 +31,15 @@ export const isIdle = (
   minIdleMs: number,
   nowMs: number,
 ): boolean => minIdleMs === 0 || consumer === noConsumer || nowMs - deliveredMs >= minIdleMs;
+
+/**
+ * The reply contains entries, unless JUSTID is given. Redis asks only for permission to write.
+ * @param first - Index of the first argument that can be an option.
+ */
+export function claimFlags(args: Args, first: number, change: "update" | "delete"): string {
+  for (let at = first; at < args.count; at++) if (args.is(at, "justid")) return `RW ${change}`;
+  return `RW access ${change}`;
+}
 
 export class Claim {
   private readonly db: Database;

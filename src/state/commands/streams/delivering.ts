@@ -5,7 +5,7 @@
  */
 
 import type { Database } from "../../keyspace/api.ts";
-import { price } from "../../keyspace/budget.ts";
+import { price, storedBytes } from "../../keyspace/budget.ts";
 import { type Consumer, type Group, oneMore } from "../../keyspace/streams/groups.ts";
 import { idAfter, maxId, zeroId } from "../../keyspace/streams/ids.ts";
 import { ReadCounter } from "../../keyspace/streams/reads.ts";
@@ -37,6 +37,8 @@ export interface Delivery {
   readonly acknowledges: boolean;
   /** Pending entries that are idle for so many ms come before new ones. Null: none does. */
   readonly claimMs: number | null;
+  /** The consumer gets its pending entries with higher ids again. Null: it gets new entries. */
+  readonly after: Buffer | null;
 }
 
 /** Call it after a consumer has received entries that are pending now. */
@@ -117,30 +119,80 @@ export function deliverAgain(db: Database, delivery: Delivery, after: Buffer): F
 const deliveryUnits = 5 * price.change + 16 * price.search;
 const deliveryBytes = 300;
 
-/** @throws OverBudget if the request cannot afford to deliver or claim so many entries. */
-export function needDeliveries(db: Database, count: number): void {
-  db.budget.need(count * deliveryUnits, count * deliveryBytes);
+/** A delivery passes an entry to claim it, to make it pending, and to reply with it. */
+const passes = 3;
+/** It writes the records with the names of the group and of the consumer at most so often. */
+const nameWrites = 3;
+
+/**
+ * @param units - Further work of the command.
+ * @param bytes - Further changes of the command.
+ * @throws OverBudget if the request cannot afford to deliver or claim so many entries.
+ */
+export function needDeliveries(db: Database, count: number, units = 0, bytes = 0): void {
+  db.budget.need(count * deliveryUnits + units, count * deliveryBytes + bytes);
 }
 
 /**
- * Reads the entries that a delivery will write to the reply, which must not fail later.
- * @param after - As for `deliverAgain`; null: new entries.
- * @returns the most entries whose records the delivery changes.
+ * Reads the entries that the deliveries of one command will write to the reply, which must not fail
+ * later. Call it before the first change.
+ * @throws OverBudget if the request cannot afford all of them.
  */
-export function readDelivery(delivery: Delivery, after: Buffer | null, nowMs: number): number {
-  const { group, consumer, count, claimMs } = delivery;
+export function needAll(db: Database, deliveries: readonly Delivery[]): void {
+  const { budget } = db;
+  const { used } = budget;
+  const earlier = new Map<Group, number>();
+  let count = 0;
+  let nameBytes = 0;
+  budget.reading(() => {
+    for (const delivery of deliveries) {
+      const { group, consumer } = delivery;
+      const repeats = earlier.get(group) ?? 0;
+      earlier.set(group, repeats + 1);
+      count += repeats === 0 ? readFirst(delivery, db.nowMs) : readRepeated(delivery, repeats);
+      nameBytes += nameWrites * (storedBytes(group.name.length) + storedBytes(consumer.length));
+    }
+  });
+  const units = passes * (budget.used - used) + nameBytes * price.examinedByte;
+  needDeliveries(db, count, units, nameBytes);
+}
+
+/** @returns the most entries whose records the delivery changes. */
+function readFirst(delivery: Delivery, nowMs: number): number {
+  const { group, consumer, count, claimMs, after } = delivery;
   const { stream } = group;
   const countMax = count === 0 ? Number.POSITIVE_INFINITY : count;
-  const start = idAfter(after ?? group.lastId) ?? maxId;
   if (after === null) {
-    const fresh = readRange(stream, part(stream.range(start), countMax));
+    const fresh = readFresh(group, countMax);
     if (claimMs === null || group.hasAges) return fresh + idleIds(delivery, nowMs).length;
-    const all = group.pendingFrom(zeroId, Number.POSITIVE_INFINITY);
-    return fresh + all.length + Math.min(all.filter((id) => stream.read(id)).length, countMax);
+    const pending = readPending(group);
+    return fresh + pending + Math.min(pending, countMax);
   }
   const number = group.consumer(consumer)?.number;
+  const start = idAfter(after) ?? maxId;
   const ids = number === undefined ? [] : group.pendingIds(number, start, countMax);
   for (const id of ids) stream.read(id);
+  return ids.length;
+}
+
+/**
+ * The same for a stream that the command has named before. The earlier deliveries decide which
+ * entries this one gets, so it reads all that can be pending by then.
+ */
+function readRepeated({ group, count }: Delivery, repeats: number): number {
+  const countMax = count === 0 ? Number.POSITIVE_INFINITY : count;
+  return Math.min(readFresh(group, (repeats + 1) * countMax) + readPending(group), countMax);
+}
+
+/** Reads the next entries that no consumer has received. @returns their number. */
+function readFresh({ stream, lastId }: Group, countMax: number): number {
+  return readRange(stream, part(stream.range(idAfter(lastId) ?? maxId), countMax));
+}
+
+/** Reads all pending entries. @returns their number, with the deleted ones. */
+function readPending(group: Group): number {
+  const ids = group.pendingFrom(zeroId, Number.POSITIVE_INFINITY);
+  for (const id of ids) group.stream.read(id);
   return ids.length;
 }
 

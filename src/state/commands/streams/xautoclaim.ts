@@ -17,7 +17,7 @@ import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { syntaxError } from "../errors.ts";
-import { Claim } from "./claiming.ts";
+import { Claim, claimFlags } from "./claiming.ts";
 import { needDeliveries } from "./delivering.ts";
 import { startAt } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
@@ -89,6 +89,7 @@ export const xautoclaim = defineCommand<Parsed>({
   flags: ["write", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
+  keyFlags: (args) => claimFlags(args, 5, "delete"),
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "6.2.0",

@@ -14,7 +14,7 @@ import { zeroId } from "../../keyspace/streams/ids.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
-import { Claim } from "./claiming.ts";
+import { Claim, claimFlags } from "./claiming.ts";
 import { needDeliveries } from "./delivering.ts";
 import { idAt } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
@@ -75,9 +75,11 @@ function run(db: Database, args: Args, reply: Reply): void {
   const minIdleMs = Math.max(0, args.long(3, invalid("min-idle-time")));
   const options = optionsOf(args, db.nowMs);
   const { ids, force, justIds, lastId, retryCount } = options;
-  // An id of a long entry may be given many times.
-  if (!justIds) db.budget.reading(() => ids.filter((id) => group.stream.read(id)));
-  needDeliveries(db, ids.length);
+  // An id of a long entry may be given many times. The reply reads the entries again.
+  const { budget } = db;
+  const { used } = budget;
+  if (!justIds) budget.reading(() => ids.filter((id) => group.stream.read(id)));
+  needDeliveries(db, ids.length, budget.used - used);
   if (lastId.compare(group.lastId) > 0) {
     group.lastId = lastId;
     group.save();
@@ -100,6 +102,7 @@ export const xclaim = defineCommand<Args>({
   flags: ["write", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
+  keyFlags: (args) => claimFlags(args, 4, "update"),
   tips: ["nondeterministic_output"],
   argumentUnits: 300,
   group: "stream",

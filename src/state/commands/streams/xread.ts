@@ -60,10 +60,12 @@ function read(db: Database, call: ReadCall, reply: Reply): boolean {
 
 /** With BLOCK the command is in the log, where the budget cannot stop its reply. */
 function readFound({ budget }: Database, found: readonly Found[]): void {
+  const { used } = budget;
   budget.reading(() => {
     for (const { stream, start, count } of found)
       readRange(stream, part(stream.range(start), count));
   });
+  budget.need(budget.used - used, 0);
 }
 
 const parts = {

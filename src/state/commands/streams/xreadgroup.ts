@@ -19,7 +19,7 @@ import { defineBlocking } from "../blocking.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { nameInError } from "../errors.ts";
-import { deliverAgain, deliverNew, idleInMs, needDeliveries, readDelivery } from "./delivering.ts";
+import { deliverAgain, deliverNew, idleInMs, needAll } from "./delivering.ts";
 import { idAt } from "./ids.ts";
 import { findGroup, openedOnce } from "./lookup.ts";
 import { findStreamKeys, isBlocking, parseRead, type ReadCall } from "./read-arguments.ts";
@@ -42,29 +42,27 @@ function idFor({ args, idsAt }: ReadCall, n: number): Buffer | null {
 
 /** @throws CommandError before any change. */
 function deliver(db: Database, call: ReadCall): Found[] {
-  const { keys, group: name } = call;
-  const open = openedOnce((key) => findGroup(db, key, name));
+  const { keys, group: name, consumer, count, acknowledges } = call;
+  const open = openedOnce((key) => db.budget.reading(() => findGroup(db, key, name)));
   let { claimMs } = call;
-  const places = keys.map((key, n) => {
+  const deliveries = keys.map((key, n) => {
     const group = open(key);
     if (group === null)
       throw new CommandError(
         `NOGROUP No such key '${nameInError(key)}' or consumer group ` +
           `'${nameInError(name)}' in XREADGROUP with GROUP option`,
       );
-    const id = idFor(call, n);
+    const after = idFor(call, n);
     // In Redis, CLAIM ends at the first key with another id than `>`.
-    if (id !== null) claimMs = null;
-    return { delivery: { ...call, key, group, claimMs }, id };
+    if (after !== null) claimMs = null;
+    return { key, group, consumer, count, acknowledges, claimMs, after };
   });
-  const count = db.budget.reading(() =>
-    places.reduce((sum, { delivery, id }) => sum + readDelivery(delivery, id, db.nowMs), 0),
-  );
-  needDeliveries(db, count);
+  needAll(db, deliveries);
   const found: Found[] = [];
-  for (const { delivery, id } of places) {
-    const one = id === null ? deliverNew(db, delivery) : deliverAgain(db, delivery, id);
-    if (id !== null || one.count > 0 || one.claimed?.length) found.push(one);
+  for (const delivery of deliveries) {
+    const { after } = delivery;
+    const one = after === null ? deliverNew(db, delivery) : deliverAgain(db, delivery, after);
+    if (after !== null || one.count > 0 || one.claimed?.length) found.push(one);
   }
   return found;
 }

@@ -29,6 +29,9 @@ import type {
 
 export * from "./entry-types.ts";
 
+/** The change of a longer key is reported once for each command. */
+const repeatedKeyBytesMax = 128;
+
 export class ResidentSet {
   readonly entries: EntryTable;
   readonly bulk: BulkEntries;
@@ -66,6 +69,8 @@ export class ResidentSet {
   /** Null if nobody waits for keys. */
   observer: KeyObserver | null = null;
   readonly changeObservers = new ChangeObservers();
+  /** The last entry with a long key whose change the current command has reported; else 0. */
+  reportedId = 0;
   /** Ids of the last frozen set. The memory serves the dirty set after the next freeze. */
   private frozen = new IdList();
 
@@ -304,10 +309,10 @@ export class ResidentSet {
       assert(this.watcher !== null);
       this.watcher.beforeChange(id);
     }
+    if (this.changeObservers.size > 0) this.reportChange(id);
     entries.setModified(id, this.index, this.ordinal);
     this.changes++;
     entries.version++;
-    if (this.changeObservers.size > 0) this.report(this.changeObservers, id);
     if ((flags & flag.dirty) !== 0) return;
     entries.setFlags(id, entries.flags(id) | flag.dirty);
     this.dirty.push(id);
@@ -337,6 +342,17 @@ export class ResidentSet {
     const kept = flag.dirty | flag.flushing | flag.physical | flag.countedDeleted | flag.unseen;
     entries.setFlags(id, (entries.flags(id) & kept) | flag.deleted);
     if (this.observer?.wantsRemovals === true) this.report(this.observer, id);
+  }
+
+  /** Observers read the whole key, and a command changes it once for each of its elements. */
+  private reportChange(id: number): void {
+    const { entries } = this;
+    if (entries.keyLength(id) > repeatedKeyBytesMax) {
+      const isCurrent = entries.index(id) === this.index && entries.ordinal(id) === this.ordinal;
+      if (isCurrent && id === this.reportedId) return;
+      this.reportedId = id;
+    }
+    this.report(this.changeObservers, id);
   }
 
   private report(observer: Pick<KeyObserver, "changed">, id: number): void {

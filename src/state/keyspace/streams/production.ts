@@ -7,7 +7,7 @@
  */
 
 import { getSafe64, putSafe64 } from "../../../base/bytes.ts";
-import type { Budget } from "../budget.ts";
+import { type Budget, ValueSize } from "../budget.ts";
 import type { EncodingLimits } from "../encoding-limits.ts";
 import type { Part } from "./groups.ts";
 import { idBytes, idOf, maxId, zeroId } from "./ids.ts";
@@ -148,6 +148,10 @@ export class Production {
   /** Counts and remembers a new message, and saves the state. @throws OverBudget before that. */
   record(budget: Budget, message: Produced): void {
     const outdated = budget.reading(() => this.outdatedBy(message));
+    const size = new ValueSize();
+    for (const { producer, name } of [...outdated, message])
+      size.add(producer.length + name.length, 2);
+    budget.need(size.units, size.bytes);
     for (const old of outdated) {
       this.stream.records.delete(section.produced, keyOf(old.producer, old.name));
       this.stream.records.delete(section.producedInOrder, orderKeyOf(old));

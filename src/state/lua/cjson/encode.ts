@@ -71,7 +71,8 @@ class JsonEncoder {
     const { lua, out } = this;
     const from = lua.stringAt(L, index);
     const to = from + lua.length;
-    lua.chargeBytes(lua.length);
+    // The bytes are escaped one by one, which costs far more than a copy.
+    lua.charge(lua.length >> 2);
     out.byte(quote);
     for (let part = from; part < to; part += partBytes)
       this.part(part, Math.min(part + partBytes, to));

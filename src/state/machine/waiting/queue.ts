@@ -9,7 +9,7 @@
 import { longNameBytesMax, longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
 import type { Args } from "../../commands/args.ts";
 import type { CommandContext, CommandSpec } from "../../commands/command.ts";
-import { price } from "../../keyspace/budget.ts";
+import { price, sortingUnits } from "../../keyspace/budget.ts";
 import type { Databases } from "../../keyspace/databases.ts";
 import type { KeyObserver } from "../../keyspace/resident/ports.ts";
 import { byArrival, fieldOf, readWaiter, rowOf, type Waiter } from "./waiter.ts";
@@ -89,13 +89,13 @@ export class WaitingQueue implements KeyObserver {
     this.longNames += longNamesIn(waiter.args);
     const { database, spec, parsed } = waiter;
     const places = this.placesIn(database);
+    const line = lineOf(waiter);
     for (const key of keysOf(waiter)) {
       const name = placeName(database, key, 0, key.length);
       const position = spec.waits.reads?.after(parsed, key);
       const found = places.get(name) ?? newPlace(database, key);
       places.set(name, found);
       if (position === undefined) {
-        const line = lineOf(waiter);
         found.lines.set(line, (found.lines.get(line) ?? new Set()).add(waiter));
         continue;
       }
@@ -207,8 +207,10 @@ export class WaitingQueue implements KeyObserver {
    */
   private swapped(one: number, other: number): void {
     const moved = new Map([...this.placesIn(one), ...this.placesIn(other)]);
-    this.databases.budget.charge(moved.size * price.kept);
-    for (const name of [...moved.keys()].sort()) this.wake(name, moved.get(name) as Place);
+    const names = [...moved.keys()];
+    const bytes = names.reduce((sum, { length }) => sum + length, 0);
+    this.databases.budget.charge(names.length * price.kept + sortingUnits(names.length, bytes));
+    for (const name of names.sort()) this.wake(name, moved.get(name) as Place);
   }
 
   /** Takes the first key of `ready`; null if there is none. */

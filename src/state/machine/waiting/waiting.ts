@@ -15,7 +15,7 @@ import { serveFirst } from "../../commands/blocking.ts";
 import type { CommandContext } from "../../commands/command.ts";
 import { payForArguments } from "../../commands/dispatch.ts";
 import { arityFits, wrongArity } from "../../commands/errors.ts";
-import { price } from "../../keyspace/budget.ts";
+import { OverBudget, price } from "../../keyspace/budget.ts";
 import type { Databases } from "../../keyspace/databases.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { EntryBudget } from "../entry-budget.ts";
@@ -61,13 +61,16 @@ export class Waiting {
   ): string | null {
     const number = numberAt(args, --args.count);
     const context = this.contexts[database];
+    let dueInMs: number;
     try {
       if (!arityFits(spec.arity, args.count)) throw wrongArity(spec.name);
       this.databases.beginCommand(false);
       payForArguments(this.databases.budget, spec, args);
-      if (serveFirst(spec.waits, context, spec.parse(args), reply)) return null;
+      const parsed = spec.parse(args);
+      if (serveFirst(spec.waits, context, parsed, reply)) return null;
       if (!this.queue.hasRoomFor(args))
         throw new CommandError(`ERR for clients that wait, ${longNamesText}`);
+      dueInMs = dueOf(spec, parsed, context, spec.waits.keys(parsed));
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       reply.error(error.message);
@@ -78,7 +81,6 @@ export class Waiting {
     const parsed = spec.parse(own);
     const waiter = { node, number, index, ordinal, database, spec, args: own, parsed };
     this.queue.add(waiter);
-    const dueInMs = dueOf(waiter, context, spec.waits.keys(parsed));
     this.budget.pause();
     sink.parked(waiter);
     if (dueInMs !== Infinity) sink.waiterDue(waiter, dueInMs);
@@ -131,12 +133,9 @@ export class Waiting {
       const { waiter, line } = turn;
       const { waits } = waiter.spec;
       databases.budget.charge(price.command);
-      if (!(waits.isServed?.(context, waiter.parsed, place.key) ?? waits.type === type)) {
-        const dueInMs = dueOf(waiter, context, [place.key]);
-        if (dueInMs !== Infinity) sink.waiterDue(waiter, dueInMs);
-        continue;
-      }
-      this.answer(waiter, sink);
+      const outcome = waits.isServed ? this.look(waiter, place, sink) : waits.type === type;
+      if (outcome === false) continue;
+      this.answer(waiter, sink, outcome === true ? null : outcome);
       begin();
       // Clients take all elements of a list, but none of a stream.
       if (waits.type !== "stream" && !context.db.exists(place.key)) return;
@@ -145,19 +144,47 @@ export class Waiting {
     }
   }
 
-  /** Runs the command again, as Redis does. So an earlier key of it may serve the client. */
-  private answer(waiter: Waiter, sink: BatchSink): void {
+  /**
+   * Asks the command whether a key serves its client now. That may search the data, so the client
+   * pays for it.
+   * @returns the error that ends the wait, if the client's budget does not suffice.
+   */
+  private look(waiter: Waiter, { key }: Place, sink: BatchSink): boolean | OverBudget {
+    const { spec, database, parsed } = waiter;
+    const context = this.contexts[database];
+    const { budget } = this.databases;
+    let dueInMs: number;
+    this.budget.beginWaiter(waiter);
+    try {
+      if (budget.reading(() => spec.waits.isServed?.(context, parsed, key))) return true;
+      dueInMs = dueOf(spec, parsed, context, [key]);
+    } catch (error) {
+      if (!(error instanceof OverBudget)) throw error;
+      return error;
+    } finally {
+      this.budget.endLook(waiter);
+    }
+    if (dueInMs !== Infinity) sink.waiterDue(waiter, dueInMs);
+    return false;
+  }
+
+  /**
+   * Runs the command again, as Redis does. So an earlier key of it may serve the client.
+   * @param refusal - The reply in place of that.
+   */
+  private answer(waiter: Waiter, sink: BatchSink, refusal: OverBudget | null): void {
     const { spec, database, parsed } = waiter;
     this.queue.remove(waiter);
     this.databases.beginCommand(false);
     this.budget.pause();
     const reply = sink.replyToWaiter(waiter);
-    this.budget.beginWaiter();
+    this.budget.beginWaiter(waiter);
     this.budget.resume();
     try {
       const context = this.contexts[database];
       this.databases.implied.writing = true;
-      if (!serveFirst(spec.waits, context, parsed, reply)) reply.nilArray();
+      if (refusal !== null) reply.error(refusal.message);
+      else if (!serveFirst(spec.waits, context, parsed, reply)) reply.nilArray();
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       reply.error(error.message);
@@ -180,11 +207,18 @@ function insertTurn(turns: Turn[], turn: Turn): void {
   turns.splice(low, 0, turn);
 }
 
-/** Milliseconds until one of these keys serves a client without a change. */
-function dueOf({ spec, parsed }: Waiter, context: CommandContext, keys: readonly Buffer[]): number {
-  const { dueInMs } = spec.waits;
+/** Milliseconds until one of these keys serves a client without a change. @throws OverBudget */
+function dueOf(
+  { waits }: WaitingSpec,
+  parsed: unknown,
+  context: CommandContext,
+  keys: readonly Buffer[],
+): number {
+  const { dueInMs } = waits;
   if (dueInMs === undefined) return Infinity;
-  return keys.reduce((ms, key) => Math.min(ms, dueInMs(context, parsed, key) ?? ms), Infinity);
+  return context.db.budget.reading(() =>
+    keys.reduce((ms, key) => Math.min(ms, dueInMs(context, parsed, key) ?? ms), Infinity),
+  );
 }
 
 /** The arguments with which a client waits. */

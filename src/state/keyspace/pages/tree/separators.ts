@@ -37,9 +37,11 @@ export function renewSeparator(tree: TreeState, number: number): void {
   while (depth >= 0 && path.slots[depth] === 0) depth--;
   // The first leaf of a tree has no separator.
   if (depth < 0) return;
-  const next = nextKey(tree, number, depth);
+  // The old separator is a part of the removed key, whose length the command has paid for. The next
+  // key may be far longer.
+  const old = separatorIn(store, path.ids[depth], path.slots[depth], Number.POSITIVE_INFINITY);
+  const next = nextKey(tree, number, depth, old.rest.length);
   if (next === null) return;
-  const old = separatorIn(store, path.ids[depth], path.slots[depth]);
   let length = 0;
   if (old.prefix === next.prefix) {
     while (length < old.rest.length && old.rest[length] === next.rest[length]) length++;
@@ -53,31 +55,41 @@ export function renewSeparator(tree: TreeState, number: number): void {
  * The beginning of the first key that remains below the child at `top`. Null if none remains: the
  * child is then removed together with its separator.
  */
-function nextKey({ collection, path }: TreeState, removed: number, top: number): SortKey | null {
+function nextKey(
+  { collection, path }: TreeState,
+  removed: number,
+  top: number,
+  bytesMax: number,
+): SortKey | null {
   const { store } = collection;
   store.open(path.leaf);
   if (removed < store.view.getUint16(store.start + countOffset)) {
     const element = new Element(store);
     element.read(store.buffer, store.view, store.start, removed);
-    return { prefix: element.prefix, rest: copyOf(element.key) };
+    return { prefix: element.prefix, rest: copyOf(element.key, bytesMax) };
   }
   for (let depth = path.depth - 1; depth > top; depth--) {
     store.open(path.ids[depth]);
     if (store.view.getUint16(store.start + countOffset) > 1)
-      return separatorIn(store, path.ids[depth], 1);
+      return separatorIn(store, path.ids[depth], 1, bytesMax);
   }
   return null;
 }
 
-function separatorIn(store: PageStore, id: number, slot: number): SortKey {
+function separatorIn(store: PageStore, id: number, slot: number, bytesMax: number): SortKey {
   store.open(id);
   const prefix = store.view.getInt32(prefixOffset(store, slot));
   const field = new Field(store);
   field.read(store.buffer, store.view, separatorOffset(store, slot));
-  return { prefix, rest: copyOf(field) };
+  return { prefix, rest: copyOf(field, bytesMax) };
 }
 
-const copyOf = ({ buffer, start, end }: Field): Buffer => Buffer.from(buffer.subarray(start, end));
+function copyOf(field: Field, bytesMax: number): Buffer {
+  // A long field is not loaded for nothing.
+  if (bytesMax === 0) return Buffer.alloc(0);
+  const { buffer, start, length } = field;
+  return Buffer.from(buffer.subarray(start, start + Math.min(length, bytesMax)));
+}
 
 const prefixOffset = (store: PageStore, slot: number): number =>
   store.start + headerBytes + slot * innerSlotBytes + childPrefixOffset;

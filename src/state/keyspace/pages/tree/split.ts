@@ -30,6 +30,9 @@ import {
 } from "./children.ts";
 import type { TreeState } from "./state.ts";
 
+/** A separator is at most so much longer than the key that causes the split. */
+const unpaidBytesMax = 4096;
+
 /**
  * Takes one step to make room in the leaf of the tree's path. The caller searches the place of its
  * element again, and repeats this until the leaf has room.
@@ -56,8 +59,10 @@ function splitPage(tree: TreeState, depth: number): void {
   const { copy } = editor;
   copy.load(store, id);
   const { kind, level, count } = copy;
-  const middle = splitSlot(tree, depth, copy);
-  const separator = separatorBefore(tree, copy, middle);
+  const even = splitSlot(tree, depth, copy);
+  const isAtNew = partsLongKeys(tree, copy, even);
+  const middle = isAtNew ? path.slots[depth] : even;
+  const separator = separatorBefore(tree, copy, middle, isAtNew);
   const page = collection.takePage();
   const right = editor.create(page, kind, level);
   editor.write(right, copy, middle, count);
@@ -112,8 +117,34 @@ function isAtEdge(tree: TreeState, depth: number, last: boolean): boolean {
   return true;
 }
 
-/** The separator between slots `slot` - 1 and `slot` of the page that is being split. */
-function separatorBefore(tree: TreeState, copy: PageCopy, slot: number): Separator {
+function elementIn(tree: TreeState, { buffer, view }: PageCopy, slot: number): Element {
+  const element = new Element(tree.collection.store);
+  element.read(buffer, view, 0, slot);
+  return element;
+}
+
+/**
+ * Whether the keys on both sides of a slot are far longer than the new one. Their separator could
+ * be as long as they are, and nobody has paid for that. The leaf is then split at the new key.
+ */
+function partsLongKeys(tree: TreeState, copy: PageCopy, slot: number): boolean {
+  if ((copy.kind & keyed) === 0 || copy.level > 0 || slot === 0 || slot === copy.count)
+    return false;
+  const lower = elementIn(tree, copy, slot - 1).key.length;
+  const upper = elementIn(tree, copy, slot).key.length;
+  return Math.min(lower, upper) > tree.wanted.key.length + unpaidBytesMax;
+}
+
+/**
+ * The separator between slots `slot` - 1 and `slot` of the page that is being split.
+ * @param isAtNew - The new element belongs between them.
+ */
+function separatorBefore(
+  tree: TreeState,
+  copy: PageCopy,
+  slot: number,
+  isAtNew: boolean,
+): Separator {
   if ((copy.kind & keyed) === 0) return noSeparator;
   const { buffer, count, kind, level, view } = copy;
   if (level > 0) {
@@ -121,15 +152,10 @@ function separatorBefore(tree: TreeState, copy: PageCopy, slot: number): Separat
     const field = Buffer.from(buffer.subarray(at, fieldEnd(buffer, at)));
     return { prefix: view.getInt32(copy.slotAt(slot) + prefixOffsetOf(kind)), field };
   }
-  const { collection } = tree;
-  const elementIn = (index: number): Element => {
-    const element = new Element(collection.store);
-    element.read(buffer, view, 0, index);
-    return element;
-  };
   // At an end, the new element will be alone on its side.
-  const lower = slot === 0 ? tree.wanted : elementIn(slot - 1);
-  const upper = slot === count ? tree.wanted : elementIn(slot);
+  const isLower = slot === 0 || (isAtNew && slot < count);
+  const lower = isLower ? tree.wanted : elementIn(tree, copy, slot - 1);
+  const upper = slot === count ? tree.wanted : elementIn(tree, copy, slot);
   if (lower.prefix !== upper.prefix) return { prefix: upper.prefix, field: noSeparator.field };
   const one = lower.key.buffer;
   const other = upper.key.buffer;

@@ -3,7 +3,7 @@
 // Method: random operations on plain Maps and arrays beside them, with three page sizes, and pages
 // that leave the memory in between. Small pages give trees of many levels.
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { sized } from "../../../../platform/testing/sized.ts";
 import { pageLimits } from "../collection.ts";
 import { hashSecret } from "../hash.ts";
@@ -245,4 +245,24 @@ test("tree: elements with scores are in the order of their scores, then of their
     stored.open().tree.removeAt(0, expected.length);
     expect(stored.shelf.pageCount).toBe(1);
   });
+});
+
+test("tree: the changes of short keys copy nothing of their long neighbours", () => {
+  const long = [1, 2, 3, 4, 5, 6].map((n) => Buffer.from(`m${"x".repeat(20_000)}${n}`));
+  const short = Array.from({ length: 300 }, (_, n) => Buffer.from(`${n % 2 ? "l" : "n"}${n}`));
+  const stored = new StoredCollection(limitsOf(256), treeKind.stream);
+  const { collection } = stored;
+  collection.moveToPages();
+  for (const key of long) collection.tree.set(0, key, 0, key.length);
+  const written = vi.spyOn(collection, "writeOverflow");
+  const copied = vi.spyOn(Buffer, "from");
+  for (const key of short) collection.tree.set(0, key, 0, key.length);
+  for (const key of short.slice(100)) collection.tree.remove(0, key, 0, key.length);
+  const longest = Math.max(...copied.mock.results.map(({ value }) => value.length));
+  copied.mockRestore();
+  expect(written.mock.calls.length).toBe(0);
+  expect(longest).toBeLessThan(1000);
+  stored.audit();
+  const keys = elementsOf(collection.tree, 0, collection.tree.count).map(([key]) => key);
+  expect(keys).toEqual([...long, ...short.slice(0, 100)].map(String).sort());
 });
