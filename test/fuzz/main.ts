@@ -8,6 +8,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
+import { subjects, sweep } from "./cost/sweep.ts";
 import { type Input, inputs, makeRound } from "./generate/round.ts";
 import { type Failure, Runner } from "./runner.ts";
 import { describeStep, type Round } from "./steps.ts";
@@ -18,6 +19,7 @@ interface Options {
   readonly rounds?: number;
   readonly steps: number;
   readonly only?: Input[];
+  readonly cost?: string[] | true;
   readonly sanitize?: true;
   readonly replay?: string;
   readonly shortenSeconds: number;
@@ -45,6 +47,7 @@ const options = new Command("npm run fuzz --")
   .option("--rounds <n>", "run so many rounds, however long they take", count)
   .option("--steps <n>", "steps of a round", count, 400)
   .addOption(new Option("--only <inputs...>", "use only these kinds of input").choices(inputs))
+  .option("--cost [commands...]", "only sweep the costs of all commands, or of these")
   .option("--sanitize", "run the addon with AddressSanitizer and UBSan, on real files")
   .option("--replay <file>", "run the steps that an earlier finding has saved")
   .option("--shorten-seconds <n>", "time for shortening a finding", amount, 120)
@@ -54,7 +57,7 @@ const options = new Command("npm run fuzz --")
 
 const runner = new Runner(options.sanitize === true);
 const sanitize = options.sanitize ? " --sanitize" : "";
-const beginMs = performance.now();
+let beginMs = performance.now();
 const seconds = (): number => Math.round((performance.now() - beginMs) / 1000);
 
 function show({ finding, round }: Failure): void {
@@ -108,8 +111,41 @@ async function fuzz(): Promise<number> {
   return findings;
 }
 
+/** @returns the number of findings. */
+function sweepCosts(names: readonly string[]): number {
+  const unknown = names.find((name) => !subjects.has(name));
+  if (unknown !== undefined) throw new Error(`there is no data command "${unknown}"`);
+  let trials = 0;
+  let findings = 0;
+  for (const name of names) {
+    for (const finding of sweep(name)) {
+      trials++;
+      if (finding === null) continue;
+      findings++;
+      console.log(`FINDING ${finding.kind}: ${finding.detail}`);
+      if (!options.keepGoing) break;
+    }
+    if (findings > 0 && !options.keepGoing) break;
+  }
+  console.log(`${trials} trials of costs in ${seconds()} s, ${findings} findings`);
+  return findings;
+}
+
+/** @returns the number of findings. */
+async function run(): Promise<number> {
+  const { cost, only, rounds, keepGoing } = options;
+  if (options.replay !== undefined) return replay(options.replay);
+  if (cost !== undefined) return sweepCosts(cost === true ? [...subjects.keys()] : cost);
+  const findings = await fuzz();
+  const isPartial = only !== undefined || rounds !== undefined || options.sanitize === true;
+  if (isPartial || (findings > 0 && !keepGoing)) return findings;
+  beginMs = performance.now();
+  console.log("sweeping the costs of all commands, which takes a few minutes");
+  return findings + sweepCosts([...subjects.keys()]);
+}
+
 try {
-  const findings = await (options.replay === undefined ? fuzz() : replay(options.replay));
+  const findings = await run();
   process.exitCode = findings === 0 ? 0 : 1;
 } finally {
   await runner.close();

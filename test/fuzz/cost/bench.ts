@@ -1,0 +1,197 @@
+/**
+ * A state machine that reports what an entry costs: the units that it charges, the CPU time of the
+ * thread, and the bytes of new Buffers and texts. Reads run inside entries, as they do in scripts.
+ * Keyspace events and key tracking are on, and a client waits for another key.
+ * @module
+ */
+import { noLogDigest, opcode } from "../../../src/formats/codec/log-entry.ts";
+import {
+  type BatchItem,
+  type Command,
+  writeBatch,
+} from "../../../src/formats/codec/testing/batches.ts";
+import { KeyEventQueue } from "../../../src/replica/reply/key-events.ts";
+import { openScripts } from "../../../src/replica/scripts.ts";
+import type { Reply } from "../../../src/resp/reply.ts";
+import { type Value, ValueReply } from "../../../src/resp/values.ts";
+import { Args } from "../../../src/state/commands/args.ts";
+import type { CommandSpec } from "../../../src/state/commands/command.ts";
+import { loggedArgs } from "../../../src/state/commands/scripting/limits.ts";
+import { wakeKeys } from "../../../src/state/commands/server/wake-keys.ts";
+import { commands } from "../../../src/state/commands/table.ts";
+import type { KeyCatalog } from "../../../src/state/keyspace/api.ts";
+import { budgetMax } from "../../../src/state/keyspace/budget.ts";
+import { Databases } from "../../../src/state/keyspace/databases.ts";
+import { ResidentSet } from "../../../src/state/keyspace/resident/resident.ts";
+import { Shelf } from "../../../src/state/keyspace/testing/shelf.ts";
+import { discardReply, discardSink } from "../../../src/state/machine/discard.ts";
+import { StateMachine } from "../../../src/state/machine/machine.ts";
+import type { BatchSink } from "../../../src/state/machine/ports.ts";
+import { allocatedBy } from "./allocation.ts";
+import { dumped, type Line, shortNames } from "./data.ts";
+
+/** Every command of the table that clients can call. */
+export const specs: readonly CommandSpec[] = commands.flatMap((spec) => spec.subcommands ?? [spec]);
+
+/** Reads have no code, so the bench numbers all commands itself. */
+const firstCode = 0xf000;
+const coded = [...specs, ...specs.flatMap(({ blocking }) => blocking?.spec ?? []), wakeKeys];
+const byName = new Map([...specs, wakeKeys].map((spec) => [spec.name, spec as CommandSpec]));
+const scripts = openScripts();
+const listener = { keyEventClasses: "g$lshztxemnocf", keysChanged: () => {} };
+
+const header = { keyId: 1, session: 1n, seq: 1, previous: noLogDigest };
+const onlyPage = { cursor: 0n, keys: [Buffer.from(shortNames.key)] };
+/** That of `Shelf` would pass over all records in each call. */
+const catalog: KeyCatalog = {
+  count: () => 1,
+  unexpired: () => 1,
+  expiring: () => 0,
+  scan: () => onlyPage,
+  step: () => onlyPage,
+  random: () => onlyPage.keys[0],
+};
+
+/** Commands run a minute after their data was built. */
+const ageMs = 60_000;
+const bytesMax = 64 << 20;
+
+export interface Cost {
+  readonly units: number;
+  readonly cpuMs: number;
+  readonly allocatedBytes: number;
+  /** The last error reply; empty if there was none. */
+  readonly error: string;
+}
+
+function payloadOf(ms: number, budget: number, items: BatchItem[]): Buffer {
+  return Buffer.concat([Buffer.of(opcode.batch), writeBatch({ ms, logical: 0, budget }, items)]);
+}
+
+class Bench {
+  private reply: Reply = discardReply;
+  private readonly resident: ResidentSet;
+  private readonly machine: StateMachine;
+  private readonly events: KeyEventQueue;
+  private readonly sink: BatchSink;
+  private error = "";
+  private waits = 0;
+  /** Number of commands that have emptied or exchanged databases. */
+  private remaps = 0;
+  /** The time of the data. A state machine's time never goes back. */
+  private builtMs = 0;
+
+  constructor() {
+    const shelf = new Shelf();
+    this.resident = new ResidentSet(shelf, 1);
+    const databases = new Databases(this.resident, catalog);
+    shelf.attach(databases);
+    const control = { proposerOf: () => 1n, applyControl: () => {} };
+    const specOf = (code: number) => coded[code - firstCode] as CommandSpec;
+    this.machine = new StateMachine(databases, specOf, control, scripts);
+    this.sink = {
+      ...discardSink,
+      replyFor: () => this.reply,
+      failed: (_spec, error) => {
+        this.error = error;
+      },
+    };
+    this.events = new KeyEventQueue(databases, { all: [listener] } as never);
+    // A node has such a limit too, which follows from its memory.
+    this.events.bytesMax = 4 << 20;
+    this.events.select();
+  }
+
+  /** Nothing is flushed, so replaced data stays in memory. */
+  get isFull(): boolean {
+    return this.resident.bytes > bytesMax;
+  }
+
+  /** Replaces all data, and ends all waits. @throws Error if a command fails. */
+  load(data: readonly Line[]): void {
+    const { queue } = this.machine.waiting;
+    for (const waiter of queue.all()) queue.remove(waiter);
+    this.builtMs += ageMs;
+    this.error = "";
+    const all = [["flushall"], ...data, ["blpop", "never", "0"]].map((line) => this.command(line));
+    this.apply(payloadOf(this.builtMs, budgetMax, all));
+    this.events.deliver(null);
+    if (this.error !== "") throw new Error(`the data of the sweep is invalid: ${this.error}`);
+  }
+
+  /** Number of clients that wait, without the bench's own. */
+  get waiting(): number {
+    return this.machine.waiting.queue.size - 1;
+  }
+
+  /** Grows with each change of the data. */
+  get changes(): number {
+    return this.resident.changes + this.remaps;
+  }
+
+  /**
+   * Applies one request.
+   * @param times - Above 1, the request is a transaction that repeats the command.
+   */
+  run(line: Line, budget: number, times = 1): Cost {
+    const words = line.map((word) => (word === dumped ? this.dump() : word));
+    const command = this.command(words, times === 1);
+    const item = times === 1 ? command : { watches: [], commands: Array(times).fill(command) };
+    const payload = payloadOf(this.builtMs + ageMs, budget, [item]);
+    this.error = "";
+    if (byName.get(String(line[0]))?.group === "server") this.remaps++;
+    const before = process.threadCpuUsage();
+    const allocatedBytes = allocatedBy(() => this.apply(payload));
+    const { user, system } = process.threadCpuUsage(before);
+    this.events.deliver(null);
+    const cpuMs = (user + system) / 1000;
+    return { units: this.machine.budget.used, cpuMs, allocatedBytes, error: this.error };
+  }
+
+  /** The reply to a command; null if it waits. */
+  ask(line: Line): Value {
+    const { reply: earlier } = this;
+    const reply = new ValueReply(false);
+    this.reply = reply;
+    this.run(line, budgetMax);
+    this.reply = earlier;
+    return reply.complete > 0 ? reply.take() : null;
+  }
+
+  private dump(): Buffer {
+    return (this.ask(["dump", shortNames.key]) as Buffer | null) ?? Buffer.alloc(0);
+  }
+
+  private apply(payload: Buffer): void {
+    const { machine } = this;
+    machine.apply(machine.appliedIndex + 1, header, payload, 0, payload.length, this.sink);
+  }
+
+  private command([name, ...words]: Line, mayWait = true): Command {
+    const named = byName.get(String(name)) as CommandSpec;
+    const given = Args.from(
+      words.map((word) => (typeof word === "string" ? Buffer.from(word) : word)),
+    );
+    const spec = mayWait && named.blocking?.isMeant(given) ? named.blocking.spec : named;
+    const logged = loggedArgs(spec, given, { indexRecords: 100, user: null });
+    const args = Array.from({ length: logged.count }, (_, n) => logged.bytes(n));
+    if (mayWait && spec.waits !== undefined) {
+      const number = Buffer.alloc(8);
+      number.writeUInt32BE(++this.waits, 4);
+      args.push(number);
+    }
+    return { code: firstCode + coded.indexOf(spec), database: 0, args };
+  }
+}
+
+let bench = new Bench();
+let loaded = { name: "", changes: -1 };
+
+/** A bench with this data. Data with the same name is kept until a command changes it. */
+export function benchWith(name: string, data: () => readonly Line[]): Bench {
+  if (loaded.name === name && loaded.changes === bench.changes) return bench;
+  if (bench.isFull) bench = new Bench();
+  bench.load(data());
+  loaded = { name, changes: bench.changes };
+  return bench;
+}

@@ -1,0 +1,35 @@
+/**
+ * Runs the trials of all commands and of the libraries of Lua (docs/fuzzing.md).
+ * @module
+ */
+import { createContext, Script } from "node:vm";
+import { specs } from "./bench.ts";
+import { trialsOf } from "./commands.ts";
+import { luaTrials } from "./scripts.ts";
+import { type Finding, judge, type Trial } from "./trial.ts";
+
+/** The trials by subject: the full name of a command, or "lua". */
+export const subjects = new Map<string, () => Iterable<Trial>>([
+  ...specs.map((spec) => [spec.name, () => trialsOf(spec)] as const),
+  ["lua", luaTrials],
+]);
+
+/** Only a script of the module vm can be ended by a timeout. */
+const watched = new Script("work()");
+const context = createContext();
+const timeout = 120_000;
+
+/**
+ * The result of each trial of a subject; null: no finding.
+ * @throws Error that names the trial, if it halts the state machine or does not end.
+ */
+export function* sweep(subject: string, judgesTime = true): Generator<Finding | null> {
+  for (const trial of subjects.get(subject)?.() ?? []) {
+    context.work = () => judge(trial, judgesTime);
+    try {
+      yield watched.runInContext(context, { timeout });
+    } catch (cause) {
+      throw new Error(`this trial has failed: ${trial.name}`, { cause });
+    }
+  }
+}
