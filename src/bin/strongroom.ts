@@ -24,6 +24,7 @@ import { lockForReading } from "../cli/verify/lock.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
+import { UntrustedDisk } from "../platform/disk/untrusted.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { collectorAbove } from "../platform/process/collector.ts";
 import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
@@ -176,8 +177,8 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     flushCompileCache();
     return listening;
   },
-  verifyDirectory: async (settings, keks) => {
-    const { disk, random } = context;
+  verifyDirectory: async (settings, keks, disk) => {
+    const { random } = context;
     const { loadPrimitives } = await import("../platform/crypto/primitives.ts");
     const { verifyDirectory } = await import("../node/verify/directory.ts");
     const deps = { disk, random, primitives: loadPrimitives(), stateDir: settings["state-dir"] };
@@ -190,7 +191,8 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     return convertDirectory(how, nodeOptions(settings), { alarm, stopping });
   },
   closeLogs: async (settings, group) => (await import("./cluster.ts")).closeLogs(settings, group),
-  lockDirectory: (dataDir) => lockForReading(context.disk, dataDir),
+  lockDirectory: (dataDir, disk) => lockForReading(disk, dataDir),
+  untrustedDisk: (dataDir) => new UntrustedDisk(dataDir),
 };
 
 function crash(error: unknown): never {

@@ -18,6 +18,7 @@ import { stateFolderOf } from "../node/state-directory.ts";
 import type { VerifyResult } from "../node/verify/findings.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
+import { UntrustedDisk } from "../platform/disk/untrusted.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { readRunFile } from "../servers/admin/run-file.ts";
 import { NodeDouble, nodeStatus as status } from "../servers/admin/testing/double.ts";
@@ -64,6 +65,7 @@ const parts: Parts<ServedNode> = {
   },
   convertDirectory: () => Promise.reject(new Error("not used")),
   closeLogs: () => Promise.reject(new Error("not used")),
+  untrustedDisk: (dataDir) => new UntrustedDisk(dataDir),
   lockDirectory: () => (locked ? null : { release: () => events.push("release") }),
 };
 
@@ -356,12 +358,13 @@ test("verify: the running node checks the data while it serves", async () => {
   );
 });
 
-test("verify: if the running node does not respond, only the search works", async () => {
+test("verify: if the running node does not respond, it searches, but does not succeed", async () => {
   mkdirSync(dataDir);
   locked = true;
   expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);
   expect(err.join()).toMatch(/\[VERIFY_RUNNING\]/);
-  expect(await strongroom("verify", "--data-dir", dataDir, "--scan", "canary", "other")).toBe(0);
+  expect(await strongroom("verify", "--data-dir", dataDir, "--scan", "canary", "other")).toBe(1);
+  expect(out.join("\n")).toContain("found 0");
   writeFileSync(join(dataDir, "file"), `xx${Buffer.from("the canary").toString("base64")}`);
   expect(await strongroom("verify", "--data-dir", dataDir, "--scan", "canary")).toBe(1);
   expect(out.join("\n")).toMatch(/FOUND text 1 \(base64 at 1\) in file at/);

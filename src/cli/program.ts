@@ -192,19 +192,19 @@ function addVerify<Node extends ServedNode>(
     )
     .option("--kek <spec...>", kekForms)
     .option("--scan <text...>", "search every file for these texts, in several encodings")
+    .option("--follow-links", "follow symbolic links in the directory; only if you made them")
     .option("--json", "print JSON")
     .addHelpText("after", verifyExamples)
     .action(async (options: Options) => {
       const settings = settingsOf(on.context, options);
       const scan = (options.scan as string[] | undefined) ?? [];
-      const request = { settings, texts: scan, json: options.json === true };
+      const followsLinks = options.followLinks === true;
+      const request = { settings, texts: scan, json: options.json === true, followsLinks };
       end(await verify(on.context, on.parts, request));
     });
 }
 
 const verifyExamples = `
-If a node uses the directory, --scan only searches and does not check the data.
-
 Examples:
   $ strongroom verify --data-dir copy --kek file:$HOME/strongroom.kek
   $ strongroom verify --data-dir rooms --scan alice@example.org "account number"`;

@@ -4,7 +4,6 @@
  * example.
  * @module
  */
-import { readdirSync, realpathSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
@@ -106,21 +105,21 @@ export function scanFile(
 }
 
 /**
- * All regular files below a directory, sorted. Follows symbolic links, as the node does, but visits
- * each directory once. Skips files that disappear meanwhile.
+ * All regular files below a directory, sorted. If the disk follows symbolic links, each directory
+ * is visited once. Skips files that disappear meanwhile.
  */
-function filesBelow(directory: string): string[] {
+function filesBelow(disk: Disk, directory: string): string[] {
   const files: string[] = [];
   const seen = new Set<string>();
   const walk = (folder: string): void => {
-    const real = realpathSync(folder);
+    const real = disk.realPath(folder);
     if (seen.has(real)) return;
     seen.add(real);
-    for (const name of readdirSync(folder)) {
+    for (const name of disk.list(folder)) {
       const path = join(folder, name);
-      const status = statSync(path, { throwIfNoEntry: false });
-      if (status?.isDirectory()) walk(path);
-      else if (status?.isFile()) files.push(path);
+      const status = disk.status(disk.realPath(path));
+      if (status?.kind === "directory") walk(path);
+      else if (status?.kind === "file") files.push(path);
     }
   };
   walk(directory);
@@ -140,7 +139,7 @@ export function scanDirectory(
 ): PlaintextScan {
   const findings: Finding[] = [];
   let files = 0;
-  for (const path of filesBelow(directory)) {
+  for (const path of filesBelow(disk, directory)) {
     const name = relative(directory, path);
     const add = (pattern: Pattern, offset: number) =>
       findings.push({ text: pattern.text, form: pattern.form, path: name, offset });

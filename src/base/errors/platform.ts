@@ -49,6 +49,12 @@ export const platformErrors = {
     kept: "nothing was opened or changed",
     todo: "install a C compiler, or install util-linux (it contains `flock`), then start again",
   },
+  DISK_PROC_MISSING: {
+    retryable: false,
+    what: "without /proc, files in an untrusted directory cannot be opened safely",
+    kept: "nothing was opened or changed",
+    todo: "mount /proc in this container or chroot",
+  },
   STATE_DIR_UNUSABLE: {
     retryable: false,
     what: "the state directory or a file in it cannot be created, read or written",

@@ -77,7 +77,13 @@ export const toolErrors = {
     retryable: true,
     what: "another process uses the data directory, so its files change during the check",
     kept: "nothing was changed",
-    todo: "try again when the node serves, or verify a copy; --scan alone works at any time",
+    todo: "try again when the node serves, or verify a copy",
+  },
+  VERIFY_UNSAFE_FILE: {
+    retryable: false,
+    what: "the data directory contains a symbolic link, a named pipe or a device",
+    kept: "it was not followed or opened, and no file was changed",
+    todo: "remove it, or add --follow-links if it is a link that you have made yourself",
   },
   VERIFY_DAMAGED: {
     retryable: false,

@@ -33,6 +33,7 @@ const parts: Parts<ServedNode> = {
   listen: unused,
   verifyDirectory: unused,
   lockDirectory: unused,
+  untrustedDisk: unused,
   convertDirectory: unused,
   closeLogs: unused,
 };

@@ -17,15 +17,19 @@ import { verifyOnline } from "./online.ts";
 
 export interface VerifyParts {
   /** Decrypts every record and log entry. The caller holds the lock. */
-  verifyDirectory(settings: Settings, keks: readonly string[]): Promise<VerifyResult>;
+  verifyDirectory(settings: Settings, keks: readonly string[], disk: Disk): Promise<VerifyResult>;
   /** Locks a data directory; null if a node uses it. */
-  lockDirectory(dataDir: string): { release(): void } | null;
+  lockDirectory(dataDir: string, disk: Disk): { release(): void } | null;
+  /** A disk that follows no link below the directory. @throws VERIFY_UNSAFE_FILE. */
+  untrustedDisk(dataDir: string): Disk & Disposable;
 }
 
 export interface VerifyRequest {
   readonly settings: Settings;
   readonly texts: readonly string[];
   readonly json: boolean;
+  /** The operator trusts the symbolic links in the directory. */
+  readonly followsLinks: boolean;
 }
 
 /**
@@ -52,15 +56,13 @@ async function opened(
   context: CliContext,
   parts: VerifyParts,
   settings: Settings,
-  texts: readonly string[],
-): Promise<VerifyResult | null> {
+  disk: Disk,
+): Promise<VerifyResult> {
   const dataDir = settings["data-dir"];
-  const lock = parts.lockDirectory(dataDir);
-  if (lock === null) {
-    return texts.length === 0 ? await verifyOnline(context, settings) : null;
-  }
+  const lock = parts.lockDirectory(dataDir, disk);
+  if (lock === null) return await verifyOnline(context, settings);
   try {
-    return await parts.verifyDirectory(settings, keksOf(context, settings));
+    return await parts.verifyDirectory(settings, keksOf(context, settings), disk);
   } finally {
     lock.release();
   }
@@ -74,11 +76,7 @@ function printScan(context: CliContext, scan: PlaintextScan): void {
   context.out(`searched ${scan.files} files: found ${scan.findings.length}`);
 }
 
-function printOpened(context: CliContext, result: VerifyResult | null): void {
-  if (result === null) {
-    context.out("a node uses the directory: its records were not checked");
-    return;
-  }
+function printOpened(context: CliContext, result: VerifyResult): void {
   const counts = Object.entries(result.counts).map(([what, count]) => [what, count] as const);
   for (const line of renderTable(counts)) context.out(line);
   for (const { path, offset, problem } of result.damage)
@@ -89,7 +87,7 @@ function printOpened(context: CliContext, result: VerifyResult | null): void {
 /**
  * Verifies a directory and prints the result.
  * @returns the exit status: 0 if no problem was found.
- * @throws VERIFY_RUNNING, DATA_DIR_UNUSABLE, or the error that prevents opening the directory.
+ * @throws VERIFY_RUNNING, VERIFY_UNSAFE_FILE, DATA_DIR_UNUSABLE, or the error that prevents opening the directory.
  */
 export async function verify(
   context: CliContext,
@@ -109,16 +107,18 @@ export async function verify(
 async function verifyExisting(
   context: CliContext,
   parts: VerifyParts,
-  { settings, texts, json }: VerifyRequest,
+  { settings, texts, json, followsLinks }: VerifyRequest,
 ): Promise<number> {
   const dataDir = settings["data-dir"];
   const patterns = patternsOf(texts);
-  const scan = texts.length === 0 ? null : scanDirectory(context.disk, dataDir, patterns);
+  using untrusted = followsLinks ? null : parts.untrustedDisk(dataDir);
+  const disk = untrusted ?? context.disk;
+  const scan = texts.length === 0 ? null : scanDirectory(disk, dataDir, patterns);
   if (!json && scan !== null) printScan(context, scan);
-  const result = await opened(context, parts, settings, texts);
+  const result = await opened(context, parts, settings, disk);
   if (json) context.out(JSON.stringify({ ...result, scan }, null, 2));
   else printOpened(context, result);
-  const damaged = (result?.damage.length ?? 0) > 0;
+  const damaged = result.damage.length > 0;
   const found = (scan?.findings.length ?? 0) > 0;
   if (damaged) context.err(new StrongroomError("VERIFY_DAMAGED").explain());
   if (found) context.err(new StrongroomError("VERIFY_PLAINTEXT").explain());

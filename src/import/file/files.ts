@@ -1,12 +1,15 @@
 /**
  * Finds and opens the files of a source: an RDB file, an append-only file, or the files that the
  * manifest of an append-only directory names (aof.c of Redis 7.0). Hazard: a running server may
- * extend or replace them, so they stay open and count with the size that they have now.
+ * extend or replace them, so they stay open and count with the size that they have now. The
+ * source is not trusted: a link in it could bring another file of this user into the target.
  * @module
  */
-import { type FileHandle, open, readdir, readFile, stat } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { constants, readdirSync, type Stats } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+import { basename, dirname, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
+import { Pinned, typeOf } from "../../platform/disk/pinned.ts";
 import { damaged, type ReadPart } from "../rdb/input.ts";
 
 const partBytes = 256 * 1024;
@@ -20,10 +23,11 @@ export interface SourceFile {
   readonly isLog: boolean;
 }
 
-async function reading<Result>(path: string, work: Promise<Result>): Promise<Result> {
+async function reading<Result>(path: string, work: () => Result | Promise<Result>) {
   try {
-    return await work;
+    return await work();
   } catch (cause) {
+    if (cause instanceof StrongroomError) throw cause;
     const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
     throw new StrongroomError("IMPORT_SOURCE_FAILED", `${path}: ${code}`, { cause });
   }
@@ -35,7 +39,9 @@ export function partsOf({ handle, size }: SourceFile, position: number): ReadPar
   return async () => {
     const buffer = Buffer.allocUnsafe(Math.min(partBytes, size - at));
     if (buffer.length === 0) return null;
-    const { bytesRead } = await reading("the file", handle.read(buffer, 0, buffer.length, at));
+    const { bytesRead } = await reading("the file", () =>
+      handle.read(buffer, 0, buffer.length, at),
+    );
     if (bytesRead === 0) throw damaged("the file has become shorter");
     at += bytesRead;
     return buffer.subarray(0, bytesRead);
@@ -62,7 +68,7 @@ function namesIn(manifest: string): string[] {
       const words = line.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? [];
       const field = (name: string) => words.find((_, n) => n % 2 === 1 && words[n - 1] === name);
       const [name, type = ""] = [unquoted(field("file") ?? ""), field("type")];
-      if (name === "" || name !== basename(name) || !/^[bih]$/.test(type))
+      if (name === "" || name === ".." || name !== basename(name) || !/^[bih]$/.test(type))
         throw damaged("a line of the manifest is invalid");
       return { name, type };
     });
@@ -72,26 +78,69 @@ function namesIn(manifest: string): string[] {
   return [...bases, ...increments].map(({ name }) => name);
 }
 
-async function manifestIn(directory: string): Promise<string> {
-  const names = await reading(directory, readdir(directory));
-  const found = names.filter((name) => name.endsWith(".manifest") && !name.startsWith("temp-"));
-  if (found.length === 1) return join(directory, found[0]);
-  if (found.length === 0 && names.includes("appendonlydir"))
-    return manifestIn(join(directory, "appendonlydir"));
-  const problem = found.length === 0 ? "no manifest of append-only files" : "several manifests";
-  const advice = "name a manifest, an append-only file or an RDB file";
-  throw new StrongroomError("IMPORT_SOURCE_FAILED", `${directory} has ${problem}: ${advice}`);
+const failed = (detail: string) => new StrongroomError("IMPORT_SOURCE_FAILED", detail);
+
+/** A file in a pinned directory. */
+interface Place {
+  readonly folder: Pinned;
+  readonly name: string;
 }
 
-async function pathsOf(path: string): Promise<{ paths: string[]; isLog: boolean }> {
-  const isDirectory = (await reading(path, stat(path))).isDirectory();
-  if (!isDirectory && !path.endsWith(".manifest"))
-    return { paths: [path], isLog: path.endsWith(".aof") };
-  const manifest = isDirectory ? await manifestIn(path) : path;
-  if ((await reading(manifest, stat(manifest))).size > manifestBytesMax)
-    throw damaged("the manifest is too long");
-  const names = namesIn(await reading(manifest, readFile(manifest, "latin1")));
-  return { paths: names.map((name) => join(dirname(manifest), name)), isLog: true };
+/**
+ * Hard links are the usual way to copy append-only files. They are suspect only if somebody other
+ * than the file's owner, this user or root can have made them.
+ */
+function mayBePlanted(file: Stats, folder: Stats): boolean {
+  const isTrusted = [0, file.uid, process.geteuid?.()].includes(folder.uid);
+  return file.nlink > 1 && (!isTrusted || (folder.mode & constants.S_IWOTH) !== 0);
+}
+
+function openFile({ folder, name }: Place, isLog: boolean): Promise<SourceFile> {
+  const path = `${folder.name}/${name.replace(/\p{Cc}/gu, "?")}`;
+  return reading(path, async () => {
+    using entry = folder.entrySync(name);
+    const status = entry.statusSync();
+    if (!status.isFile()) throw failed(`${path} is not a regular file, but ${typeOf(status)}`);
+    if (mayBePlanted(status, folder.statusSync()))
+      throw failed(`${path} is a hard link in a directory that another user can write: copy it`);
+    const handle = await open(entry.path, "r");
+    return { handle, size: status.size, changedMs: status.mtimeMs, isLog };
+  });
+}
+
+/** The place itself, or the manifest in it if it is a directory. `held` releases the folders. */
+function fileAt(held: DisposableStack, place: Place, mayDescend = true): Place {
+  const folder = held.use(place.folder.entrySync(place.name));
+  if (!folder.statusSync().isDirectory()) return place;
+  const names = readdirSync(folder.path);
+  const found = names.filter((name) => name.endsWith(".manifest") && !name.startsWith("temp-"));
+  if (found.length === 1) return { folder, name: found[0] };
+  if (found.length === 0 && mayDescend && names.includes("appendonlydir"))
+    return fileAt(held, { folder, name: "appendonlydir" }, false);
+  const problem = found.length === 0 ? "no manifest of append-only files" : "several manifests";
+  const advice = "name a manifest, an append-only file or an RDB file";
+  throw failed(`${folder.name} has ${problem}: ${advice}`);
+}
+
+async function readManifest(place: Place): Promise<string[]> {
+  const { handle, size } = await openFile(place, false);
+  await using _ = handle;
+  if (size > manifestBytesMax) throw damaged("the manifest is too long");
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(size), 0, size, 0);
+  return namesIn(buffer.toString("latin1", 0, bytesRead));
+}
+
+/** Appends the files to `files` in their order. The caller closes them, also after a failure. */
+async function openAll(given: string, files: SourceFile[]): Promise<void> {
+  using held = new DisposableStack();
+  const path = resolve(given);
+  const parent = held.use(Pinned.rootSync(dirname(path)));
+  const place = fileAt(held, { folder: parent, name: basename(path) || "." });
+  if (!place.name.endsWith(".manifest"))
+    files.push(await openFile(place, place.name.endsWith(".aof")));
+  else
+    for (const name of await readManifest(place))
+      files.push(await openFile({ folder: place.folder, name }, true));
 }
 
 /** Runs `work` with the files in their order. @throws IMPORT_SOURCE_FAILED, IMPORT_DATA_DAMAGED. */
@@ -99,16 +148,9 @@ export async function withFiles<Result>(
   path: string,
   work: (files: readonly SourceFile[]) => Promise<Result>,
 ): Promise<Result> {
-  const { paths, isLog } = await pathsOf(path);
   const files: SourceFile[] = [];
   try {
-    for (const each of paths) {
-      if (!(await reading(each, stat(each))).isFile())
-        throw new StrongroomError("IMPORT_SOURCE_FAILED", `${each} is not a regular file`);
-      const handle = await reading(each, open(each, "r"));
-      const { size, mtimeMs } = await handle.stat();
-      files.push({ handle, size, changedMs: mtimeMs, isLog });
-    }
+    await reading(path, () => openAll(path, files));
     return await work(files);
   } finally {
     await Promise.all(files.map(({ handle }) => handle.close()));

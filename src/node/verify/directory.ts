@@ -166,6 +166,8 @@ export async function verifyDirectory(
   const opened = await openKeks(specs);
   try {
     await new DirectoryCheck(deps, dataDir, opened.keks, findings).run();
+    // The operator would otherwise believe that this KEK opens the directory, too.
+    if (findings.damage.length === 0 && opened.broken.length > 0) throw opened.broken[0].error;
   } finally {
     opened.close();
   }

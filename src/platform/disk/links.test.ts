@@ -1,9 +1,11 @@
 // Goal: whoever can write a directory makes the node write no file outside it, by no link.
+import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { NodeDisk } from "./disk.ts";
+import { UntrustedDisk } from "./untrusted.ts";
 
 const disks = [new NodeDisk(null), new NodeDisk()];
 let directory = "";
@@ -35,4 +37,24 @@ test("integrity: no link leads a write, a new file or a lock out of the director
     rmSync(link);
     symlinkSync(outside, link);
   }
+});
+
+test("a directory that is verified leads to no other file, even if it changes meanwhile", () => {
+  const data = join(directory, "data");
+  writeFileSync(join(directory, "outside"), "secret");
+  writeFileSync(join(data, "own"), "own");
+  using disk = new UntrustedDisk(data);
+  symlinkSync(directory, join(data, "folder"));
+  symlinkSync(join(directory, "outside"), join(data, "link"));
+  execFileSync("mkfifo", [join(data, "pipe")]);
+  for (const name of ["folder/outside", "link", "pipe"]) {
+    expect(() => disk.readFile(join(data, name))).toThrow("VERIFY_UNSAFE_FILE");
+    expect(() => disk.open(join(data, name), { mode: "read" })).toThrow("VERIFY_UNSAFE_FILE");
+  }
+  expect(() => disk.lock(join(data, "pipe"))).toThrow("VERIFY_UNSAFE_FILE");
+  expect(() => disk.list(join(data, "folder"))).toThrow("VERIFY_UNSAFE_FILE");
+  expect(() => disk.status(join(data, "folder/outside"))).toThrow("VERIFY_UNSAFE_FILE");
+  expect(() => new UntrustedDisk(data)).toThrow("VERIFY_UNSAFE_FILE");
+  expect(disk.readFile(join(data, "own")).toString()).toBe("own");
+  expect(disk.status(join(data, "none/none"))).toBeNull();
 });

@@ -17,6 +17,9 @@ import type { FileLock } from "../../base/ports.ts";
 import type { NativeAddon } from "../native/native.ts";
 import { systemError } from "./file.ts";
 
+/** As `openSync`. */
+type Open = (path: string, flags: number, mode?: number) => number;
+
 const fileMode = 0o600;
 /** Number of attempts if the file is removed while it is being locked. */
 const goneMax = 16;
@@ -29,9 +32,10 @@ export function lockFile(
   path: string,
   native: NativeAddon | null,
   mode?: "existing",
+  open: Open = openSync,
 ): FileLock | null {
   for (let gone = 0; gone < goneMax; gone++) {
-    const { fd, made } = mode === "existing" ? openExisting(path) : openOrMake(path);
+    const { fd, made } = mode === "existing" ? openExisting(path, open) : openOrMake(path, open);
     let held = false;
     try {
       const free = native === null ? lockByHelper(fd) : lockByAddon(fd, native);
@@ -73,26 +77,26 @@ function isAt(fd: number, path: string): boolean {
   return named !== undefined && named.dev === dev && named.ino === ino;
 }
 
-function openOrMake(path: string): { fd: number; made: boolean } {
+function openOrMake(path: string, open: Open): { fd: number; made: boolean } {
   // A link there would make or lock a file elsewhere.
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW;
   try {
-    return { fd: openSync(path, flags | constants.O_EXCL, fileMode), made: true };
+    return { fd: open(path, flags | constants.O_EXCL, fileMode), made: true };
   } catch (error) {
     if ((error as { code?: unknown }).code !== "EEXIST") throw error;
-    return { fd: openSync(path, flags, fileMode), made: false };
+    return { fd: open(path, flags, fileMode), made: false };
   }
 }
 
 /** Opens for writing if possible: NFS grants an exclusive lock only then. flock(2), NFS details. */
-function openExisting(path: string): { fd: number; made: boolean } {
+function openExisting(path: string, open: Open): { fd: number; made: boolean } {
   // Without O_NONBLOCK a named pipe in a stranger's copy would hold the command for good.
   const flags = constants.O_NOFOLLOW | constants.O_NONBLOCK;
   try {
-    return { fd: openSync(path, constants.O_RDWR | flags), made: false };
+    return { fd: open(path, constants.O_RDWR | flags), made: false };
   } catch (error) {
     if (!isUnwritable(error)) throw error;
-    return { fd: openSync(path, constants.O_RDONLY | flags), made: false };
+    return { fd: open(path, constants.O_RDONLY | flags), made: false };
   }
 }
 

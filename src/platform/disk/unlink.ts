@@ -4,6 +4,7 @@
  * 20 ms for 64 MiB, 2 ms for 8 MiB.
  * @module
  */
+import { constants } from "node:fs";
 import { open, unlink } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -17,7 +18,7 @@ const pauseMs = 10;
  * with further names is not truncated.
  */
 export async function unlinkInPieces(path: string): Promise<void> {
-  const file = await open(path, "r+");
+  const file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW);
   try {
     const { size, nlink } = await file.stat();
     for (let left = size - pieceBytes; nlink === 1 && left >= pieceBytes; left -= pieceBytes) {

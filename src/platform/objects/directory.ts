@@ -5,12 +5,19 @@
  *
  * A directory that disappears counts as unreachable. It is not created again, because it may be a
  * volume that is no longer mounted.
+ *
+ * Hazard: whoever can write the directory must not reach the other files of this user. So every
+ * call works on pinned folders, and follows no link below the directory. A link or a special file
+ * in the place of an object counts as an empty object, which no reader accepts. Hard links are
+ * harmless, because only new files are written, and deleting removes only a name.
  * @module
  */
 import { randomBytes } from "node:crypto";
+import type { Dirent } from "node:fs";
 import * as fs from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
+import { Pinned, typeOf } from "../disk/pinned.ts";
 import {
   assertName,
   type CallOptions,
@@ -26,6 +33,8 @@ import {
 const incoming = ".incoming";
 const sweepEveryMs = 600_000;
 const attemptsMax = 5;
+/** A listing ignores deeper folders. The names of a backup have four parts. */
+const depthMax = 16;
 /**
  * The log uses the same four threads of Node. A network file system that hangs must not get them
  * all.
@@ -56,10 +65,127 @@ async function makeFolder(path: string): Promise<void> {
   for (let at = path; at.length >= first.length; at = dirname(at)) await syncFolder(dirname(at));
 }
 
+/** The folders of a name or a prefix, and the rest. */
+function split(name: string): { folders: string[]; last: string } {
+  const parts = name.split("/");
+  return { folders: parts.slice(0, -1), last: parts[parts.length - 1] };
+}
+
+/** @returns null if it is missing or a regular file. @throws DESTINATION_REFUSED for a link. */
+async function folderIn(parent: Pinned, name: string): Promise<Pinned | null> {
+  try {
+    return await parent.folder(name);
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return null;
+    if (codeOf(error) !== "ENOTDIR") throw error;
+  }
+  const status = await unless(["ENOENT"], fs.lstat(parent.pathOf(name)), null);
+  if (status === null || status.isFile()) return null;
+  const path = JSON.stringify(`${parent.name}/${name}`);
+  throw new StrongroomError("DESTINATION_REFUSED", `${path} is ${typeOf(status)}: remove it`);
+}
+
+/** Pins `root` and the folders below it, until one is missing. `held` releases them. */
+async function descend(held: DisposableStack, root: Pinned, names: readonly string[]) {
+  const chain = [root];
+  for (const name of names) {
+    const next = await folderIn(chain[chain.length - 1], name);
+    if (next === null) break;
+    chain.push(held.use(next));
+  }
+  return chain;
+}
+
+/** The innermost of these folders; null if it does not exist. */
+async function folderAt(held: DisposableStack, root: Pinned | null, names: readonly string[]) {
+  return root === null ? null : ((await descend(held, root, names)).at(names.length) ?? null);
+}
+
+/** As `folderAt`, but creates the missing folders, durably. */
+async function madeFolderAt(held: DisposableStack, root: Pinned, names: readonly string[]) {
+  const chain = await descend(held, root, names);
+  let folder = chain[chain.length - 1];
+  for (const name of names.slice(chain.length - 1)) {
+    await unless(["EEXIST"], fs.mkdir(folder.pathOf(name), { mode: 0o700 }), null);
+    await syncFolder(folder.path);
+    folder = held.use(await folder.folder(name));
+  }
+  return folder;
+}
+
+async function readObject(entry: Pinned): Promise<Buffer | null> {
+  const status = await entry.status();
+  if (status.isDirectory()) return null;
+  if (!status.isFile()) return Buffer.alloc(0);
+  if (status.size > objectBytesMax)
+    throw new StrongroomError("DESTINATION_REFUSED", `${entry.name} is too large`);
+  // Without O_NONBLOCK, the owner of the file could block the thread with a lease. fcntl(2).
+  await using file = await fs.open(entry.path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
+  const bytes = Buffer.allocUnsafeSlow(status.size);
+  let filled = 0;
+  for (let read = -1; read !== 0 && filled < bytes.length; filled += read)
+    read = (await file.read(bytes, filled, bytes.length - filled, filled)).bytesRead;
+  return bytes.subarray(0, filled);
+}
+
+async function* entriesOf(folder: Pinned): AsyncGenerator<Dirent> {
+  const opening = fs.opendir(folder.path, { bufferSize: 1024 });
+  for await (const entry of await unless(["ENOENT"], opening, []))
+    if (!entry.name.startsWith(".")) yield entry;
+}
+
+async function holdsFile(parent: Pinned, name: string, depth = 1): Promise<boolean> {
+  using folder = depth > depthMax ? null : await folderIn(parent, name);
+  if (folder === null) return false;
+  for await (const entry of entriesOf(folder))
+    if (!entry.isDirectory() || (await holdsFile(folder, entry.name, depth + 1))) return true;
+  return false;
+}
+
+/** @param path - The beginning of the names in `folder`: empty, or it ends with `/`. */
+async function walk(
+  folder: Pinned,
+  path: string,
+  wanted: { prefix: string; after: string; limit: number },
+  found: StoredObject[],
+): Promise<void> {
+  const { prefix, after, limit } = wanted;
+  const folders: string[] = [];
+  let files: string[] = [];
+  // A folder may hold a million records. A few spare names replace files that disappear.
+  const keptMax = limit + 1000;
+  for await (const entry of entriesOf(folder)) {
+    const name = `${path}${entry.name}${entry.isDirectory() ? "/" : ""}`;
+    if (!name.startsWith(prefix)) continue;
+    if (name.endsWith("/") && (name > after || after.startsWith(name))) folders.push(name);
+    else if (name > after) files.push(name);
+    if (files.length > 2 * keptMax) files = files.sort().slice(0, keptMax);
+  }
+  for (const name of [...folders, ...files.sort().slice(0, keptMax)].sort()) {
+    if (found.length >= limit) return;
+    if (!name.endsWith("/")) {
+      const status = await unless(["ENOENT"], fs.lstat(folder.pathOf(split(name).last)), null);
+      if (status !== null) found.push({ name, bytes: status.isFile() ? status.size : 0 });
+    } else if (split(name).folders.length <= depthMax) {
+      using inner = await folderIn(folder, name.slice(path.length, -1));
+      if (inner !== null) await walk(inner, name, wanted, found);
+    }
+  }
+}
+
+/** One call. `held` releases its folders. */
+interface Call {
+  /** Null if the directory has never existed. */
+  readonly root: Pinned | null;
+  readonly held: DisposableStack;
+  readonly signal: AbortSignal;
+}
+
 export class DirectoryObjects implements ObjectStore {
   /** The absolute path. */
   readonly url: string;
-  #seen = false;
+  /** The place to which the path led at first. Null as long as the directory has not existed. */
+  #realPath: string | null = null;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #running = 0;
   readonly #waiting = new Set<() => void>();
@@ -70,15 +196,18 @@ export class DirectoryObjects implements ObjectStore {
 
   create(name: string, bytes: Uint8Array, options?: CallOptions): Promise<"created" | "exists"> {
     assertName(name);
-    return this.#call(patienceMs(bytes.length), options, async (signal) => {
-      await this.#sweep();
+    return this.#call(patienceMs(bytes.length), options, async (call) => {
+      await this.#sweep(call);
+      if (call.root === null) await makeFolder(this.url);
+      let { root } = call;
       for (let attempt = 1; ; attempt++) {
         try {
-          return await this.#create(join(this.url, name), bytes, signal);
+          root ??= call.held.use(await this.#pinRoot());
+          return await this.#create({ ...call, root }, name, bytes);
         } catch (error) {
           // Another process has removed the temporary file, or the empty folder.
           if (codeOf(error) !== "ENOENT" || attempt === attemptsMax) throw error;
-          await this.#checkRoot();
+          root = null;
         }
       }
     });
@@ -86,55 +215,57 @@ export class DirectoryObjects implements ObjectStore {
 
   get(name: string, options?: CallOptions): Promise<Buffer | null> {
     assertName(name);
-    return this.#call(patienceMs(8 << 20), options, async () => {
-      // Without O_NONBLOCK, a named pipe in place of the file would block the thread.
-      const flags = fs.constants.O_RDONLY | fs.constants.O_NONBLOCK;
-      const missing = ["ENOENT", "ENOTDIR"];
-      await using file = await unless(missing, fs.open(join(this.url, name), flags), null);
-      const status = await file?.stat();
-      if (file === null || !status?.isFile()) return this.#checkRoot().then(() => null);
-      if (status.size > objectBytesMax)
-        throw new StrongroomError("DESTINATION_REFUSED", `${name} is too large`);
-      const bytes = Buffer.allocUnsafeSlow(status.size);
-      let filled = 0;
-      for (let read = -1; read !== 0 && filled < bytes.length; filled += read)
-        read = (await file.read(bytes, filled, bytes.length - filled, filled)).bytesRead;
-      return bytes.subarray(0, filled);
+    const { folders, last } = split(name);
+    return this.#call(patienceMs(8 << 20), options, async ({ root, held }) => {
+      const folder = await folderAt(held, root, folders);
+      using entry = folder === null ? null : await unless(["ENOENT"], folder.entry(last), null);
+      if (entry !== null) return await readObject(entry);
+      // The whole directory may have gone since the call began.
+      held.use(await this.#findRoot());
+      return null;
     });
   }
 
   list(prefix: string, options: ListOptions = {}): Promise<StoredObject[]> {
-    return this.#call(patienceMs(8 << 20), options, async () => {
+    const { after = "", limit = Number.POSITIVE_INFINITY } = options;
+    const path = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    return this.#call(patienceMs(8 << 20), options, async ({ root, held }) => {
       const found: StoredObject[] = [];
-      const { after = "", limit = Number.POSITIVE_INFINITY } = options;
-      const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-      await this.#walk(folder, { prefix, after, limit }, found);
+      const folder = await folderAt(held, root, split(prefix).folders);
+      if (folder !== null) await walk(folder, path, { prefix, after, limit }, found);
       return found;
     });
   }
 
   folders(prefix: string, options?: CallOptions): Promise<string[]> {
-    return this.#call(patienceMs(), options, async () => {
+    return this.#call(patienceMs(), options, async ({ root, held }) => {
+      const folder = await folderAt(held, root, split(prefix).folders);
+      if (folder === null) return [];
       const names: string[] = [];
-      for await (const name of this.#entries(prefix))
-        if (name.endsWith("/") && (await this.#holdsFile(name)))
-          names.push(name.slice(prefix.length, -1));
+      // A link is listed, so that a caller who needs this folder learns why it is refused.
+      for await (const entry of entriesOf(folder))
+        if (entry.isDirectory() ? await holdsFile(folder, entry.name) : entry.isSymbolicLink())
+          names.push(entry.name);
       return names.sort();
     });
   }
 
   delete(name: string, options?: CallOptions): Promise<void> {
     assertName(name);
-    return this.#call(patienceMs(), options, async () => {
-      await this.#sweep();
-      await unless(["ENOENT"], fs.unlink(join(this.url, name)), null);
-      for (let folder = dirname(name); ; folder = dirname(folder)) {
-        const path = join(this.url, folder);
+    const { folders, last } = split(name);
+    return this.#call(patienceMs(), options, async (call) => {
+      if (call.root === null) return;
+      await this.#sweep(call);
+      const chain = await descend(call.held, call.root, folders);
+      let depth = chain.length - 1;
+      if (depth === folders.length)
+        await unless(["ENOENT"], fs.unlink(chain[depth].pathOf(last)), null);
+      for (; depth > 0; depth--) {
+        const removal = fs.rmdir(chain[depth - 1].pathOf(folders[depth - 1]));
         const stays = ["ENOTEMPTY", "EEXIST", "EBUSY"];
-        const remove = () => unless(stays, unless(["ENOENT"], fs.rmdir(path), null), "stays");
-        if (folder === "." || (await remove()) === "stays")
-          return unless(["ENOENT"], syncFolder(path), undefined);
+        if ((await unless(stays, unless(["ENOENT"], removal, null), "stays")) === "stays") break;
       }
+      await unless(["ENOENT"], syncFolder(chain[depth].path), null);
     });
   }
 
@@ -155,96 +286,80 @@ export class DirectoryObjects implements ObjectStore {
 
   close(): void {}
 
-  async #create(path: string, bytes: Uint8Array, signal: AbortSignal) {
-    const temporary = join(this.url, incoming, randomBytes(12).toString("hex"));
-    await makeFolder(dirname(temporary));
-    this.#seen = true;
+  async #create({ root, held, signal }: Call & { root: Pinned }, name: string, bytes: Uint8Array) {
+    const { folders, last } = split(name);
+    const staging = await this.#incoming(held, root);
+    const temporary = staging.pathOf(randomBytes(12).toString("hex"));
     try {
       {
         await using file = await fs.open(temporary, "wx", 0o600);
         for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
         await file.datasync();
       }
-      await makeFolder(dirname(path));
+      const folder = await madeFolderAt(held, root, folders);
       // After a time-out the caller may have changed the bytes.
       signal.throwIfAborted();
-      const linked = fs.link(temporary, path).then(() => "created" as const);
+      // link(2) follows a symbolic link at neither end.
+      const linked = fs.link(temporary, folder.pathOf(last)).then(() => "created" as const);
       const outcome = await unless(["EEXIST"], linked, "exists" as const);
       // The writer of an existing name may have died before it made the name durable.
-      await syncFolder(dirname(path));
+      await syncFolder(folder.path);
       return outcome;
     } finally {
       await fs.unlink(temporary).catch(() => {});
     }
   }
 
-  async #sweep(): Promise<void> {
+  /** Anything else with the name of this folder is replaced, because it holds no object. */
+  async #incoming(held: DisposableStack, root: Pinned): Promise<Pinned> {
+    const found = await unless(["ENOENT", "ENOTDIR"], root.folder(incoming), null);
+    if (found !== null) return held.use(found);
+    await unless(["ENOENT", "EISDIR"], fs.unlink(root.pathOf(incoming)), null);
+    return madeFolderAt(held, root, [incoming]);
+  }
+
+  async #sweep({ root }: Call): Promise<void> {
     if (performance.now() - this.#sweptMs < sweepEveryMs) return;
     this.#sweptMs = performance.now();
-    const folder = join(this.url, incoming);
-    for (const name of await unless(["ENOENT"], fs.readdir(folder), []))
-      await unless(["ENOENT"], fs.unlink(join(folder, name)), null);
+    using folder = root && (await unless(["ENOENT", "ENOTDIR"], root.folder(incoming), null));
+    if (folder === null) return;
+    for await (const { name } of entriesOf(folder))
+      await unless(["ENOENT", "EISDIR"], fs.unlink(folder.pathOf(name)), null);
   }
 
-  /** The whole names of the files and folders in `folder`. Those of folders end with `/`. */
-  async *#entries(folder: string): AsyncGenerator<string> {
-    const opening = fs.opendir(join(this.url, folder), { bufferSize: 1024 });
-    for await (const entry of await unless(["ENOENT", "ENOTDIR"], opening, []))
-      if (!entry.name.startsWith("."))
-        yield `${folder}${entry.name}${entry.isDirectory() ? "/" : ""}`;
+  /** The operator's path may contain links, but must keep leading to the same place. */
+  async #pinRoot(): Promise<Pinned> {
+    const root = await Pinned.root(this.url);
+    const realPath = root.realPath();
+    this.#realPath ??= realPath;
+    if (realPath === this.#realPath) return root;
+    root[Symbol.dispose]();
+    throw new StrongroomError("DESTINATION_UNREACHABLE", `${this.url} now leads to another place`);
   }
 
-  async #holdsFile(folder: string): Promise<boolean> {
-    for await (const name of this.#entries(folder))
-      if (!name.endsWith("/") || (await this.#holdsFile(name))) return true;
-    return false;
-  }
-
-  async #walk(
-    folder: string,
-    wanted: { prefix: string; after: string; limit: number },
-    found: StoredObject[],
-  ): Promise<void> {
-    const { prefix, after, limit } = wanted;
-    const folders: string[] = [];
-    let files: string[] = [];
-    // A folder may hold a million records. A few spare names replace files that disappear.
-    const keptMax = limit + 1000;
-    for await (const name of this.#entries(folder)) {
-      if (!name.startsWith(prefix)) continue;
-      if (name.endsWith("/") && (name > after || after.startsWith(name))) folders.push(name);
-      else if (name > after) files.push(name);
-      if (files.length > 2 * keptMax) files = files.sort().slice(0, keptMax);
-    }
-    for (const name of [...folders, ...files.sort().slice(0, keptMax)].sort()) {
-      if (found.length >= limit) return;
-      if (name.endsWith("/")) await this.#walk(name, wanted, found);
-      else {
-        const status = await unless(["ENOENT"], fs.stat(join(this.url, name)), null);
-        if (status !== null) found.push({ name, bytes: status.size });
-      }
-    }
-  }
-
-  async #checkRoot(): Promise<void> {
-    const status = await unless(["ENOENT"], fs.stat(this.url), null);
-    if (status === null && this.#seen)
+  async #findRoot(): Promise<Pinned | null> {
+    const wasSeen = this.#realPath !== null;
+    try {
+      return await this.#pinRoot();
+    } catch (error) {
+      if (codeOf(error) === "ENOTDIR")
+        throw new StrongroomError("DESTINATION_REFUSED", `${this.url} is not a directory`);
+      if (codeOf(error) !== "ENOENT") throw error;
+      if (!wasSeen) return null;
       throw new StrongroomError("DESTINATION_UNREACHABLE", `${this.url} has disappeared`);
-    if (status?.isDirectory() === false)
-      throw new StrongroomError("DESTINATION_REFUSED", `${this.url} is not a directory`);
-    this.#seen = status !== null;
+    }
   }
 
   #call<T>(
     ms: number,
     options: CallOptions | undefined,
-    work: (signal: AbortSignal) => Promise<T>,
+    work: (call: Call) => Promise<T>,
   ): Promise<T> {
     return within({ ...options, url: this.url, ms }, async (signal) => {
       await this.#turn(signal);
       try {
-        await this.#checkRoot();
-        return await work(signal);
+        using held = new DisposableStack();
+        return await work({ root: held.use(await this.#findRoot()), held, signal });
       } catch (error) {
         throw failureOf(error, this.url);
       } finally {
@@ -271,8 +386,9 @@ export class DirectoryObjects implements ObjectStore {
 function failureOf(error: unknown, root: string): unknown {
   const { code, path, syscall } = Object(error) as NodeJS.ErrnoException;
   if (syscall === undefined || code === undefined) return error;
+  const place = path === undefined || path.startsWith("/proc/self/") ? root : path;
   const failure = (kind: "FULL" | "UNSUITABLE" | "REFUSED" | "UNREACHABLE") =>
-    new StrongroomError(`DESTINATION_${kind}`, `${path ?? root}: ${code}`, { cause: error });
+    new StrongroomError(`DESTINATION_${kind}`, `${place}: ${code}`, { cause: error });
   if (["ENOSPC", "EDQUOT"].includes(code)) return failure("FULL");
   if (syscall === "link" && ["EPERM", "ENOTSUP", "ENOSYS", "EXDEV"].includes(code))
     return failure("UNSUITABLE");

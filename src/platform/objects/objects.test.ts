@@ -1,4 +1,5 @@
 // Goal: a directory keeps the promises of an object store, and destinations are named safely.
+import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -66,3 +67,73 @@ test.each(["", "gs://b/p", "s3:/b", "s3://", "s3://id:secret@b/p", "s3://b/../p"
     expect(() => parseDestination(url, { environment: {} })).toThrow(/INVALID\](?!.*secret)/);
   },
 );
+
+/** A store with the object `a/b/c`, and a folder outside it with the files `b/c` and `c`. */
+async function attacked() {
+  const store = directory();
+  await store.create("a/b/c", Buffer.of(1));
+  const victim = join(store.url, "../victim");
+  fs.mkdirSync(join(victim, "b"), { recursive: true });
+  for (const name of ["b/c", "c"]) fs.writeFileSync(join(victim, name), "secret");
+  const link = (name: string, target = victim) => {
+    fs.rmSync(join(store.url, name), { recursive: true });
+    fs.symlinkSync(target, join(store.url, name));
+  };
+  const left = () => fs.readdirSync(victim, { recursive: true }).sort();
+  return { store, victim, link, left };
+}
+
+test("directory: a link in the place of `.incoming` is replaced, not followed", async () => {
+  const { store, link, left } = await attacked();
+  link(".incoming");
+  expect(await openObjectStore(store.url).create("d", Buffer.of(1))).toBe("created");
+  expect(left()).toEqual(["b", "b/c", "c"]);
+});
+
+test.each(["a", "a/b"])("directory: no call follows a link at the folder %s", async (name) => {
+  const { store, link, left } = await attacked();
+  link(name);
+  const calls = [
+    () => store.get("a/b/c"),
+    () => store.list("a/b/"),
+    () => store.create("a/b/d", Buffer.of(1)),
+    () => store.delete("a/b/c"),
+  ];
+  for (const call of calls) await expect(call()).rejects.toThrow(/REFUSED.*is a symbolic link/);
+  expect(await store.list("")).toEqual([{ name, bytes: 0 }]);
+  expect(left()).toEqual(["b", "b/c", "c"]);
+});
+
+test("directory: a link or a pipe in the place of an object is not opened", async () => {
+  const { store, victim, link, left } = await attacked();
+  link("a/b/c", join(victim, "c"));
+  execFileSync("mkfifo", [join(store.url, "a/pipe")]);
+  for (const name of ["a/b/c", "a/pipe"]) {
+    expect(await store.get(name)).toHaveLength(0);
+    await store.delete(name);
+  }
+  expect(await store.list("")).toEqual([]);
+  expect(left()).toEqual(["b", "b/c", "c"]);
+});
+
+test("directory: one that is replaced by a link is not used", async () => {
+  const { store, victim, link, left } = await attacked();
+  link("", victim);
+  await expect(store.delete("c")).rejects.toThrow("now leads to another place");
+  expect(left()).toEqual(["b", "b/c", "c"]);
+});
+
+test("directory: a link that appears at any moment of a call is not followed", async () => {
+  for (let turns = 0; turns < 60; turns++) {
+    const { store, victim, left } = await attacked();
+    const call = turns % 2 === 0 ? store.delete("a/b/c") : store.create("a/b/d", Buffer.of(1));
+    const calls = Promise.allSettled([store.get("a/b/c"), call]);
+    // Each step of a call is one request to the thread pool, like this one.
+    for (let turn = 0; turn < turns / 2; turn++) await fs.promises.stat(victim);
+    await fs.promises.rename(join(store.url, "a"), join(store.url, "away")).catch(() => {});
+    await fs.promises.symlink(victim, join(store.url, "a")).catch(() => {});
+    const [read] = await calls;
+    expect(String(Object(read).value)).not.toBe("secret");
+    expect(left()).toEqual(["b", "b/c", "c"]);
+  }
+});
