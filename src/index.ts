@@ -386,14 +386,14 @@ export async function verifyBackup(options: backups.VerifyOptions): Promise<back
 /**
  * Writes a state of the backup into a new or empty directory, which `open` then accepts.
  * @throws StrongroomError CONFIG_INVALID, RESTORE_*, BACKUP_*, DESTINATION_*, KEK_*. Nothing is
- *   left in the directory then.
+ *   left in the directory then, except after RESTORE_SUSPENDED.
  */
 export async function restoreBackup(options: backups.RestoreOptions): Promise<backups.Restored> {
   const { time: given, ...rest } = options ?? {};
   const asDate = given instanceof Date ? given.getTime() : given;
   const time = typeof asDate === "string" ? parseTime("time", asDate) : asDate;
   const others = ["time", "timeline", "expect", "stateDir", "cacheBytes", "compress"];
-  others.push("applyErasures", "ignoreErasures");
+  others.push("accept", "applyErasures", "ignoreErasures");
   checkReading("restoreBackup", { ...rest, time }, others, ["dataDir"]);
   return backups.restoreTo(rest, time, defaults());
 }

@@ -7,7 +7,7 @@
  */
 import { isStrongroomError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
-import { type GroupList, listChanges } from "./group-list.ts";
+import { type GroupList, listChanges } from "../state/keyspace/slots/group-list.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 const retryMs = 1000;

@@ -8,13 +8,13 @@ import type { Encryption } from "../control/guards.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
+import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import {
   type ClusterLog,
   type ClusterRoot,
   liveOthers,
   type Member,
 } from "../storage/log/cluster-log.ts";
-import { listChanges, readGroupList } from "./group-list.ts";
 import { Introductions } from "./introductions.ts";
 import { KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";

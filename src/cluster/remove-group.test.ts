@@ -1,9 +1,9 @@
 // Goal: the slots of a lost group get a new owner, and no other slot changes its owner.
 // Method: the replicated rows of two groups, from which group 2 is missing.
 import { expect, test, vi } from "vitest";
+import { readGroupList } from "../state/keyspace/slots/group-list.ts";
 import { SlotState } from "../state/keyspace/slots/state.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
-import { readGroupList } from "./group-list.ts";
 import { removeGroup } from "./remove-group.ts";
 
 function cluster(running = [0, 1]) {

@@ -6,6 +6,7 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import { difference, formatSlots, union } from "../base/slots.ts";
+import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import {
   queuesRow,
   removedRow,
@@ -14,7 +15,6 @@ import {
 } from "../state/keyspace/slots/state.ts";
 import { dropMove, endMove, takeSlots } from "../state/keyspace/slots/steps.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
-import { listChanges, readGroupList } from "./group-list.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 type Side = Pick<GroupSide, "state" | "change">;

@@ -16,6 +16,7 @@ import { sameTag } from "../control/macs.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { ClusterParts, GroupKeys, NodeTrust } from "../replica/api/peer-api.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
+import type { GroupList, ListedGroup } from "../state/keyspace/slots/group-list.ts";
 import type { GroupTrust } from "../storage/log/cluster-groups.ts";
 import type { LifeKeys, LifeMac } from "../storage/log/cluster-log.ts";
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
@@ -28,7 +29,6 @@ import {
   peerKeyIdOf,
   peerSecretOf,
 } from "./document.ts";
-import type { GroupList, ListedGroup } from "./group-list.ts";
 
 /** Shortest time between two reads of one group's document. */
 const rereadMs = 250;

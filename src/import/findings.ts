@@ -64,7 +64,13 @@ export class Findings {
   }
 
   shortened(place: KeyPlace): void {
-    this.mention(`shortened: ${keyText(place)}: an expiry lies beyond the limit of the target`);
+    this.alters(`shortened: ${keyText(place)}: an expiry lies beyond the limit of the target`);
+  }
+
+  /** Lists a difference from the source. The import goes on, but does not count as a success. */
+  alters(line: string): void {
+    this.mention(line);
+    this.report.differs?.();
   }
 
   /** Lists something that does not end the import. */

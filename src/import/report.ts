@@ -12,6 +12,8 @@ export interface Report {
   note(text: string): void;
   /** A line of the result. Only such a line may name a key. */
   list(line: string): void;
+  /** The target will differ from the source in a way that a line has described. */
+  differs?(): void;
   /** The user wants to stop. */
   readonly stopping: boolean;
 }

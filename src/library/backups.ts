@@ -4,12 +4,14 @@
  * @module
  */
 import { describeAuthor } from "../backup/read/authorship.ts";
+import type { Deviation } from "../backup/read/deviations.ts";
 import { needHead, parseExpectedHead } from "../backup/read/expected-head.ts";
 import { planRestore } from "../backup/read/plan.ts";
 import { timelineNamed, timelinesAt } from "../backup/read/source.ts";
 import { listTimelines } from "../backup/read/summary.ts";
 import { Timelines } from "../backup/read/timeline.ts";
 import { type Problem, type Verified, verifyTimeline } from "../backup/read/verify.ts";
+import { parseDuration } from "../base/duration.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { type KekSet, openKeks } from "../crypto/kek/kek-set.ts";
 import { checkTarget, restore } from "../node/restore/restore.ts";
@@ -28,6 +30,8 @@ export interface BackupOptions {
   readonly backup: string;
   readonly backupEndpoint?: string;
   readonly kek: string | readonly string[];
+  /** How long an outage of the destination may last, in ms or as a text. Default: `"10m"`. */
+  readonly retryFor?: string | number;
 }
 
 interface TimelineOptions extends BackupOptions {
@@ -52,6 +56,8 @@ export interface RestoreOptions
   /** Other timelines whose erasures the restore repeats, and those whose erasures it ignores. */
   readonly applyErasures?: readonly string[];
   readonly ignoreErasures?: readonly string[];
+  /** The deviations that do not fail the restore with RESTORE_DIFFERS. */
+  readonly accept?: readonly Deviation[];
 }
 
 /** One history of a database. A restored database begins another one. */
@@ -94,7 +100,13 @@ export interface Restored {
 }
 
 function reading<T>(
-  { backup, backupEndpoint: endpoint, kek }: BackupOptions,
+  {
+    backup,
+    backupEndpoint: endpoint,
+    kek,
+    retryFor,
+    accept,
+  }: BackupOptions & Pick<RestoreOptions, "accept">,
   work: (timelines: Timelines, kekSet: KekSet) => Promise<T>,
 ): Promise<T> {
   return keepingAlive(async () => {
@@ -107,6 +119,8 @@ function reading<T>(
     await using timelines = new Timelines({
       ...{ objects, keks: kekSet.keks, primitives: loadPrimitives(), scheduler: patientScheduler },
       signal: new AbortController().signal,
+      retryMs: typeof retryFor === "string" ? parseDuration(retryFor) : retryFor,
+      accepted: accept,
       progress() {},
       warn: (text) => process.emitWarning(text),
     });
@@ -136,7 +150,8 @@ export function list(options: BackupOptions): Promise<BackupTimeline[]> {
 
 export function verify(options: VerifyOptions): Promise<Verification> {
   const { timeline, expect, full = false } = options;
-  return reading(options, async (timelines) => {
+  return reading(options, async (timelines, { broken }) => {
+    if (broken.length > 0) throw broken[0].error;
     const all = await timelinesAt(timelines.source);
     const results: Verified[] = [];
     for (const name of timeline === undefined ? all : [timelineNamed(all, timeline)])

@@ -208,7 +208,8 @@ export class ServingNode implements StrongroomNode {
     if (objects === undefined) throw new StrongroomError("BACKUP_NOT_CONFIGURED");
     const { kekSet, primitives, scheduler } = this.node;
     const source = { objects, keks: kekSet.keks, primitives, scheduler, signal, progress };
-    return { source: { ...source, warn: () => {} }, keks: [...kekSet.named] };
+    // Somebody waits in the console, which cannot show an outage.
+    return { source: { ...source, retryMs: 8000, warn: () => {} }, keks: [...kekSet.named] };
   }
 
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress> {

@@ -120,7 +120,7 @@ test("import: append-only files arrive without an incomplete end", async () => {
   const end = "*1\r\n$5\r\nMULTI\r\n*1\r\n$8\r\nFLUSHALL\r\n*2\r\n$3\r\nDEL";
   await source.run("CONFIG SET appendonly no");
   appendFileSync(join(directory, "appendonly.aof.2.incr.aof"), end);
-  expect(await ends(0, directory, "--flush")).toContain("incomplete write");
+  expect(await ends(1, directory, "--flush")).toMatch(/incomplete write.*IMPORT_INEXACT/s);
   await ends(0, source.url, "--compare");
 });
 

@@ -1,12 +1,13 @@
 /**
- * Writes the store of a base. Only a few parts are in memory at a time.
+ * Writes the store of a base. Only a few parts are in memory at a time. The segments are first
+ * downloaded into a folder of their own, so that a repeated restore need not fetch them again.
  * @module
  */
 import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { detachBuffer } from "../../base/bytes.ts";
 import type { Disk } from "../../base/ports.ts";
-import type { Base } from "../../formats/backup/content.ts";
+import type { Base, BaseSegment } from "../../formats/backup/content.ts";
 import { manifestPath, segmentPath } from "../../storage/store/segments/format/file-names.ts";
 import { inOrder } from "./source.ts";
 import { partsAhead, type TimelineReader } from "./timeline.ts";
@@ -16,21 +17,42 @@ export function bytesOfBase({ segments }: Base): number {
   return segments.flatMap(({ parts }) => parts).reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** @throws BACKUP_OBJECT_*, DESTINATION_*, RESTORE_INTERRUPTED, and the errors of the disk. */
-export async function writeBaseFiles(
+/** The parts have random ids, so the name stands for one content, in whichever base. */
+function downloadName({ source }: TimelineReader, { parts }: BaseSegment): string {
+  const ids = parts.map(({ id, bytes }) => `${id} ${bytes}`).join();
+  return source.primitives.sha256(Buffer.from(ids)).toString("hex");
+}
+
+const bytesOf = ({ parts }: BaseSegment): number => parts.reduce((sum, one) => sum + one.bytes, 0);
+
+/**
+ * Downloads the segments of a base that an earlier attempt has not left in `folder`. A file gets
+ * its name when it is complete and durable. Files of other segments are deleted.
+ * @throws BACKUP_OBJECT_*, DESTINATION_*, RESTORE_INTERRUPTED, and the errors of the disk.
+ */
+export async function downloadBase(
   reader: TimelineReader,
   base: Base,
   disk: Disk,
-  directory: string,
+  folder: string,
 ): Promise<void> {
-  const step = `group ${reader.name.group}: copying the base`;
+  const { source, name } = reader;
+  const missing = new Map(base.segments.map((one) => [downloadName(reader, one), one]));
   const total = bytesOfBase(base);
-  const all = base.segments.flatMap(({ parts }) => parts);
-  await using texts = inOrder(all, partsAhead, (part) => reader.part("data", part));
-  disk.makeDirectory(directory);
   let done = 0;
-  for (const { number, parts } of base.segments) {
-    const file = disk.open(segmentPath(directory, number), { mode: "create" });
+  disk.makeDirectory(folder);
+  for (const name of disk.list(folder)) {
+    const segment = missing.get(name);
+    const status = disk.status(`${folder}/${name}`);
+    if (segment !== undefined && status?.kind === "file" && status.bytes === bytesOf(segment)) {
+      missing.delete(name);
+      done += status.bytes;
+    } else disk.unlink(`${folder}/${name}`);
+  }
+  const all = [...missing.values()].flatMap(({ parts }) => parts);
+  await using texts = inOrder(all, partsAhead, (part) => reader.part("data", part));
+  for (const [complete, { parts }] of missing) {
+    const file = disk.open(`${folder}/partial`, { mode: "create" });
     try {
       let at = 0;
       for (const { bytes } of parts) {
@@ -39,11 +61,33 @@ export async function writeBaseFiles(
         detachBuffer(text);
         at += bytes;
         done += bytes;
-        reader.source.progress(step, done / total);
+        source.progress(`group ${name.group}: copying the base`, done / total);
       }
       await promisify(file.syncAsync).call(file);
     } finally {
       file.close();
+    }
+    disk.rename(`${folder}/partial`, `${folder}/${complete}`);
+  }
+}
+
+/** Writes the store in `directory`. The downloads in `folder` stay, for another attempt. */
+export async function writeBaseFiles(
+  reader: TimelineReader,
+  base: Base,
+  disk: Disk,
+  { folder, directory }: { readonly folder: string; readonly directory: string },
+): Promise<void> {
+  await downloadBase(reader, base, disk, folder);
+  disk.makeDirectory(directory);
+  for (const segment of base.segments) {
+    const from = `${folder}/${downloadName(reader, segment)}`;
+    try {
+      disk.link(from, segmentPath(directory, segment.number));
+    } catch (error) {
+      // An export may go to a file system without hard links.
+      if (!["EPERM", "ENOTSUP", "ENOSYS"].includes(Object(error).code)) throw error;
+      disk.rename(from, segmentPath(directory, segment.number));
     }
   }
   disk.replaceFile(manifestPath(directory), base.manifest);

@@ -102,14 +102,10 @@ export async function erasuresFor(
   return erasures;
 }
 
-/** Those of the other groups' erasures that came after a state, and did not reach its group. */
-export function erasuresMissed(
-  listed: readonly Uint8Array[],
-  group: number,
-  timeMs: number,
-): Uint8Array[] {
-  return listed.filter((one) => {
-    const { groups, requestedMs } = readListed(one).order;
-    return requestedMs > timeMs && !groups.includes(group);
-  });
+/**
+ * Those of the other groups' erasures that came after a state. They count even if they reached its
+ * group, because the destination may hide that group's newest records.
+ */
+export function erasuresMissed(listed: readonly Uint8Array[], timeMs: number): Uint8Array[] {
+  return listed.filter((one) => readListed(one).order.requestedMs > timeMs);
 }

@@ -5,13 +5,14 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { formatSlots } from "../../base/slots.ts";
-import { readGroupList } from "../../cluster/group-list.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
+import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { firstMisfit, misowned, type Ownership, ownershipOf, type StepsByGroup } from "./cuts.ts";
+import { deviate } from "./deviations.ts";
 import { type ErasureChoices, erasuresFor, erasuresMissed, noChoices } from "./erasures.ts";
 import { type ExpectedHead, needHead } from "./expected-head.ts";
 import { type Overview, overviewOf, renderMs, type Target } from "./overview.ts";
-import { type BackupSource, timelineNamed, timelinesAt } from "./source.ts";
+import { timelineNamed, timelinesAt } from "./source.ts";
 import { type Survey, survey } from "./survey.ts";
 import type { Timelines } from "./timeline.ts";
 
@@ -143,16 +144,22 @@ async function fitWithEarlierMoves(surveys: Surveys, partial: boolean): Promise<
   await cutBack(surveys);
 }
 
-function warnOfDamage(source: BackupSource, { head, base, baseDamage, reader }: Overview): void {
-  const { group } = reader.name;
-  if (baseDamage !== null)
-    source.warn(`group ${group}: later erasures may be undone, because of ${baseDamage.message}`);
+/** @throws RESTORE_DIFFERS. */
+function checkErasuresKnown({ headDamage, baseDamage, reader }: Overview): void {
+  const damage = baseDamage ?? headDamage;
+  if (damage === null) return;
+  const text = `group ${reader.name.group}: later erasures may be undone: ${damage.message}`;
+  deviate(reader.source, "unknown-erasures", text);
+}
+
+/** @throws RESTORE_DIFFERS if the newest state is not that of the node's last sign of life. */
+function checkNewest({ head, base, reader }: Overview): void {
   const { gapFrom, timeMs } = head.content;
-  if (base !== null && gapFrom !== null)
-    source.warn(
-      `group ${group}: the backup lacks the writes from ${renderMs(gapFrom.timeMs)} on, ` +
-        `although its node still ran at ${renderMs(timeMs)}`,
-    );
+  if (base === null || gapFrom === null) return;
+  const text =
+    `group ${reader.name.group}: the backup lacks the writes from ${renderMs(gapFrom.timeMs)} ` +
+    `on, although its node still ran at ${renderMs(timeMs)}`;
+  deviate(reader.source, "older-state", text);
 }
 
 /** A group may have been added later than the target, or removed before it. */
@@ -160,8 +167,7 @@ async function surveyAll(overviews: readonly Overview[], { target }: PlanRequest
   const surveys: Surveys = new Map();
   const missed: StrongroomError[] = [];
   for (const overview of overviews) {
-    const { name, source } = overview.reader;
-    warnOfDamage(source, overview);
+    const { name } = overview.reader;
     const own = "by" in target ? target : (target.get(name.timeline) as Target);
     try {
       surveys.set(name.group, await survey(overview, own));
@@ -169,6 +175,8 @@ async function surveyAll(overviews: readonly Overview[], { target }: PlanRequest
       if (!isStrongroomError(error, "BACKUP_TIME_UNAVAILABLE") || !("by" in target)) throw error;
       missed.push(error);
     }
+    checkErasuresKnown(overview);
+    if (own.by === "newest") checkNewest(overview);
   }
   if (surveys.size === 0) throw missed[0];
   return { surveys, missed };
@@ -176,7 +184,7 @@ async function surveyAll(overviews: readonly Overview[], { target }: PlanRequest
 
 /**
  * @returns the cuts, in the order of the groups.
- * @throws BACKUP_*, KEK_*, DESTINATION_*, RESTORE_INTERRUPTED.
+ * @throws BACKUP_*, KEK_*, DESTINATION_*, RESTORE_DIFFERS, RESTORE_INTERRUPTED.
  */
 export async function planRestore(timelines: Timelines, request: PlanRequest): Promise<Cut[]> {
   const { source } = timelines;
@@ -202,10 +210,10 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
     listed.set(overview, await erasuresFor(timelines, overview, foreignErasures));
   const cuts: Cut[] = [];
   for (const [group, one] of surveys) {
-    if (one.index < (wanted.get(group) as Survey).index)
-      source.warn(`group ${group} goes back to ${renderMs(one.timeMs)}, because slots were moving`);
+    const back = `group ${group} goes back to ${renderMs(one.timeMs)}, because slots were moving`;
+    if (one.index < (wanted.get(group) as Survey).index) deviate(source, "older-state", back);
     const erasures = [...listed].flatMap(([overview, own]) =>
-      overview === one.overview ? own : erasuresMissed(own, group, one.timeMs),
+      overview === one.overview ? own : erasuresMissed(own, one.timeMs),
     );
     cuts.push({ ...one, ...ownershipOf(steps, group), ...one.overview.reader.name, erasures });
   }

@@ -1,14 +1,17 @@
 /**
- * A destination as its readers see it. A call without an answer is repeated a few times, because a
- * restore makes thousands of them.
+ * A destination as its readers see it. A call without an answer is repeated for minutes, because a
+ * restore of several hours must outlast a short outage.
  * @module
  */
+import { formatDuration } from "../../base/duration.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Scheduler } from "../../base/ports.ts";
+import type { Clock, Scheduler } from "../../base/ports.ts";
 import type { Kek } from "../../control/deks.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import type { CallOptions, ObjectStore } from "../../platform/objects/objects.ts";
+import { systemClock } from "../../platform/process/clock.ts";
+import type { Deviation } from "./deviations.ts";
 import { groupsAt, type Lister, timelinesOf } from "./listing.ts";
 
 export interface BackupSource {
@@ -16,15 +19,26 @@ export interface BackupSource {
   readonly keks: readonly Kek[];
   readonly primitives: Primitives;
   readonly scheduler: Scheduler;
+  /** Default: that of the system. */
+  readonly clock?: Clock;
   /** Ends the work with RESTORE_INTERRUPTED. */
   readonly signal: AbortSignal;
+  /** The time for which one call is repeated. Default: ten minutes. */
+  readonly retryMs?: number | undefined;
+  /** Default: none. */
+  readonly accepted?: readonly Deviation[] | undefined;
   /** @param part - The share of this step that is done, 0 to 1. */
   progress(step: string, part: number): void;
   /** Tells the operator something that does not stop the work. */
   warn(text: string): void;
+  /** Tells of an outage at once, also if warnings are collected for the result. Default: `warn`. */
+  notify?(text: string): void;
 }
 
-const pausesMs = [100, 500, 2000, 5000];
+export const retryMsDefault = 600_000;
+const pauseMs = { first: 100, max: 5000, step: 250 } as const;
+/** An outage is reported when it has lasted for a moment, and then at this interval. */
+const noticeMs = { first: 500, every: 30_000 } as const;
 /** A week of records is too much for the time limit of one listing. */
 const pageNames = 50_000;
 
@@ -33,22 +47,62 @@ export function checkSignal({ signal }: Pick<BackupSource, "signal">): void {
   if (signal.aborted) throw new StrongroomError("RESTORE_INTERRUPTED");
 }
 
+/** The call that reports the present outage of each source, so that the others are silent. */
+const reporters = new WeakMap<BackupSource, object>();
+
+/** @throws RESTORE_INTERRUPTED. */
+async function pause(source: BackupSource, ms: number): Promise<void> {
+  for (let left = ms; left > 0; left -= pauseMs.step) {
+    await source.scheduler.delay(Math.min(left, pauseMs.step));
+    checkSignal(source);
+  }
+}
+
+/**
+ * Repeats `work` while the destination or a KEK does not answer.
+ * @throws its last error after `retryMs`; RESTORE_INTERRUPTED.
+ */
+export async function patiently<T>(source: BackupSource, work: () => Promise<T>): Promise<T> {
+  const { retryMs = retryMsDefault, notify = source.warn } = source;
+  const { clock = systemClock } = source;
+  const call = {};
+  const beganMs = clock.monotonicMs();
+  let pausedMs = 0;
+  let noticeAtMs: number = noticeMs.first;
+  try {
+    for (let ms: number = pauseMs.first; ; ms = Math.min(2 * ms, pauseMs.max)) {
+      try {
+        const result = await work();
+        if (reporters.get(source) === call) notify("the outage is over, and the work continues");
+        return result;
+      } catch (error) {
+        checkSignal(source);
+        const isOutage = isStrongroomError(error, "DESTINATION_UNREACHABLE", "KEK_UNAVAILABLE");
+        const waitedMs = Math.max(pausedMs, clock.monotonicMs() - beganMs);
+        if (!isOutage || waitedMs >= retryMs) throw error;
+        if (waitedMs >= noticeAtMs && (reporters.get(source) ?? call) === call) {
+          reporters.set(source, call);
+          noticeAtMs = waitedMs + noticeMs.every;
+          const left = formatDuration(Math.ceil((retryMs - waitedMs) / 1000) * 1000);
+          notify(`${error.message}; retrying for ${left} more`);
+        }
+      }
+      await pause(source, ms);
+      pausedMs += ms;
+    }
+  } finally {
+    if (reporters.get(source) === call) reporters.delete(source);
+  }
+}
+
 /** @throws DESTINATION_*, RESTORE_INTERRUPTED. */
-export async function ask<T>(
+export function ask<T>(
   source: BackupSource,
   call: (objects: ObjectStore, options: CallOptions) => Promise<T>,
 ): Promise<T> {
-  for (let attempt = 0; ; attempt++) {
-    try {
-      // A signal of its own, because Node warns of a signal with many listeners.
-      return await call(source.objects, { signal: AbortSignal.any([source.signal]) });
-    } catch (error) {
-      checkSignal(source);
-      const again = isStrongroomError(error, "DESTINATION_UNREACHABLE");
-      if (!again || attempt === pausesMs.length) throw error;
-      await source.scheduler.delay(pausesMs[attempt]);
-    }
-  }
+  // A signal of its own, because Node warns of a signal with many listeners.
+  const options = () => ({ signal: AbortSignal.any([source.signal]) });
+  return patiently(source, () => call(source.objects, options()));
 }
 
 /** Calls a function of `listing.ts`. @throws as `ask`. */

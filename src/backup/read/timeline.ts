@@ -31,7 +31,15 @@ import {
   recordDigest,
 } from "../../formats/backup/record.ts";
 import { headNumberOf, recordNumbers } from "./listing.ts";
-import { ask, type BackupSource, fetchObject, inOrder, listing, numbers } from "./source.ts";
+import {
+  ask,
+  type BackupSource,
+  fetchObject,
+  inOrder,
+  listing,
+  numbers,
+  patiently,
+} from "./source.ts";
 
 /** Objects that are loaded at a time. */
 export const recordsAhead = 16;
@@ -94,7 +102,17 @@ export class TimelineReader {
     const prefix = claimPrefix(this.name, "keys", claim);
     const listed = await ask(this.source, (objects, options) => objects.list(prefix, options));
     const names = listed.map(({ name }) => name).filter((name) => parseObjectName(name) !== null);
-    return Promise.all(names.map((name) => this.loadKey(name)));
+    let keys: ClaimKey[] = [];
+    const load = async (): Promise<void> => {
+      keys = await Promise.all(names.map((name) => this.loadKey(name)));
+      // One KEK that answers is enough.
+      const waiting = keys.find(({ error }) => error?.code === "KEK_UNAVAILABLE");
+      if (waiting !== undefined && keys.every(({ key }) => key === null)) throw waiting.error;
+    };
+    await patiently(this.source, load).catch((error: unknown) => {
+      if (!isStrongroomError(error, "KEK_UNAVAILABLE")) throw error;
+    });
+    return keys;
   }
 
   private async loadKey(name: string): Promise<ClaimKey> {

@@ -5,7 +5,6 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { Signal } from "../../base/signal.ts";
-import { readGroupList } from "../../cluster/group-list.ts";
 import type { KekProvider } from "../../crypto/kek/provider.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
@@ -14,6 +13,7 @@ import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { BackupStatus, GroupBackup, Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { claimAfterRetirement, readTimelineRow } from "../timeline-row.ts";
 import { describeOther } from "./author.ts";
 import { Capture } from "./capture.ts";

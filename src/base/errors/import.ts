@@ -13,6 +13,12 @@ export const importErrors = {
       "check a file with redis-check-rdb or redis-check-aof and copy it again, then repeat the " +
       "command",
   },
+  IMPORT_INEXACT: {
+    retryable: false,
+    what: "the lines above name data that does not reach the target as it is in the source",
+    kept: "the source was not changed, and the target has all other data, unless you gave --check",
+    todo: "check whether these differences matter; with --skip-unsupported they count as success",
+  },
   IMPORT_DATA_UNSUPPORTED: {
     retryable: false,
     what: "the source contains data that Strongroom cannot store",

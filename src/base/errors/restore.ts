@@ -77,6 +77,14 @@ export const restoreErrors = {
     kept: nothingWritten,
     todo: "copy the file that the first restore has written, or name a new file to plan again",
   },
+  RESTORE_DIFFERS: {
+    retryable: false,
+    what: "the result would differ from what was asked for",
+    kept: nothingWritten,
+    todo:
+      "put back the objects that `strongroom backup verify` names, choose another time, or accept " +
+      "the difference with --accept",
+  },
   RESTORE_TARGET_NOT_EMPTY: {
     retryable: false,
     what: "a restore or an export never overwrites anything",
@@ -95,10 +103,16 @@ export const restoreErrors = {
     kept: "no unfinished data directory or file is left",
     todo: "repeat the command",
   },
+  RESTORE_SUSPENDED: {
+    retryable: true,
+    what: "the destination or a KEK became unavailable during the restore",
+    kept: "the downloaded data is kept, and no node starts on the directory",
+    todo: "repeat the command when the cause is gone, and it resumes; or delete the directory",
+  },
   RESTORE_UNFINISHED: {
     retryable: false,
     what: "a restore into this directory has not ended",
     kept: "the backup is unchanged, and the incomplete data was not used",
-    todo: "wait for `strongroom backup restore`, or run it again if it was killed",
+    todo: "wait for `strongroom backup restore`, or run it again if it has stopped",
   },
 } as const satisfies Record<string, ErrorRow>;

@@ -4,6 +4,7 @@
  * @module
  */
 import { type Command, Option } from "commander";
+import { deviations } from "../../backup/read/deviations.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { addSettingFlags, collect } from "../flags.ts";
@@ -39,6 +40,7 @@ function define(command: Command, cli: BackupCli, definition: Definition): void 
     .description(description)
     .option("--config <path>", "configuration file of `serve`")
     .option("--json", "print JSON")
+    .option("--retry-for <duration>", "how long an outage of the destination may last", "10m")
     .addOption(new Option("--default-key-file").hideHelp())
     .addHelpText("after", `\nExamples:\n${lines.map((line) => line.trimEnd()).join("\n")}`);
   addSettingFlags(command, (name) => always.includes(name) || shown.includes(name));
@@ -68,7 +70,12 @@ function addTarget(command: Command): Command {
       "keep the keys that this other timeline has erased; repeatable",
       collect,
     )
-    .option("--partial", "accept that groups are missing; with --timeline, take only those");
+    .option("--partial", "accept that groups are missing; with --timeline, take only those")
+    .option(
+      "--accept <what>",
+      `go on despite one of: ${deviations.join(", ")}; repeatable`,
+      collect,
+    );
 }
 
 function addInspection(backup: Command, cli: BackupCli): void {

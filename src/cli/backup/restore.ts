@@ -48,6 +48,10 @@ async function cutsOf({
   const wanted = textOf(target);
   if (known !== null && target.by !== "newest" && known.wanted !== wanted)
     throw new StrongroomError("RESTORE_PLAN_INVALID", `${path} was made for ${known.wanted}`);
+  const isInPlan = (id: string) =>
+    [...(known?.targets.keys() ?? [])].some((one) => one.startsWith(id));
+  if (known !== null && !listOf(options, "timeline").every(isInPlan))
+    throw new StrongroomError("RESTORE_PLAN_INVALID", `${path} was made for other timelines`);
   const partial = known?.partial ?? options.partial === true;
   const given = {
     apply: listOf(options, "applyErasures"),

@@ -3,8 +3,10 @@
  * operator: a name in the backup could load code, or send credentials to a server.
  * @module
  */
+import { deviations } from "../../backup/read/deviations.ts";
 import type { BackupSource } from "../../backup/read/source.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
+import { parseDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { type KekSet, openKeks } from "../../crypto/kek/kek-set.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
@@ -58,6 +60,18 @@ function stepsOf({ context, options }: Invoked) {
   return { progress, settle };
 }
 
+/** The values of `--retry-for` and `--accept`. @throws CONFIG_INVALID. */
+function toleranceOf(options: Options) {
+  const retryMs = parseDuration(String(options.retryFor));
+  if (Number.isNaN(retryMs))
+    throw new StrongroomError("CONFIG_INVALID", "--retry-for takes a duration, such as 30m");
+  const given = listOf(options, "accept").flatMap((one) => one.split(","));
+  const accepted = deviations.filter((kind) => given.includes(kind));
+  if (accepted.length < new Set(given).size)
+    throw new StrongroomError("CONFIG_INVALID", `--accept takes ${deviations.join(", ")}`);
+  return { retryMs, accepted };
+}
+
 export async function withSession<T>(
   invoked: Invoked,
   work: (session: Session) => Promise<T>,
@@ -86,6 +100,10 @@ export async function withSession<T>(
     if (options.json === true) warnings.push(text);
     else context.err(`warning: ${text}`);
   };
+  const notify = (text: string): void => {
+    settle();
+    context.err(`warning: ${text}`);
+  };
   const report = (answer: object, lines: () => readonly string[]): void => {
     settle();
     print(context, options, { ...answer, warnings }, lines);
@@ -93,7 +111,12 @@ export async function withSession<T>(
   for (const { error } of kekSet.broken) warn(error.message);
   const stopped = new AbortController();
   void stop.requested.then(() => stopped.abort());
-  const system = { primitives: loadPrimitives(), scheduler: patientScheduler };
+  const system = {
+    primitives: loadPrimitives(),
+    scheduler: patientScheduler,
+    notify,
+    ...toleranceOf(options),
+  };
   const source = { ...system, objects, keks: kekSet.keks, signal: stopped.signal, progress, warn };
   await using timelines = new Timelines(source);
   return await work({ ...invoked, settings, kekSet, source, timelines, print: report });

@@ -32,10 +32,11 @@ export async function rewrapCommand(session: Session, id: string): Promise<numbe
   const name = timelineNamed(await timelinesAt(source), id);
   const going = listOf(options, "remove");
   const done = await rewrapTimeline(timelines.of(name), going, context.random);
-  if (going.length > 0 && done.removed === 0) source.warn("no wrap has the id of --remove");
+  const isUnknown = going.length > 0 && done.removed === 0;
+  if (isUnknown) source.warn("no wrap has the id of --remove");
   session.print({ ...name, ...done }, () => [
     `added ${done.added} wraps and removed ${done.removed}`,
     `these KEKs open timeline ${name.timeline}: ${done.kekIds.join(", ")}`,
   ]);
-  return 0;
+  return isUnknown ? 1 : 0;
 }

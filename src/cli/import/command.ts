@@ -19,6 +19,7 @@ const lineMs = 10_000;
 
 /** Shows progress on standard error. */
 class ImportReport implements Report {
+  hasDifferences = false;
   private readonly context: CliContext;
   private readonly stop: StopRequest;
   private drawn = 0;
@@ -52,6 +53,10 @@ class ImportReport implements Report {
   list(line: string): void {
     this.end();
     this.context.out(line);
+  }
+
+  differs(): void {
+    this.hasDifferences = true;
   }
 
   end(): void {
@@ -121,9 +126,11 @@ async function stepsOf(
   return { move: () => importLive(request), compare: () => compareLive(request) };
 }
 
-async function run({ move, compare }: Steps, options: Options, report: Report): Promise<void> {
+async function run({ move, compare }: Steps, options: Options, report: ImportReport) {
   if (!options.compare || options.flush || options.merge || options.finish) {
     const keys = await move();
+    if (report.hasDifferences && !options.skipUnsupported)
+      throw new StrongroomError("IMPORT_INEXACT");
     if (options.check) report.note("nothing stands in the way of the import");
     else report.note(`the import is complete${keys === 0 ? "" : `: ${keys} keys`}`);
   }
@@ -167,7 +174,7 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
     .option("--finish", "end the import as soon as the target has all changes of the source")
     .option("--check", "list all obstacles of the import, and change nothing")
     .option("--compare", "only compare both sides; with --finish, --flush or --merge: afterwards")
-    .option("--skip-unsupported", "go on without the keys that cannot be stored, and list them")
+    .option("--skip-unsupported", "accept that data is left out or changed, and list it")
     .option("--flush", "delete all data of the target, once the source is accepted")
     .option(
       "--merge",

@@ -137,14 +137,16 @@ const ofBackups: Readonly<Record<string, Setting>> = {
   expect: { kind: "text", placeholder: "", default: undefined, help: "" },
   applyErasures: { kind: "list", placeholder: "", default: [], help: "" },
   ignoreErasures: { kind: "list", placeholder: "", default: [], help: "" },
+  accept: { kind: "list", placeholder: "", default: [], help: "" },
+  retryFor: { kind: "duration", min: 0, max: 86_400_000, default: undefined, help: "" },
   full: { kind: "switch", default: false, help: "" },
   time: { kind: "count", min: 0, max: 8.64e15, default: undefined, help: "" },
 };
 
 /**
  * Checks the options of a function that reads a backup.
- * @param names - Those that it needs, and the others. It also takes `backup`, `kek` and
- *   `backupEndpoint`.
+ * @param names - Those that it needs, and the others. It also takes `backup`, `kek`,
+ *   `backupEndpoint` and `retryFor`.
  * @throws CONFIG_INVALID.
  */
 export function checkBackupOptions(
@@ -157,7 +159,7 @@ export function checkBackupOptions(
   const needed = ["backup", "kek", ...(names.needed ?? [])];
   for (const name of needed)
     if (given[name] === undefined) refuse(`${caller} needs an object with the option ${name}`);
-  const all = [...needed, "backupEndpoint", ...(names.others ?? [])];
+  const all = [...needed, "backupEndpoint", "retryFor", ...(names.others ?? [])];
   const settings = all.map((name) => [name, known.get(name) ?? ofBackups[name]] as const);
   checkValues(caller, given, new Map(settings), memoryBytes);
 }

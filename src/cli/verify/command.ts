@@ -87,7 +87,8 @@ function printOpened(context: CliContext, result: VerifyResult): void {
 /**
  * Verifies a directory and prints the result.
  * @returns the exit status: 0 if no problem was found.
- * @throws VERIFY_RUNNING, VERIFY_UNSAFE_FILE, DATA_DIR_UNUSABLE, or the error that prevents opening the directory.
+ * @throws VERIFY_RUNNING, VERIFY_UNSAFE_FILE, DATA_DIR_UNUSABLE, or the error that prevents
+ *   opening the directory.
  */
 export async function verify(
   context: CliContext,

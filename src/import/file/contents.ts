@@ -98,6 +98,8 @@ export async function readContents(
     // As with `aof-load-truncated yes`.
     if (log.file !== files.at(-1)) throw damaged("a file before the last one ends too early");
     reading.report.note(`the last ${left} bytes are an incomplete write, and are left out`);
+    // A copy that was cut short looks the same, and may lack much more.
+    reading.report.differs?.();
   }
   const end = (await bytesAt(first, Math.max(0, input.position - 8))).toString("hex", 0, 8);
   const isSummed = logs.length === 0 && (version ?? 0) >= 5 && /[^0]/.test(end);

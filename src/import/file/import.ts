@@ -81,7 +81,7 @@ class FileImport {
     }
     const changes = await ChangesTarget.claim(client, lane, (present) => ({ ...present, owner }));
     for (const doubt of changes.record.unconfirmed ?? [])
-      this.plan.findings.mention(`unconfirmed: ${keyText(placeOf(doubt))}: ${unseenReply}`);
+      this.plan.findings.alters(`unconfirmed: ${keyText(placeOf(doubt))}: ${unseenReply}`);
     try {
       for (const log of logs) await this.replay(changes, lane, log);
     } finally {

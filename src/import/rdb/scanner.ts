@@ -184,7 +184,7 @@ export class RdbScanner {
       await input.read((reader) => reader.take(4));
       await passModuleData(input);
     }
-    findings.mention("left out: data that modules have attached to keys");
+    findings.alters("left out: data that modules have attached to keys");
   }
 
   private async readKey({ code: type, expireAt, key }: Head): Promise<void> {

@@ -7,6 +7,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { isSigned, type Signer } from "../../crypto/signature.ts";
 import type { NodeCounts } from "../../replica/shared/erasure-rows.ts";
+import { uncoveredSlots } from "./slots.ts";
 
 const format = "strongroom-erasure-certificate/1";
 
@@ -27,6 +28,8 @@ export interface Statement {
     readonly keys: number;
     /** The groups that had to delete keys. */
     readonly groups: readonly number[];
+    /** The slots for which this group answers, such as `0-8191`. */
+    readonly slots: string;
   }[];
   readonly retiredKeys: readonly number[];
   readonly nodes: readonly NodeCounts[];
@@ -46,7 +49,7 @@ export type SignedStatement = Statement & { readonly signature: string };
 
 export interface Certificate {
   readonly format: typeof format;
-  /** The ids of the erasures that are complete in all their groups. */
+  /** The ids of the erasures that are complete in all their groups, and in all slots. */
   readonly erasures: readonly string[];
   readonly groups: readonly SignedStatement[];
 }
@@ -83,9 +86,16 @@ export function certificateOf(statements: readonly SignedStatement[]): Certifica
     groups.map((one) => [one.group, new Set(one.erasures.map(({ id }) => id))]),
   );
   if (erased.size < groups.length) invalid("it has a group twice");
-  const complete = groups
-    .flatMap((one) => one.erasures)
-    .filter((one) => one.groups.every((group) => erased.get(group)?.has(one.id)));
+  const all = groups.flatMap((one) => one.erasures);
+  const parts = Map.groupBy(all, ({ id }) => id);
+  const uncoveredOf = (id: string) =>
+    uncoveredSlots(parts.get(id)?.map(({ slots }) => slots) ?? []);
+  const inAllGroups = all.filter((one) =>
+    one.groups.every((group) => erased.get(group)?.has(one.id)),
+  );
+  const complete = inAllGroups.filter(({ id }) => uncoveredOf(id) === null);
+  if (complete.length === 0 && inAllGroups.length > 0)
+    invalid(`it does not cover the slots ${uncoveredOf(inAllGroups[0].id)}`);
   const missing = groups.flatMap((one) => one.groups).find((group) => !erased.has(group));
   // A group that came after an erasure has no part in it.
   if (complete.length === 0 && missing !== undefined) invalid(`it lacks group ${missing}`);

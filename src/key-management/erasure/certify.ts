@@ -11,6 +11,7 @@ import { hasUnknownBackup } from "../backup-keys.ts";
 import type { OldBackups } from "./backups.ts";
 import { type Statement, signedBytes, signStatement } from "./certificate.ts";
 import { allGroups, ownGroup } from "./peers.ts";
+import { joinSlots, servedSlots } from "./slots.ts";
 import { changeRows } from "./writes.ts";
 
 /** Older certificates are deleted, with their erasures. */
@@ -58,8 +59,10 @@ function factsOf(replica: Replica, cycle: CycleRow): Omit<Statement, "publicKey"
     deletedBefore: timeOf(cycle.beganMs),
     logIndex: cycle.index,
     issued: timeOf(node.clock.nowMs()),
-    erasures: covered.map(({ id, requestedMs, keys, groups }) => {
-      return { id, requested: timeOf(requestedMs), keys, groups };
+    erasures: covered.map(({ id, requestedMs, keys, groups, slots }) => {
+      // Slots that came later were searched by their former group, or were lost with it.
+      const all = joinSlots([slots, servedSlots(replica)]);
+      return { id, requested: timeOf(requestedMs), keys, groups, slots: all };
     }),
     retiredKeys: cycle.keys,
     nodes: cycle.nodes,

@@ -16,6 +16,7 @@ import { type MarkedOrder, markedOrderOf } from "./backups.ts";
 import { allGroups, atOtherGroups, defineCall, needLeader } from "./peers.ts";
 import { needEncryption } from "./schedule.ts";
 import { beginSearch, continueSearch, searchedMax } from "./search.ts";
+import { servedSlots, uncoveredSlots } from "./slots.ts";
 import { summaryOf } from "./summary.ts";
 import { changeRows } from "./writes.ts";
 
@@ -28,17 +29,32 @@ export async function record(replica: Replica, { order, marks }: MarkedOrder): P
   const { id } = order;
   needLeader(replica);
   if (erasures.get("erasure", id) !== null) return false;
-  const row = { ...order, state: "deleting", keys: 0, index: 0, cycle: 0 } as const;
+  const row = { ...order, state: "deleting", keys: 0, slots: "none", index: 0, cycle: 0 } as const;
   const steps = [erasures.step("erasure", id, null, row), erasures.step("marks", id, null, marks)];
   return changeRows(replica, ...steps);
 }
 
-/** Asks a group whether it can erase. */
+/** Asks a group whether it can erase. @returns its slots. */
 export const readyCall = defineCall("ready", async (replica: Replica) => {
   needLeader(replica);
   needEncryption(replica);
-  return true;
+  return servedSlots(replica);
 });
+
+/** @throws ERASE_REFUSED unless all groups are ready, and every slot is in one of them. */
+async function needAllSlots(replica: Replica): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const others = await atOtherGroups(replica, readyCall).catch((error) => {
+      const isOfGroup = isStrongroomError(error, "ERASE_BLOCKED");
+      throw isOfGroup ? new StrongroomError("ERASE_REFUSED", error.detail) : error;
+    });
+    const uncovered = uncoveredSlots([servedSlots(replica), ...others]);
+    if (uncovered === null) return;
+    // Slots may have moved between the answers of two groups.
+    if (attempt === 3)
+      throw new StrongroomError("ERASE_REFUSED", `no running group has the slots ${uncovered}`);
+  }
+}
 
 /** Records an erasure of another group. @returns true if this group has deleted its keys. */
 export const shareCall = defineCall("share", async (replica: Replica, marked: MarkedOrder) => {
@@ -64,10 +80,7 @@ export const eraseCall = defineCall(
     }
     if (summaryOf(replica).open >= openMax && !asked.urgent)
       throw new StrongroomError("ERASE_REFUSED", `${openMax} erasures wait for their certificate`);
-    await atOtherGroups(replica, readyCall).catch((error) => {
-      const isOfGroup = isStrongroomError(error, "ERASE_BLOCKED");
-      throw isOfGroup ? new StrongroomError("ERASE_REFUSED", error.detail) : error;
-    });
+    await needAllSlots(replica);
     const order = { ...asked, requestedMs: node.clock.nowMs(), groups: allGroups(replica) };
     const changed = await record(replica, { order, marks });
     return { appliedIndex: machine.appliedIndex, changed };

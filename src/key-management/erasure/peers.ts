@@ -5,6 +5,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import { needAllRunning } from "../members.ts";
 
@@ -39,10 +40,14 @@ export function needLeader(replica: Replica): void {
 
 export const ownGroup = ({ node }: Replica): number => node.cluster?.groups?.own ?? 0;
 
-/** The numbers of all groups, in order. */
+/** The numbers of all groups, in order. A group that the log lists counts even if etcd hides it. */
 export function allGroups(replica: Replica): number[] {
-  const others = replica.node.cluster?.groups?.all.map(({ group }) => group) ?? [];
-  return [...new Set([ownGroup(replica), ...others])].sort((one, other) => one - other);
+  const shown = replica.node.cluster?.groups?.all.map(({ group }) => group);
+  if (shown === undefined) return [ownGroup(replica)];
+  const all = new Set([ownGroup(replica), ...shown]);
+  for (const [group, { removed }] of readGroupList(replica.engine.slots.rows))
+    if (!removed) all.add(group);
+  return [...all].sort((one, other) => one - other);
 }
 
 async function send<Args extends unknown[], Result>(
@@ -95,9 +100,10 @@ export async function atOtherGroups<Args extends unknown[], Result>(
     if (member === null) throw new StrongroomError("CLUSTER_NO_LEADER");
     return send(replica, { member, group }, call, args);
   };
-  const others = groups.all.filter(({ group }) => group !== groups.own);
+  const leaderOf = (group: number) => groups.all.find((one) => one.group === group)?.leader ?? null;
+  const others = allGroups(replica).filter((group) => group !== groups.own);
   return Promise.all(
-    others.map(({ group, leader }) => ask(group, leader).catch(blockedAt(`group ${group}`))),
+    others.map((group) => ask(group, leaderOf(group)).catch(blockedAt(`group ${group}`))),
   );
 }
 

@@ -19,6 +19,7 @@ import type { Database } from "../../state/keyspace/api.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import { PrefixMatcher } from "./marks.ts";
 import { needLeader } from "./peers.ts";
+import { heldSlots } from "./slots.ts";
 import { changeRows, write } from "./writes.ts";
 
 /** Erasures that one search serves. Each write repeats their ids. */
@@ -172,9 +173,10 @@ export async function continueSearch(
   }
   const found = await dropQueues(replica, matcher, search.found);
   const index = replica.machine.appliedIndex;
+  const slots = heldSlots(replica);
   const ends = Object.entries(found).map(([id, keys]) => {
     const row = erasures.get("erasure", id) as ErasureRow;
-    return erasures.step("erasure", id, row, { ...row, state: "confirming", keys, index });
+    return erasures.step("erasure", id, row, { ...row, state: "confirming", keys, slots, index });
   });
   await changeRows(replica, erasures.step("search", "", written, null), ...ends);
 }

@@ -5,6 +5,7 @@
  * @module
  */
 import { dirname, resolve } from "node:path";
+import { deviate } from "../../backup/read/deviations.ts";
 import type { Cut } from "../../backup/read/plan.ts";
 import { RdbEncoder } from "../../backup/read/rdb.ts";
 import { RdbFile } from "../../backup/read/rdb-file.ts";
@@ -14,7 +15,7 @@ import type { Disk } from "../../base/ports.ts";
 import { erasedLater } from "../../key-management/erasure/restored.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Dialect } from "../../state/commands/rdb/timed-hash.ts";
-import { NewDirectory, removeTree } from "./new-directory.ts";
+import { NewDirectory, removeTree, suspended } from "./new-directory.ts";
 import { withReplayed } from "./replay.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
 
@@ -42,11 +43,12 @@ export function checkFile(disk: Disk, file: string): void {
 
 function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: RestoreDeps) {
   const { source, kekSet } = deps;
-  return withReplayed({ system, kekSet, cut }, async (replica) => {
+  const downloadsIn = dirname(system.options.dataDir);
+  return withReplayed({ system, kekSet, cut, downloadsIn }, async (replica) => {
     await replica.flusher.flush();
     await replica.store.compactor.stop();
     if (replica.hasQueues)
-      source.warn("an RDB file has no SQS queues; `backup restore` brings them back");
+      deviate(source, "no-queues", "an RDB file has no SQS queues, unlike `backup restore`");
     const timeMs = Math.max(cut.timeMs, replica.machine.timeMs);
     using erased = erasedLater(replica, cut.erasures);
     const isErased = (key: Buffer): boolean => erased.match(key) !== null;
@@ -59,7 +61,7 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
   });
 }
 
-/** @throws as `restore`. Nothing is left then. */
+/** @throws as `restore`. */
 export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Exported> {
   const path = resolve(request.file);
   const [work, partial] = [`${path}.restoring`, `${path}.partial`];
@@ -71,7 +73,7 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
     using held = new DisposableStack();
     const wasKilled = disk.status(work) !== null;
     held.defer(() => removeEmpty(disk, work));
-    held.use(new NewDirectory(disk, work));
+    const outer = held.use(new NewDirectory(disk, work));
     if (wasKilled) removeTree(disk, partial);
     checkFile(disk, partial);
     const file = disk.open(partial, { mode: "create" });
@@ -81,7 +83,9 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
     const encoder = new RdbEncoder(rdb, request.dialect);
     for (const cut of request.cuts) {
       using directory = new NewDirectory(disk, `${work}/group-${cut.group}`);
-      await exportGroup(systemAt(directory.path), cut, encoder, deps);
+      await exportGroup(systemAt(directory.path), cut, encoder, deps).catch((error) => {
+        throw suspended([outer], error);
+      });
     }
     rdb.finish();
     checkFile(disk, path);

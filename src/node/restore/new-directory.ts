@@ -1,10 +1,11 @@
 /**
  * A data directory that a restore is writing. Hazard: a node must never start on a part of the
  * data. The file `restoring` is durable before any other, and is deleted last. A failed restore
- * deletes everything, and the next one takes over the directory of a killed one.
+ * deletes everything, except for its downloads after an outage. The next restore takes over such a
+ * directory, or that of a killed one.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { folders, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
 import { type DirectoryLock, lockDirectory } from "../key-material.ts";
@@ -45,6 +46,7 @@ export class NewDirectory implements Disposable {
   /** True if a killed restore has left its lock, which `undo` does not remove. */
   private readonly hadLock: boolean;
   private isKept = false;
+  private keepsDownloads = false;
 
   /** @throws RESTORE_TARGET_NOT_EMPTY, DATA_DIR_IN_USE, and the errors of the disk. */
   constructor(disk: Disk, path: string) {
@@ -74,21 +76,37 @@ export class NewDirectory implements Disposable {
     this.disk.syncDirectory(this.path);
   }
 
+  /**
+   * Keeps the downloads if `error` concerns only the access to the destination or to a KEK.
+   * @returns true if the directory stays.
+   */
+  suspendAfter(error: unknown): boolean {
+    const codes = ["DESTINATION_UNREACHABLE", "DESTINATION_REFUSED", "KEK_UNAVAILABLE"] as const;
+    this.keepsDownloads =
+      isStrongroomError(error, ...codes) &&
+      this.disk.list(`${this.path}/${folders.downloaded}`).length > 0;
+    return this.keepsDownloads;
+  }
+
+  /** Deletes all data but the downloads. */
   private clear(): void {
-    const stays = [folders.lock, folders.restoring, ofVolumes] as readonly string[];
+    const stays: string[] = [folders.lock, folders.restoring, ofVolumes];
+    if (this.disk.status(`${this.path}/${folders.downloaded}`)?.kind === "directory")
+      stays.push(folders.downloaded);
     for (const name of this.disk.list(this.path))
       if (!stays.includes(name)) removeTree(this.disk, `${this.path}/${name}`);
     this.disk.syncDirectory(this.path);
   }
 
   [Symbol.dispose](): void {
-    if (this.isKept) this.lock.release();
+    if (this.isKept || this.keepsDownloads) this.lock.release();
     else this.remove();
   }
 
   private remove(): void {
     try {
       this.clear();
+      removeTree(this.disk, `${this.path}/${folders.downloaded}`);
       this.disk.unlink(markerOf(this.path));
       if (this.hadLock) this.disk.unlink(`${this.path}/${folders.lock}`);
       this.lock.undo();
@@ -97,4 +115,13 @@ export class NewDirectory implements Disposable {
       this.lock.release();
     }
   }
+}
+
+/** Call it when a restore fails. @returns the error to throw: RESTORE_SUSPENDED, or `error`. */
+export function suspended(directories: readonly NewDirectory[], error: unknown): unknown {
+  const kept = directories.filter((directory) => directory.suspendAfter(error));
+  if (kept.length === 0) return error;
+  const paths = kept.map(({ path }) => path).join(", ");
+  const detail = `${(error as Error).message}; the downloads stay in ${paths}`;
+  return new StrongroomError("RESTORE_SUSPENDED", detail, { cause: error });
 }

@@ -27,12 +27,13 @@ import type { KekSet } from "../../crypto/kek/kek-set.ts";
 import { Keystore } from "../../crypto/keystore.ts";
 import type { Base } from "../../formats/backup/content.ts";
 import type { ShippedEntry } from "../../formats/backup/entries.ts";
-import { keyringGroup } from "../../replica/api/data-directory.ts";
+import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { createSegmentLog } from "../../storage/log/segments/create.ts";
 import { type Close, closeAll, resumeAtStore } from "../checks.ts";
 import { openGroup } from "../open-group.ts";
+import { removeTree } from "./new-directory.ts";
 
 export interface Replay {
   /** Its options name the directory. */
@@ -41,7 +42,12 @@ export interface Replay {
   readonly cut: Cut;
   /** Default: the id of the node that wrote the base. */
   readonly nodeId?: string | undefined;
+  /** The directory whose `downloaded` is used. Default: that of `system`. */
+  readonly downloadsIn?: string;
 }
+
+const downloadsOf = ({ system, downloadsIn = system.options.dataDir }: Replay): string =>
+  `${downloadsIn}/${folders.downloaded}`;
 
 /**
  * Enough of a keyring file to open the store, whose rows have the rest. The backup has
@@ -79,7 +85,7 @@ async function openBase(replay: Replay, closers: Close[]): Promise<Replica> {
   closers.push(() => keystore.close());
   addKeys(keystore, await keysOfBase(reader, cut.base));
   const document = firstDocument(replay, base, keystore);
-  await writeBaseFiles(reader, base, disk, at.store);
+  await writeBaseFiles(reader, base, disk, { folder: downloadsOf(replay), directory: at.store });
   createSegmentLog(
     disk,
     at.log,
@@ -169,6 +175,8 @@ export async function withReplayed<T>(replay: Replay, work: (replica: Replica) =
     replica.phase = "serving";
     await writeUnderActiveKey(replica);
     if (replay.cut.index > replay.cut.base.index) await applyEntries(replica, replay.cut);
+    // The backup is no longer needed, and these links would keep erased records.
+    removeTree(replay.system.disk, downloadsOf(replay));
     // A claim may have had keys that only later entries add.
     const { keystore } = replica.node;
     for (const { keyId } of keystore.list())

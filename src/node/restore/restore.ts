@@ -4,16 +4,17 @@
  * @module
  */
 import { join } from "node:path";
+import { downloadBase } from "../../backup/read/base-files.ts";
 import type { Cut } from "../../backup/read/plan.ts";
 import { checkSignal } from "../../backup/read/source.ts";
 import type { Disk } from "../../base/ports.ts";
 import { newHistoryId } from "../../control/document.ts";
-import { keyringGroup } from "../../replica/api/data-directory.ts";
+import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { newNodeId } from "../key-material.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";
-import { NewDirectory, needVacant, removeTree } from "./new-directory.ts";
+import { NewDirectory, needVacant, removeTree, suspended } from "./new-directory.ts";
 import { renew } from "./renew.ts";
 import { withReplayed } from "./replay.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
@@ -78,7 +79,10 @@ async function restoreGroup(
   return restored;
 }
 
-/** @throws RESTORE_*, DATA_DIR_IN_USE, BACKUP_*, DESTINATION_*, KEK_*. Nothing is left then. */
+/**
+ * @throws RESTORE_*, DATA_DIR_IN_USE, BACKUP_*, DESTINATION_*, KEK_*. Nothing is left then, except
+ *   after RESTORE_SUSPENDED.
+ */
 export function restore(request: RestoreRequest, deps: RestoreDeps): Promise<RestoredGroup[]> {
   const { cuts, dataDir, stateDir } = request;
   return withSystems(request, deps, async (systemAt) => {
@@ -95,8 +99,18 @@ export function restore(request: RestoreRequest, deps: RestoreDeps): Promise<Res
       held.use(new NewDirectory(disk, options.dataDir)),
     );
     const restored: RestoredGroup[] = [];
-    for (const [nth, cut] of cuts.entries())
-      restored.push(await restoreGroup(systems[nth], cut, request, deps));
+    try {
+      // All downloads come first, because an outage loses the work on a group that is finished.
+      for (const [nth, { overview, base }] of cuts.entries()) {
+        const { content } = await overview.reader.base(base.record);
+        const folder = join(directories[nth].path, folders.downloaded);
+        await downloadBase(overview.reader, content, disk, folder);
+      }
+      for (const [nth, cut] of cuts.entries())
+        restored.push(await restoreGroup(systems[nth], cut, request, deps));
+    } catch (error) {
+      throw suspended(directories, error);
+    }
     checkSignal(deps.source);
     for (const { path } of directories) forgetFormer(disk, stateDir, path);
     for (const directory of directories) directory.keep();

@@ -7,6 +7,8 @@ import type { Disk } from "../../base/ports.ts";
 import { isDiskFull } from "../../formats/files/batch-file.ts";
 
 export const folders = {
+  /** The segments that an unfinished restore has fetched from the backup. */
+  downloaded: "downloaded",
   /** A file that exists while the store is being replaced by a snapshot of another node. */
   incoming: "incoming",
   lock: "lock",
@@ -21,6 +23,7 @@ export const folders = {
 
 /** All names that this program creates in a data directory. */
 export const knownNames: readonly string[] = [
+  folders.downloaded,
   "encryption",
   folders.incoming,
   folders.lock,

@@ -24,6 +24,8 @@ export interface ErasureOrder {
 export interface ErasureRow extends ErasureOrder {
   readonly state: "deleting" | "confirming" | "deleted";
   readonly keys: number;
+  /** The slots in which this group has searched, as `formatSlots` gives them. */
+  readonly slots: string;
   /** The keys were gone at this log index; 0 while `deleting`. */
   readonly index: number;
   /** Number of the first cycle that begins after the deletion; 0 until `deleted`. */

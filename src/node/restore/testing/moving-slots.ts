@@ -129,6 +129,7 @@ async function checkCuts(cuts: Cut[], deps: RestoreDeps, known: Map<string, Cont
 export async function movingSlotsTest(open: () => ObjectStore): Promise<void> {
   for (const skew of sized([3], [-15, -9, -3, -1, 1, 2, 9, 15])) {
     const [rig, groups] = [new BackupRig(open()), new Groups()];
+    rig.accepted = ["older-state"];
     const marginMs = Math.abs(skew) * stepMs;
     await groups.start(rig, skew * stepMs);
     groups.nowMs += marginMs;

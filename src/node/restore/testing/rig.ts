@@ -2,6 +2,7 @@
  * Nodes with a backup, and restores of it, on in-memory disks.
  * @module
  */
+import type { Deviation } from "../../../backup/read/deviations.ts";
 import type { Target } from "../../../backup/read/overview.ts";
 import { type Cut, type PlanRequest, planRestore } from "../../../backup/read/plan.ts";
 import { Timelines } from "../../../backup/read/timeline.ts";
@@ -39,6 +40,8 @@ export class BackupRig {
   /** The KEKs that nodes and restores get. */
   keks = ["test:a"];
   readonly warnings: string[] = [];
+  accepted: Deviation[] = [];
+  retryMs = 0;
   readonly stop = new AbortController();
   private readonly openKek: OpenKek;
 
@@ -70,6 +73,8 @@ export class BackupRig {
     const source = {
       ...{ objects: this.objects, keks: kekSet.keks, signal: this.stop.signal },
       ...{ primitives: loadPrimitives(), scheduler: systemScheduler },
+      accepted: this.accepted,
+      retryMs: this.retryMs,
       progress: () => {},
       warn: (text: string) => void this.warnings.push(text),
     };

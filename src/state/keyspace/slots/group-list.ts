@@ -7,7 +7,7 @@
  *                  The word "removed" may follow
  * @module
  */
-import type { RowChange } from "../state/keyspace/stored-rows.ts";
+import type { RowChange } from "../stored-rows.ts";
 
 export interface ListedGroup {
   /** 32 hex digits. It never changes. */
