@@ -358,7 +358,7 @@ test("verify: the running node checks the data while it serves", async () => {
   );
 });
 
-test("verify: if the running node does not respond, it searches, but does not succeed", async () => {
+test("verify: if the running node does not respond, it searches, but fails", async () => {
   mkdirSync(dataDir);
   locked = true;
   expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);

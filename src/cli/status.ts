@@ -11,7 +11,11 @@ import { renderBytes, renderTable } from "./table.ts";
 function backupFacts(backup: BackupStatus): string[][] {
   const { destination, timeline, state, lagMs, oldestMs, newestMs, baseBytesLeft } = backup;
   const place = ["backup", `${destination}${timeline === "" ? "" : `, timeline ${timeline}`}`];
-  if (state === "standby") return [place, ["", "the leader writes it"]];
+  const drill = [
+    "last drill",
+    backup.drillMs === 0 ? "none on this machine" : renderTime(backup.drillMs),
+  ];
+  if (state === "standby") return [place, ["", "the leader writes it"], drill];
   const restores = `restores ${renderTime(oldestMs)} to ${renderTime(newestMs)}`;
   const behind = `${(lagMs / 1000).toFixed(1)} s behind`;
   const progress = {
@@ -24,6 +28,7 @@ function backupFacts(backup: BackupStatus): string[][] {
     ["", progress],
     ...(baseBytesLeft > 0 ? [["", `a base has ${renderBytes(baseBytesLeft)} left`]] : []),
     ...(backup.problem === "" ? [] : [["", `FAILS: ${backup.problem}`]]),
+    drill,
   ];
 }
 

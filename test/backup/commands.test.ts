@@ -119,6 +119,28 @@ test("a FLUSHALL is found and undone, and the directory passes its own check", a
   await restored.stop();
 });
 
+test("a drill changes nothing, leaves nothing, and its node reports it", async () => {
+  const [workDir, copy] = [temporaryFolder(), join(temporaryFolder(), "backup")];
+  const node = await new Server({ flags: ["--backup", copy] }).start();
+  await replies(await node.client(), [["SET", "a", "1"]]);
+  await until(async () => (await node.run("status")).output.includes("restores"));
+  await node.stop();
+  const files = () => readdirSync(copy, { recursive: true });
+  const before = files();
+  const drill = (...more: string[]) =>
+    backup("drill", "--backup", copy, "--kek", node.spec, ...more);
+  expect((await drill("--work-dir", copy)).output).toContain("must be outside");
+  const { status, output } = await drill("--work-dir", workDir);
+  expect([status, output]).toEqual([0, expect.stringContaining("restored 1 keys in")]);
+  expect([files(), readdirSync(workDir)]).toEqual([before, []]);
+  await node.start();
+  expect((await node.run("status")).output).toMatch(/last drill +20\d\d-/);
+  await node.stop();
+  for (const name of files()) if (name.includes("data/")) writeFileSync(join(copy, `${name}`), "x");
+  expect((await drill("--work-dir", workDir)).status).toBe(1);
+  expect(readdirSync(workDir)).toEqual([]);
+});
+
 let exported: Promise<void> | undefined;
 
 async function exportOnce(): Promise<void> {

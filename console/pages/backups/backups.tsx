@@ -43,6 +43,8 @@ function Totals({ statuses }: { statuses: readonly Status[] }) {
   const sum = (values: number[]) => values.reduce((total, one) => total + one, 0);
   const isKnown = statuses.every(({ state }) => state !== "standby");
   const oldestMs = Math.min(...all("oldestMs")) && Math.max(...all("oldestMs"));
+  // A drill restores all groups, but only the nodes of its machine know of it.
+  const drillMs = Math.max(...statuses.map((one) => one.drillMs));
   const left = sum(all("baseBytesLeft"));
   return (
     <div class="stats">
@@ -60,6 +62,11 @@ function Totals({ statuses }: { statuses: readonly Status[] }) {
         label="Newest base"
         value={ago(Math.min(...all("baseMs")))}
         note={left > 0 ? `the next one has ${bytes(left)} left` : "a full copy; the log follows it"}
+      />
+      <Stat
+        label="Last drill"
+        value={drillMs === 0 ? "never" : ago(drillMs)}
+        note={drillMs === 0 ? "run strongroom backup drill" : time(drillMs)}
       />
       <Stat
         label="Uploaded"

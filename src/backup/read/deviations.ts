@@ -5,7 +5,6 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import type { BackupSource } from "./source.ts";
 
 /**
  * `unknown-erasures`: records that may list an erasure cannot be read, so erased keys may return.
@@ -15,8 +14,15 @@ import type { BackupSource } from "./source.ts";
 export const deviations = ["unknown-erasures", "older-state", "no-queues"] as const;
 export type Deviation = (typeof deviations)[number];
 
+export interface Tolerance {
+  /** Default: none. */
+  readonly accepted?: readonly Deviation[] | undefined;
+  /** Tells the operator something that does not stop the work. */
+  warn(text: string): void;
+}
+
 /** Warns of an accepted deviation. @throws RESTORE_DIFFERS for any other. */
-export function deviate(source: BackupSource, kind: Deviation, text: string): void {
+export function deviate(source: Tolerance, kind: Deviation, text: string): void {
   if (source.accepted?.includes(kind)) source.warn(text);
   else throw new StrongroomError("RESTORE_DIFFERS", `${text}; to go on, add --accept ${kind}`);
 }

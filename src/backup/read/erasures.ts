@@ -18,6 +18,8 @@ import type { Timelines } from "./timeline.ts";
 export interface ErasureChoices {
   readonly apply: readonly string[];
   readonly ignore: readonly string[];
+  /** Reads no other timeline. Only for a drill, whose result nobody gets. */
+  readonly ignoresAll?: boolean;
 }
 
 export const noChoices: ErasureChoices = { apply: [], ignore: [] };
@@ -76,6 +78,7 @@ export async function erasuresFor(
   choices: ErasureChoices,
 ): Promise<Uint8Array[]> {
   const { group, timeline } = own.reader.name;
+  if (choices.ignoresAll) return [...(own.base?.erasures ?? [])];
   const all = await timelinesAt(timelines.source);
   const applied = await coveredBy(timelines, all, choices.apply);
   const ignored = await coveredBy(timelines, all, choices.ignore);

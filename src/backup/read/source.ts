@@ -11,10 +11,10 @@ import type { TimelineName } from "../../formats/backup/names.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import type { CallOptions, ObjectStore } from "../../platform/objects/objects.ts";
 import { systemClock } from "../../platform/process/clock.ts";
-import type { Deviation } from "./deviations.ts";
+import type { Tolerance } from "./deviations.ts";
 import { groupsAt, type Lister, timelinesOf } from "./listing.ts";
 
-export interface BackupSource {
+export interface BackupSource extends Tolerance {
   readonly objects: ObjectStore;
   readonly keks: readonly Kek[];
   readonly primitives: Primitives;
@@ -25,12 +25,8 @@ export interface BackupSource {
   readonly signal: AbortSignal;
   /** The time for which one call is repeated. Default: ten minutes. */
   readonly retryMs?: number | undefined;
-  /** Default: none. */
-  readonly accepted?: readonly Deviation[] | undefined;
   /** @param part - The share of this step that is done, 0 to 1. */
   progress(step: string, part: number): void;
-  /** Tells the operator something that does not stop the work. */
-  warn(text: string): void;
   /** Tells of an outage at once, also if warnings are collected for the result. Default: `warn`. */
   notify?(text: string): void;
 }

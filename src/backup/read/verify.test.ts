@@ -39,6 +39,7 @@ test("a forged record far ahead is the only damage, and earlier states are resto
   add(forged);
   expect((await verify()).problems).toMatchObject([{ object: forged }]);
   await expect(rig.restore()).rejects.toThrow(forged);
+  rig.accepted = ["unknown-erasures"];
   const value = await rig.restored({ target: atIndex(index) }, (node) => node.run("get", "key"));
   expect(value).toContain("value");
 });

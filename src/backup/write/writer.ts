@@ -14,6 +14,7 @@ import type { BackupStatus, GroupBackup, Leftovers } from "../../replica/api/bac
 import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
+import { lastDrillMs } from "../drills.ts";
 import { claimAfterRetirement, readTimelineRow } from "../timeline-row.ts";
 import { describeOther } from "./author.ts";
 import { Capture } from "./capture.ts";
@@ -45,6 +46,8 @@ const waitsMs = {
 const lagMsMax = 4000;
 /** Multiples of the disk's reserve that a destination on the data's volume leaves free. */
 const freeReservesMin = 3;
+/** INFO asks for the status, too, so the file of the last drill is not read each time. */
+const drillAgeMsMax = 100;
 
 export class BackupWriter implements GroupBackup {
   readonly keepMs: number;
@@ -57,6 +60,8 @@ export class BackupWriter implements GroupBackup {
   private isStopped = false;
   /** The first call of `finish`, on the monotonic clock. All calls share one time limit. */
   private finishBeganMs: number | null = null;
+  /** The last drill, and the time on the monotonic clock at which it was looked up. */
+  private drill = { timeMs: 0, readMs: Number.NEGATIVE_INFINITY };
 
   /** The node calls `tick` from now on, until `stop` has resolved. */
   constructor(replica: Replica, objects: ObjectStore) {
@@ -252,8 +257,19 @@ export class BackupWriter implements GroupBackup {
       uploadedBytes: counts.uploadedBytes,
       failures: problems.failures,
       gaps: counts.gaps,
+      drillMs: typeof row === "string" ? 0 : this.drillMs(row.timeline),
       problem: problems.text,
     };
+  }
+
+  private drillMs(timeline: string): number {
+    const { disk, clock, options } = this.replica.node;
+    const { stateDir } = options;
+    if (stateDir && clock.monotonicMs() - this.drill.readMs >= drillAgeMsMax) {
+      const place = { stateDir, destination: this.objects.url, timeline };
+      this.drill = { timeMs: lastDrillMs(disk, place), readMs: clock.monotonicMs() };
+    }
+    return this.drill.timeMs;
   }
 
   async takeBase(): Promise<BasePlace> {

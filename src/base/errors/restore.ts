@@ -82,8 +82,8 @@ export const restoreErrors = {
     what: "the result would differ from what was asked for",
     kept: nothingWritten,
     todo:
-      "put back the objects that `strongroom backup verify` names, choose another time, or accept " +
-      "the difference with --accept",
+      "put back the objects that `strongroom backup verify` names, choose another time, or " +
+      "accept the difference with --accept",
   },
   RESTORE_TARGET_NOT_EMPTY: {
     retryable: false,

@@ -28,6 +28,8 @@ interface Definition {
   readonly examples: readonly string[];
   /** Further settings that the help lists. */
   readonly shown?: readonly string[];
+  /** It changes the destination. */
+  readonly writes?: true;
   /** Loads its module, so that other commands start faster. @returns the exit status. */
   readonly run: (session: Session, ...words: string[]) => Promise<number>;
 }
@@ -46,13 +48,18 @@ function define(command: Command, cli: BackupCli, definition: Definition): void 
   addSettingFlags(command, (name) => always.includes(name) || shown.includes(name));
   command.action(async () => {
     const { withSession } = await import("./session.ts");
-    const invoked = { ...cli, options: command.opts<Options>() };
+    const invoked = {
+      ...cli,
+      options: command.opts<Options>(),
+      writes: definition.writes === true,
+    };
     cli.end(await withSession(invoked, (session) => run(session, ...command.args)));
   });
 }
 
 const timelineHelp = "a timeline from `backup list`; repeatable, one for each group";
 const expectHelp = "a head from the audit log that the backup must have; repeatable";
+const acceptHelp = `go on despite one of: ${deviations.join(", ")}; repeatable`;
 
 function addTarget(command: Command): Command {
   return command
@@ -71,11 +78,7 @@ function addTarget(command: Command): Command {
       collect,
     )
     .option("--partial", "accept that groups are missing; with --timeline, take only those")
-    .option(
-      "--accept <what>",
-      `go on despite one of: ${deviations.join(", ")}; repeatable`,
-      collect,
-    );
+    .option("--accept <what>", acceptHelp, collect);
 }
 
 function addInspection(backup: Command, cli: BackupCli): void {
@@ -148,6 +151,25 @@ function addRestoring(backup: Command, cli: BackupCli): void {
   });
 }
 
+function addDrill(backup: Command, cli: BackupCli): void {
+  const drill = backup
+    .command("drill")
+    .option("--work-dir <path>", "where to put the temporary directory (default: $TMPDIR or /tmp)")
+    .option("--timeline <id>", timelineHelp, collect)
+    .option("--expect <head>", expectHelp, collect)
+    .option("--accept <what>", acceptHelp, collect);
+  define(drill, cli, {
+    summary: "test a restore of the newest state, and measure its time",
+    description:
+      "Restores the newest state of all groups into a temporary directory, decrypts every record " +
+      "in it, and removes it. It only reads the backup, and never contacts etcd. Nodes with the " +
+      "same --state-dir show the time of the last successful drill.",
+    examples: ["--work-dir /var/tmp"],
+    shown: ["state-dir", "cache-bytes"],
+    run: async (session) => (await import("./drill.ts")).drillCommand(session),
+  });
+}
+
 function addUpkeep(backup: Command, cli: BackupCli): void {
   const withTimeline = (name: string) =>
     backup.command(name).argument("<timeline>", "an id from `backup list`");
@@ -157,6 +179,7 @@ function addUpkeep(backup: Command, cli: BackupCli): void {
       "Deletes all objects of a timeline that no node writes any more. A KEK must open it. " +
       "Without --yes, it only says whose timeline it is.",
     examples: ["TIMELINE", "TIMELINE --yes"],
+    writes: true,
     run: async (session, id) => (await import("./upkeep.ts")).deleteCommand(session, id),
   });
   const rewrap = withTimeline("rewrap");
@@ -167,6 +190,7 @@ function addUpkeep(backup: Command, cli: BackupCli): void {
       "Wraps the keys of a timeline under each given KEK, one of which must open it already. " +
       "`keys rewrap` does this for the timeline that a node writes.",
     examples: ["--kek file:/etc/strongroom/kek-2 TIMELINE"],
+    writes: true,
     run: async (session, id) => (await import("./upkeep.ts")).rewrapCommand(session, id),
   });
 }
@@ -174,5 +198,6 @@ function addUpkeep(backup: Command, cli: BackupCli): void {
 export function addOfflineCommands(backup: Command, cli: BackupCli): void {
   addInspection(backup, cli);
   addRestoring(backup, cli);
+  addDrill(backup, cli);
   addUpkeep(backup, cli);
 }

@@ -2,6 +2,7 @@
  * `backup restore` and `backup export`: choose a state, write it, and say how to go on.
  * @module
  */
+import type { ErasureChoices } from "../../backup/read/erasures.ts";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { renderMs, type Target } from "../../backup/read/overview.ts";
 import { type Cut, planRestore } from "../../backup/read/plan.ts";
@@ -36,12 +37,13 @@ function textOf(target: Target): string {
 }
 
 /** The states of all groups. With `--plan`, those of the file, which is written if it is new. */
-async function cutsOf({
-  context: { disk },
-  options,
-  timelines,
-  settings,
-}: Session): Promise<Cut[]> {
+export async function cutsOf(session: Session, choices?: ErasureChoices): Promise<Cut[]> {
+  const {
+    context: { disk },
+    options,
+    timelines,
+    settings,
+  } = session;
   const target = targetOf(options);
   const path = options.plan as string | undefined;
   const known = path === undefined ? null : readPlanFile(disk, path);
@@ -53,7 +55,7 @@ async function cutsOf({
   if (known !== null && !listOf(options, "timeline").every(isInPlan))
     throw new StrongroomError("RESTORE_PLAN_INVALID", `${path} was made for other timelines`);
   const partial = known?.partial ?? options.partial === true;
-  const given = {
+  const given = choices ?? {
     apply: listOf(options, "applyErasures"),
     ignore: listOf(options, "ignoreErasures"),
   };
@@ -82,20 +84,20 @@ async function cutsOf({
 
 const databaseOf = (cut: Cut) => Buffer.from(cut.overview.head.header.database).toString("hex");
 
-function describe(cut: Cut) {
+export function describe(cut: Cut) {
   const { group, timeline, index, timeMs, overview } = cut;
   const state = { index, time: renderMs(timeMs), slots: formatSlots(cut.slots) };
   return { group, timeline, database: databaseOf(cut), ...state, ...headOf(overview) };
 }
 
-function cutLines(cuts: readonly Cut[]): string[] {
+export function cutLines(cuts: readonly Cut[]): string[] {
   const rows = cuts.map(describe).map(({ group, timeline, index, time, headTime }) => {
     return [group, timeline, index, time, headTime];
   });
   return renderTable([["group", "timeline", "index", "state at", "backup ends at"], ...rows]);
 }
 
-function partsOf({ settings, context, source, kekSet }: Session) {
+export function partsOf({ settings, context, source, kekSet }: Session) {
   const [segmentBytes, logFileBytes] = [settings["segment-bytes"], settings["log-file-bytes"]];
   const nodeId = settings["node-id"];
   const sizes = {

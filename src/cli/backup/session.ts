@@ -10,6 +10,7 @@ import { parseDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { type KekSet, openKeks } from "../../crypto/kek/kek-set.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
+import { readOnly } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import { patientScheduler } from "../../platform/process/scheduler.ts";
 import { print } from "../admin/print.ts";
@@ -25,6 +26,8 @@ export interface Invoked {
   readonly context: CliContext;
   readonly stop: StopRequest;
   readonly options: Options;
+  /** Without this, the session cannot change the destination. */
+  readonly writes?: boolean;
 }
 
 export interface Session extends Invoked {
@@ -90,7 +93,8 @@ export async function withSession<T>(
     clearInterval,
   );
   const where = { environment: context.environment, endpoint: settings["backup-endpoint"] };
-  const objects = held.adopt(openObjectStore(settings.backup, where), (one) => one.close());
+  const store = held.adopt(openObjectStore(settings.backup, where), (one) => one.close());
+  const objects = invoked.writes === true ? store : readOnly(store);
   const kekSet = held.adopt(await openKeks(specs), (one) => one.close());
   const { progress, settle } = stepsOf(invoked);
   held.defer(settle);

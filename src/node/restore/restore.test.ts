@@ -7,8 +7,11 @@ import { afterAll, expect, test } from "vitest";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { type Finding, findCommands, loggedCommands } from "../../backup/read/find.ts";
 import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import { recordName } from "../../formats/backup/names.ts";
+import { erase, untilState } from "../../key-management/testing/erasing.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import { systemClock } from "../../platform/process/clock.ts";
+import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
@@ -143,6 +146,8 @@ test("with a damaged head, only an earlier time is restored", async () => {
   const [{ name }] = (await objects.list("")).filter((one) => one.name.includes("/log/"));
   objects.objects.set(name, Buffer.from("something else"));
   await expect(rig.restore()).rejects.toThrow(name);
+  await expect(rig.restore({ target: atIndex(index) })).rejects.toThrow("unknown-erasures");
+  rig.accepted = ["unknown-erasures"];
   expect(await rig.restored({ target: atIndex(index) }, counter)).toBe(":1\r\n");
 });
 
@@ -188,6 +193,69 @@ test("a restore that fails or is stopped removes its directory", async () => {
   };
   await expect(rig.restore({}, disk)).rejects.toThrow("RESTORE_INTERRUPTED");
   expect(disk.status("/data")).toBeNull();
+});
+
+test("a restore does not undo an erasure whose base is missing", async () => {
+  const { objects, rig, node, later } = await started();
+  const { index } = await later("set", "t:1", "secret");
+  await untilState(node, await erase(node, "t:"), "expiring");
+  await later("incr", "n");
+  await shipped(node);
+  await node.node.close();
+  const name = await rig.planned({}, async ([{ overview }]) =>
+    recordName(overview.reader.name, overview.head.content.base),
+  );
+  objects.objects.delete(name);
+  await expect(rig.restore({ target: atIndex(index) })).rejects.toThrow("RESTORE_DIFFERS");
+});
+
+/** A backup whose newest base has several segments, and entries after it. */
+async function withSegments() {
+  const { objects, rig, node, later } = await started();
+  for (let n = 0; n < 3; n++) {
+    await later("incr", "n");
+    await node.node.rotate("storage");
+  }
+  await replicaOf(node).backup?.takeBase();
+  await later("incr", "n");
+  await node.node.close();
+  return { objects, rig };
+}
+
+test("a restore waits for minutes of outage, and says so", async () => {
+  const { objects, rig } = await withSegments();
+  let waitedMs = 0;
+  rig.retryMs = 600_000;
+  const delay = async (ms: number) => {
+    waitedMs += ms;
+  };
+  rig.scheduler = { ...systemScheduler, delay };
+  objects.fault = (_, name) => (name.includes("/data/") && waitedMs < 300_000 ? "down" : null);
+  expect(await rig.restored({}, counter)).toBe(":4\r\n");
+  expect(rig.warnings.join()).toMatch(/retrying for.*the outage is over/);
+  objects.fault = () => "down";
+  await expect(rig.restore()).rejects.toThrow("DESTINATION_UNREACHABLE");
+});
+
+test("after a longer outage, a repeated restore does not download its segments again", async () => {
+  const { objects, rig } = await withSegments();
+  const disk = new MemoryDisk();
+  // The entries are read after the base.
+  objects.fault = () => (disk.status("/data/store/MANIFEST") === null ? null : "down");
+  await expect(rig.restore({}, disk)).rejects.toThrow("RESTORE_SUSPENDED");
+  await expect(rig.openAlone(disk)).rejects.toThrow("RESTORE_UNFINISHED");
+  const [short, ...others] = disk.list("/data/downloaded");
+  expect(others.length).toBeGreaterThan(0);
+  disk.replaceFile(`/data/downloaded/${short}`, Buffer.of(1));
+  let parts = 0;
+  objects.fault = (_, name) => {
+    if (name.includes("/data/")) parts++;
+    return null;
+  };
+  const node = await rig.openAlone(await rig.restore({}, disk));
+  expect([parts, await counter(node)]).toEqual([1, ":4\r\n"]);
+  expect(disk.status("/data/downloaded")).toBeNull();
+  await node.node.close();
 });
 
 test("a directory for a cluster continues with a recovery, and empty nodes join", async () => {

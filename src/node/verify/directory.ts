@@ -155,6 +155,17 @@ class DirectoryCheck {
   }
 }
 
+/** As `verifyDirectory`, for a directory that is known to hold data. */
+export async function verifyWithKeks(
+  deps: VerifyDeps,
+  dataDir: string,
+  keks: readonly Kek[],
+): Promise<VerifyResult> {
+  const findings = new Findings(dataDir);
+  await new DirectoryCheck(deps, dataDir, keks, findings).run();
+  return findings;
+}
+
 /** @throws DATA_DIR_EMPTY, DATA_DIR_INCOMPLETE, SIDECAR_*, KEK_*: nothing can be checked. */
 export async function verifyDirectory(
   deps: VerifyDeps,
@@ -162,14 +173,13 @@ export async function verifyDirectory(
   specs: readonly string[],
 ): Promise<VerifyResult> {
   needData(deps.disk, dataDir);
-  const findings = new Findings(dataDir);
   const opened = await openKeks(specs);
   try {
-    await new DirectoryCheck(deps, dataDir, opened.keks, findings).run();
+    const result = await verifyWithKeks(deps, dataDir, opened.keks);
     // The operator would otherwise believe that this KEK opens the directory, too.
-    if (findings.damage.length === 0 && opened.broken.length > 0) throw opened.broken[0].error;
+    if (result.damage.length === 0 && opened.broken.length > 0) throw opened.broken[0].error;
+    return result;
   } finally {
     opened.close();
   }
-  return findings;
 }

@@ -114,3 +114,21 @@ export async function checkCreateOnce(
   await store.delete(name, options);
   if (second !== "exists") throw new StrongroomError("DESTINATION_UNSUITABLE", store.url);
 }
+
+/** A view of a store that has no way to change it. Its `create` and `delete` only throw. */
+export function readOnly(store: ObjectStore): ObjectStore {
+  const refuse = async (): Promise<never> => {
+    throw new StrongroomError("DESTINATION_REFUSED", "this command may only read");
+  };
+  return {
+    url: store.url,
+    create: refuse,
+    delete: refuse,
+    get: (name, options) => store.get(name, options),
+    list: (prefix, options) => store.list(prefix, options),
+    folders: (prefix, options) => store.folders(prefix, options),
+    oldVersions: (prefix, options) => store.oldVersions(prefix, options),
+    space: (directory, options) => store.space(directory, options),
+    close: () => store.close(),
+  };
+}

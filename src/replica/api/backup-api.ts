@@ -39,6 +39,8 @@ export interface BackupStatus {
   readonly uploadedBytes: number;
   readonly failures: number;
   readonly gaps: number;
+  /** Time of the last successful drill with this state directory; 0: none. */
+  readonly drillMs: number;
   /** The error that stops uploads or bases now; empty if there is none. */
   readonly problem: string;
 }

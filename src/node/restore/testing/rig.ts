@@ -42,6 +42,7 @@ export class BackupRig {
   readonly warnings: string[] = [];
   accepted: Deviation[] = [];
   retryMs = 0;
+  scheduler = systemScheduler;
   readonly stop = new AbortController();
   private readonly openKek: OpenKek;
 
@@ -72,7 +73,7 @@ export class BackupRig {
     const kekSet = await openKeks(this.keks, this.openKek);
     const source = {
       ...{ objects: this.objects, keks: kekSet.keks, signal: this.stop.signal },
-      ...{ primitives: loadPrimitives(), scheduler: systemScheduler },
+      ...{ primitives: loadPrimitives(), scheduler: this.scheduler },
       accepted: this.accepted,
       retryMs: this.retryMs,
       progress: () => {},

@@ -158,8 +158,13 @@ export class Overview {
       audit: this.#audit,
     };
     const leader = members.find(({ leads }) => leads);
-    const backup =
+    const written =
       leader?.backup ?? (status.backup && toMessage(BackupStatusSchema, status.backup));
+    // A drill is known only to the nodes of its machine.
+    const drills = [written, ...members.map((one) => one.backup)].map((one) =>
+      Number(one?.drillMs ?? 0),
+    );
+    const backup = written && { ...written, drillMs: BigInt(Math.max(...drills)) };
     const isDown = leader === undefined || leader.problem !== "" || leader.state !== "serving";
     const lines =
       cluster === null ? [] : problemsOfGroup(toPlain(members), this.#etcd?.copies ?? 1);

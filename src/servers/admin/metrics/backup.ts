@@ -1,6 +1,6 @@
 /**
  * Metrics of the continuous backup. A node without one has none of them. Only the leader writes the
- * backup, so the other nodes have only its counters.
+ * backup, so the other nodes have only its counters and their drills.
  * @module
  */
 import type { BackupStatus } from "../../../replica/api/backup-api.ts";
@@ -50,6 +50,12 @@ export const backupFamilies: readonly Family[] = [
     "held_bytes",
     "Log and deleted segments that the node keeps only for the backup",
     ({ heldBytes }) => heldBytes,
+  ),
+  gauge(
+    "strongroom_backup_drill_timestamp_seconds",
+    "Time of the last successful restore drill on this machine; 0: none",
+    ({ node: { status } }) =>
+      status.backup === undefined ? [] : [sample({}, status.backup.drillMs / 1000)],
   ),
   total("uploaded_bytes", "Bytes uploaded to the destination", (backup) => backup.uploadedBytes),
   total("failures", "Failed attempts to reach the destination", ({ failures }) => failures),
