@@ -4,6 +4,7 @@
  * such a command.
  * @module
  */
+import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import { type Budget, keptTextUnits, mapUnits, ValueSize } from "./budget.ts";
 import type { HashSecret } from "./pages/hash.ts";
 import { hashOf, NumberKey } from "./pages/order.ts";
@@ -13,8 +14,8 @@ import { sortedIndexes } from "./pages/sorting.ts";
 const firstBytes = 128;
 const sortKey = new NumberKey();
 
-/** The memory of a member in a buffer that grows by doubling, and in the arrays. */
-export const memberBytes = (length: number): number => 2 * length + 48;
+/** The memory of a member in a buffer that grows by doubling, in the flush, and in the arrays. */
+export const memberBytes = (length: number): number => 4 * length + 32;
 
 /** Member `n` is `bytes[starts[n], ends[n])`. */
 export class Members {
@@ -42,6 +43,8 @@ export class Members {
     const at = this.usedBytes;
     this.usedBytes += end - start;
     if (this.usedBytes > this.bytes.length) {
+      makeRoom(2 * at);
+      noteGarbage(this.bytes.length);
       const larger = Buffer.allocUnsafe(Math.max(this.usedBytes, 2 * at));
       this.bytes.copy(larger, 0, 0, at);
       this.bytes = larger;

@@ -135,6 +135,7 @@ export function encodeNode(budget: Budget, stream: Stream, span: NodeSpan): Buff
   stream.records.visit(from, count, (key, start, _end, value, at, valueEnd) => {
     const reader = new EntryReader(value, at);
     budget.pay((3 + 2 * reader.count) * encodingUnits(0) + encodingUnits(valueEnd - at));
+    budget.hold(2 * (valueEnd - at));
     if (names === null) {
       const first: Buffer[] = [];
       reader.names((buffer, begin, end) => first.push(buffer.subarray(begin, end)));
