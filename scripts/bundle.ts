@@ -11,6 +11,7 @@ await build({
     "src/bin/strongroom.ts",
     "src/replica/flush/store-worker.ts",
     "src/cluster/busy/busy-worker.ts",
+    "src/platform/process/watchdog-worker.ts",
   ],
   platform: "node",
   // The operator installs the SDK of a cloud only if a KEK or the backup needs it.

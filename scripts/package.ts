@@ -78,7 +78,7 @@ function packedManifest(source: Record<string, unknown>): Record<string, unknown
       ".": { types: "./dist/index.d.ts", default: "./dist/index.js" },
       "./package.json": "./package.json",
     },
-    bin: { strongroom: "dist/bin/strongroom.js" },
+    bin: { strongroom: "dist/bin/launch.js" },
     scripts: { install: "node native/build.mjs" },
   };
 }
@@ -87,6 +87,8 @@ async function prepack(): Promise<void> {
   takeBack();
   compile();
   nameJavaScript();
+  copyFileSync(join(root, "ops/npm/launch.js"), join(dist, "bin/launch.js"));
+  copyFileSync(join(root, "scripts/supervise.sh"), join(dist, "bin/supervise.sh"));
   await buildConsole(join(dist, "servers/admin/console/web"));
   const packed = packedManifest(readManifest());
   copyFileSync(manifestPath, sourcePath);

@@ -1,7 +1,7 @@
 #!/bin/sh
-# `npm start`: installs and builds what is missing, then runs the node. `exec` replaces the shell,
-# so that after a SIGTERM the exit status is the node's own.
+# `npm start`: installs and builds what is missing, then runs the node, and starts it again after a
+# crash. After a SIGTERM the exit status is the node's own.
 set -eu
 here=$(dirname -- "$0")
 sh "$here/install.sh"
-exec sh "$here/strongroom.sh" serve --default-key-file "$@"
+exec sh "$here/supervise.sh" sh "$here/strongroom.sh" serve --default-key-file "$@"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 17
+#define ADDON_VERSION 18
 
 napi_value int_value(napi_env env, int64_t value) {
   napi_value result = NULL;
@@ -221,6 +221,7 @@ NAPI_MODULE_INIT() {
       {"pageOffset", io_page_offset}, {"pkcs11", pkcs11_call},
       {"setSlice", schedule_slice},
       {"forbidCoreDumps", forbid_core_dumps},
+      {"mapFile", map_file},               {"exitProcess", exit_process},
       {"socketsOpen", sockets_open},
       {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},
       {"socketsReceive", sockets_receive}, {"socketsSendMany", sockets_send_many},

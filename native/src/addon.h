@@ -149,5 +149,7 @@ napi_value crc32_of(napi_env env, napi_callback_info info);
 napi_value pkcs11_call(napi_env env, napi_callback_info info);
 napi_value schedule_slice(napi_env env, napi_callback_info info);
 napi_value forbid_core_dumps(napi_env env, napi_callback_info info);
+napi_value map_file(napi_env env, napi_callback_info info);
+napi_value exit_process(napi_env env, napi_callback_info info);
 
 #endif

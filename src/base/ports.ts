@@ -26,6 +26,25 @@ export interface Scheduler {
   delay(ms: number): Promise<void>;
 }
 
+/** A byte in a file. `fd` is -1 if there is no file. */
+export interface WatchdogMark {
+  readonly fd: number;
+  readonly position: number;
+  readonly value: number;
+}
+
+/** Ends the process when its main thread is stuck. Limits are in milliseconds of CPU time. */
+export interface Watchdog {
+  /** Sets the limit for one turn of the event loop outside of entries. Initially Infinity. */
+  limitTurns(cpuMsMax: number): void;
+  /** @param mark - It is written and synced before the process is ended in this entry. */
+  beginEntry(index: number, cpuMsMax: number, mark: WatchdogMark): void;
+  /** Does not return if the watchdog has tripped. Afterwards it cannot trip for the entry. */
+  endEntry(): void;
+  /** Ends the process at once, so that its supervisor starts it again. */
+  kill(): void;
+}
+
 export interface OpenOptions {
   /** `read`: must exist. `create`: must not exist (O_EXCL, mode 0600). `write`: must exist. */
   readonly mode: "read" | "create" | "write";
@@ -152,6 +171,11 @@ export interface Disk {
    * @param mode - `existing`: do not create the file; it may be read-only.
    */
   lock(path: string, mode?: "existing"): FileLock | null;
+  /**
+   * Maps the first bytes of a file into memory. A change of them is a write to the file that needs
+   * no system call. Null if the disk cannot map files.
+   */
+  map(file: DiskFile, bytes: number): Buffer | null;
   /** Page-aligned, zeroed memory outside the JavaScript heap. Worker threads can share it. */
   alignedBuffer(bytes: number): Buffer;
   /**

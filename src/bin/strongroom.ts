@@ -136,7 +136,20 @@ async function openServed(
     log(event, detail, error);
   };
   const revoked = (error: StrongroomError): void => stop.request({ kind: "fatal", error });
-  const deps = { alarm, audit, shutdown, stopping, revoked, version: version(), ...hooks };
+  const { ThreadWatchdog } = await import("../platform/process/watchdog.ts");
+  const watchdog = new ThreadWatchdog((error) =>
+    logger.error(loggableFields(error), "the watchdog has failed; restart the node to get it back"),
+  );
+  const deps = {
+    alarm,
+    audit,
+    shutdown,
+    stopping,
+    revoked,
+    watchdog,
+    version: version(),
+    ...hooks,
+  };
   const residentBytes = usualResidentBytes(settings["cache-bytes"], settings["value-bytes-max"]);
   installCollector(collectorAbove(residentBytes));
   if (settings.etcd.length === 0) return openNode(nodeOptions(settings), deps);

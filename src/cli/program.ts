@@ -6,6 +6,7 @@
 import { Command, CommanderError } from "commander";
 import { StrongroomError } from "../base/errors.ts";
 import { kekForms } from "../crypto/kek/spec.ts";
+import { crashStatus } from "../platform/process/exit.ts";
 import { isService } from "../platform/process/systemd.ts";
 import { settingsInToken } from "../servers/admin/join-token.ts";
 import { inGroups } from "./admin/groups.ts";
@@ -59,7 +60,7 @@ export const exitStatus = {
   refused: 1,
   usage: 2,
   unwell: 3,
-  crash: 70,
+  crash: crashStatus,
   misconfigured: 78,
 } as const;
 

@@ -129,6 +129,7 @@ export class Leadership {
     const purposes = await registerWriter(replica, encryption, leads);
     if (!leads()) return;
     replica.lead();
+    await replica.reportDrop();
     await ended;
     // A halt has its own alarm, and the next leader tries again.
     rotateSoon(replica, purposes).catch(() => {});

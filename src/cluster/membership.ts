@@ -15,6 +15,7 @@ import {
   liveOthers,
   type Member,
 } from "../storage/log/cluster-log.ts";
+import { EntryRepair } from "./entry-repair.ts";
 import { Introductions } from "./introductions.ts";
 import { KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
@@ -66,6 +67,7 @@ export class Membership {
   /** This node's incarnation when it enrolled last. */
   private enrolled: string;
   private readonly changed: () => void;
+  private readonly repair: EntryRepair;
   private readonly spread = new LeaderSpread();
   private attempting = false;
   /** True while the log does not answer. */
@@ -96,6 +98,7 @@ export class Membership {
     this.leadership = new Leadership(replica, log, encryption);
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
     this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });
+    this.repair = new EntryRepair(replica);
     this.registration = new StorageRegistration(replica, log, peers);
     this.publisher = new KeyringPublisher(root, replica.node);
     replica.shareKeyring = () => this.publisher.published();
@@ -118,13 +121,15 @@ export class Membership {
   }
 
   private async catchUp(): Promise<void> {
-    const { node, applier, machine } = this.replica;
+    const { node, applier, machine, entryGuard } = this.replica;
     const { last } = this.log;
+    this.replica.joinsAt = last;
     this.replica.phase = "serving";
     this.leadership.start();
     while (applier.haltedBy === null) {
       if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
-      if (this.leadership.serves) return;
+      // A new block of a command must hold before clients are served.
+      if (this.leadership.serves && entryGuard.dropped === null) return;
       if (machine.appliedIndex >= last && this.registration.done && !this.log.leads) return;
       this.tick();
       await node.scheduler.delay(pollMs);
@@ -138,6 +143,7 @@ export class Membership {
   /** Call it a few times per second. */
   tick(): void {
     const { node } = this.replica;
+    void this.repair.tick();
     this.checkLog();
     this.contact.tick();
     this.enroll();

@@ -79,8 +79,10 @@ export class PeerService implements PeerCalls {
   }
 
   private get follows(): boolean {
-    const { phase, waits, applier } = this.replica;
-    return phase === "serving" && waits === null && applier.haltedBy === null;
+    const { phase, waits, applier, entryGuard } = this.replica;
+    // The state of a node that has omitted entries is not certain before the verdict.
+    const isCertain = applier.haltedBy === null && entryGuard.omittedFrom === 0;
+    return phase === "serving" && waits === null && isCertain;
   }
 
   async digest(index: number): Promise<DigestReport> {

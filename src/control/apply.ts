@@ -10,15 +10,16 @@ import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { thisBuild } from "../base/feature-level.ts";
 import {
-  type ControlOpcode,
   controlOpcodes,
+  cutFromIn,
+  decodeCutFrom,
   decodeRegistration,
   splitTrailer,
   stampOf,
   type Trailer,
 } from "../formats/codec/control.ts";
 import { decodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
-import type { EntryHeader } from "../formats/codec/log-entry.ts";
+import { type EntryHeader, entryHeaderBytes, readEntryHeader } from "../formats/codec/log-entry.ts";
 import { type Registration, sessionIdOf } from "../formats/codec/registration.ts";
 import { isAsked, noStamp, type Stamp } from "../formats/codec/stamp.ts";
 import { applyBootstrap, applyClearIndexKey } from "./bootstrap.ts";
@@ -76,31 +77,39 @@ function applyEntry(
   if (trailer === null) return halt("LOG_ENTRY_FORGED", "without a MAC");
   const refusal = authenticate(state, entry, trailer, verifyMac);
   if (refusal !== null) return refusal;
-  return withDecoded(opcode, trailer.body, (registration, change, stamp) =>
+  return withDecoded(entry, trailer.body, (registration, change, stamp, cutFrom) =>
     registration !== null
-      ? applyRegistration(state, index, header, registration, draft, stamp)
+      ? applyRegistration(state, entry, registration, draft, stamp, cutFrom)
       : applyChange(state, index, header, change, draft, stamp),
   );
 }
 
 /** Calls `then` with the decoded registration or change. An undecodable body halts. */
 function withDecoded(
-  opcode: ControlOpcode,
+  { opcode, index }: ControlEntry,
   body: Buffer,
-  then: (registration: Registration | null, change: KeyChange, stamp: Stamp) => Outcome,
+  then: (
+    registration: Registration | null,
+    change: KeyChange,
+    stamp: Stamp,
+    cutFrom: number,
+  ) => Outcome,
 ): Outcome {
   let registration: Registration | null = null;
   let change: KeyChange = { kind: "enable-log" };
   let stamp = noStamp;
+  let cutFrom = 0;
   try {
-    if (opcode === controlOpcodes.registration) registration = decodeRegistration(body);
-    else change = decodeKeyChange(body);
+    if (opcode === controlOpcodes.registration) {
+      registration = decodeRegistration(body);
+      cutFrom = decodeCutFrom(body, index);
+    } else change = decodeKeyChange(body);
     stamp = stampOf(body);
   } catch (error) {
     if (!(error instanceof StrongroomError)) throw error;
     return halt("CONTROL_ENTRY_UNDECODABLE", error.message);
   }
-  return then(registration, change, stamp);
+  return then(registration, change, stamp, cutFrom);
 }
 
 /** Null if the MAC is valid. Any log key that is not fenced or retired may sign. */
@@ -123,10 +132,10 @@ function authenticate(
 /** Entries before the bootstrap: the first entry, and registrations of plaintext sessions. */
 function applyUnkeyed(state: ControlState, entry: ControlEntry, draft: Draft): Outcome {
   const { index, header } = entry;
-  return withDecoded(entry.opcode, entry.body, (registration, change, stamp) => {
+  return withDecoded(entry, entry.body, (registration, change, stamp, cutFrom) => {
     if (registration !== null)
       return registration.dek === 0
-        ? applyRegistration(state, index, header, registration, draft, stamp)
+        ? applyRegistration(state, entry, registration, draft, stamp, cutFrom)
         : refused("CONTROL_NOT_BOOTSTRAPPED", `registration under key ${registration.dek}`);
     if (change.kind === "clear-index-key")
       return applyClearIndexKey(state, index, header, change, draft, stamp);
@@ -150,12 +159,19 @@ function takeTurn(state: ControlState, header: EntryHeader): Outcome | null {
  */
 function applyRegistration(
   state: ControlState,
-  index: number,
-  header: EntryHeader,
+  { index, header }: ControlEntry,
   registration: Registration,
   draft: Draft,
   stamp: Stamp,
+  cutFrom: number,
 ): Outcome {
+  // The verdict counts even if the registration is refused, because its proposer has acted on it.
+  if (cutFrom !== 0) {
+    const facts = { index, stamp, proposer: registration.fullNodeId };
+    const detail =
+      cutFrom === index - 1 ? `entry ${cutFrom}` : `entries ${cutFrom} and ${index - 1}`;
+    keepEvent(state, facts, { kind: "drop", keyId: 0, purpose: null, detail });
+  }
   const key = state.keys.get(registration.dek) ?? null;
   if (opensSession(registration.dek, key?.purpose ?? null)) {
     const own = sessionIdOf(registration.salt, state.deps.sha256);
@@ -174,7 +190,7 @@ function applyRegistration(
   }
   enterRegistration(state, registration, key?.purpose ?? null, draft);
   // The history records only requested registrations. The registry has those of ordinary starts.
-  if (isAsked(stamp)) {
+  if (isAsked(stamp) && cutFrom === 0) {
     const { dek, epoch, fullNodeId: proposer } = registration;
     const event = { kind: "register", keyId: dek, purpose: key?.purpose ?? null } as const;
     keepEvent(state, { index, stamp, proposer }, { ...event, detail: `epoch ${epoch}` });
@@ -265,4 +281,30 @@ export function readSkip(
   } catch {
     return null;
   }
+}
+
+/**
+ * Reads the verdict of a registration ahead of its turn, when only its HMAC can be checked.
+ * @param entry - Any log entry, at `index`.
+ * @returns the first entry that it drops; 0 if it drops none, or is no authentic registration.
+ */
+export function readCutFrom(
+  state: ControlState,
+  index: number,
+  entry: Buffer,
+  verifyMac: VerifyMac,
+): number {
+  const cutFrom = cutFromIn(entry, index, state.bootstrapped);
+  if (cutFrom === 0 || !state.bootstrapped) return cutFrom;
+  const body = entry.subarray(entryHeaderBytes + 1);
+  const control = {
+    index,
+    header: readEntryHeader(entry),
+    opcode: controlOpcodes.registration,
+    body,
+  };
+  const trailer = splitTrailer(body);
+  return trailer !== null && authenticate(state, control, trailer, verifyMac) === null
+    ? cutFrom
+    : 0;
 }

@@ -8,6 +8,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { FullNodeId } from "../base/brand.ts";
+import { droppedEntriesMax } from "../formats/codec/control.ts";
 import { isAsked } from "../formats/codec/stamp.ts";
 import type { Purpose } from "../formats/codec/wraps.ts";
 
@@ -30,6 +31,7 @@ export const eventKinds = [
   "skip",
   "feature-level",
   "register",
+  "drop",
 ] as const;
 export type EventKind = (typeof eventKinds)[number];
 
@@ -62,6 +64,13 @@ export class History {
   /** The event of a request; null if it is unknown or was deleted. */
   find(request: Uint8Array): ControlEvent | null {
     return this.requests.get(nameOf(request)) ?? null;
+  }
+
+  /** True if a registration soon after this entry has dropped entries. */
+  mayBeDropped(index: number): boolean {
+    for (let at = index + 1; at <= index + droppedEntriesMax; at++)
+      if (this.events.get(at)?.kind === "drop") return true;
+    return false;
   }
 
   add(event: ControlEvent): void {

@@ -72,12 +72,13 @@ export function nextStep(
   return "serve";
 }
 
-/** Makes the proposal for a step. */
+/** Makes the proposal for a step. @param cutFrom - The verdict in the registration for the log. */
 export function proposalOf(
   step: Exclude<StartStep, "serve">,
   document: KeyringFileDocument,
   incarnation: IncarnationPlan,
   stamp: Stamp = noStamp,
+  cutFrom = 0,
 ): Proposal {
   switch (step) {
     case "clear-index-key": {
@@ -91,7 +92,7 @@ export function proposalOf(
     case "bootstrap":
       return proposeBootstrap(document, incarnation, true, stamp);
     case "register-log":
-      return proposeRegistration(incarnation, "log", stamp);
+      return proposeRegistration(incarnation, "log", stamp, cutFrom);
     case "register-storage":
       return proposeRegistration(incarnation, "storage", stamp);
   }
@@ -109,10 +110,11 @@ export function proposeRegistration(
   incarnation: IncarnationPlan,
   which: "log" | "storage",
   stamp: Stamp = noStamp,
+  cutFrom = 0,
 ): Proposal {
   const registration = incarnation[which];
   assert(registration !== null);
-  const body = encodeRegistration(registration, stamp);
+  const body = encodeRegistration(registration, stamp, cutFrom);
   return { opcode: controlOpcodes.registration, body, opens: which === "log" };
 }
 

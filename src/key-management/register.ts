@@ -17,6 +17,7 @@ import { Rotation } from "./rotation.ts";
 export async function register(replica: Replica, encryption: Encryption): Promise<void> {
   const purposes = await registerWriter(replica, encryption, () => true);
   await replica.endOldWaits();
+  await replica.reportDrop();
   await rotateSoon(replica, purposes);
 }
 
@@ -32,7 +33,7 @@ export async function registerWriter(
   leads: () => boolean,
 ): Promise<readonly RotatedPurpose[]> {
   const { keeper, random, clock } = replica.node;
-  const { control, session, storageKeys } = replica;
+  const { control, session, storageKeys, entryGuard } = replica;
   const incarnation = await keeper.take((document) => planIncarnation(control, document, random));
   replica.executor.planned(incarnation.log.salt);
   if (incarnation.storage !== null) replica.executor.planned(incarnation.storage.salt);
@@ -41,7 +42,7 @@ export async function registerWriter(
     if (step === "serve") break;
     if (!leads()) throw new StrongroomError("NODE_NOT_LEADER");
     const stamp = { ...noStamp, timeMs: clock.nowMs() };
-    const proposal = proposalOf(step, keeper.document, incarnation, stamp);
+    const proposal = proposalOf(step, keeper.document, incarnation, stamp, entryGuard.omittedFrom);
     await replica.propose(proposal, proposal.opens ? incarnation.session : null);
     if (proposal.opens && leads()) {
       session.enter(incarnation.session);

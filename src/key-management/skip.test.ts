@@ -85,7 +85,7 @@ test("skip: a serving node with intact memory continues at once, without a resta
     throw new StrongroomError("FORMAT_RANGE", "of a test");
   };
   const index = node.node.status().appliedIndex + 1;
-  expect(await node.run("set", "passed", "1")).toMatch(/^-/);
+  await expect(node.run("set", "passed", "1")).rejects.toThrow(/FORMAT_RANGE/);
   expect(await node.run("set", "refused", "1")).toMatch(/^-/);
   const { keys } = node.node;
   expect(keys.keyring()).toMatchObject({ state: "halted", appliedIndex: index - 1 });
@@ -161,7 +161,7 @@ test("skip: a bug in the program halts the node; the report omits the error's te
   const { index, live } = await defective();
   const broken = breakAppend();
   try {
-    expect(await live.run("append", "k0", "w")).toMatch(/^-ERR \[NODE_APPLY_DEFECT\]/);
+    await expect(live.run("append", "k0", "w")).rejects.toThrow(/^\[NODE_APPLY_DEFECT\]/);
     expect(live.node.keys.keyring()).toMatchObject({ state: "halted", appliedIndex: index - 1 });
     expect(live.node.keys.keyring().haltReason).toMatch(haltPattern(index));
     expect(live.alarms.join()).not.toContain(secret);
@@ -172,11 +172,13 @@ test("skip: a bug in the program halts the node; the report omits the error's te
 });
 
 test("skip: a bug halts the start; a fixed version or a skip resolves it", async () => {
-  const { disk, index, live } = await defective();
+  const { disk: running, index, live } = await defective();
+  // The entry is acknowledged, so no start may drop it.
+  await live.run("append", "k0", "w");
+  const disk = running.fork({ kind: "kept" });
+  await live.node.close();
   const broken = breakAppend();
   try {
-    await live.run("append", "k0", "w");
-    await live.node.close().catch(() => {});
     const node = await openTestNode(disk);
     expect(node.node.status()).toMatchObject({ state: "halted", appliedIndex: index - 1 });
     expect(node.node.keys.keyring().haltReason).toMatch(haltPattern(index));

@@ -5,6 +5,7 @@
 
 import type { Audit, AuditEvent } from "../audit/event.ts";
 import { parseError, StrongroomError } from "../base/errors.ts";
+import { outputGate } from "../base/output-gate.ts";
 import { Queue } from "../base/queue.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts";
@@ -52,8 +53,11 @@ function thrown(error: unknown): unknown {
 }
 
 function settle(call: Call, value: RawValue): void {
-  if (value instanceof ReplyError) call.reject(errorOf(value));
-  else call.resolve(value);
+  const send = (): void => {
+    if (value instanceof ReplyError) call.reject(errorOf(value));
+    else call.resolve(value);
+  };
+  outputGate.deliver(send, call.reject);
 }
 
 /**

@@ -123,12 +123,13 @@ const ofEntries = [
 ] as const;
 
 /** Replays the log. False if an entry cannot be applied; the group is then halted at this entry. */
-export async function replayLog({ applier }: Replica): Promise<boolean> {
+export async function replayLog({ applier, entryGuard }: Replica): Promise<boolean> {
   try {
     await applier.follow();
     return true;
   } catch (error) {
-    const ofEntry = isStrongroomError(error, ...ofEntries) || isDefect(error);
+    const hasTripped = entryGuard.remedy !== null;
+    const ofEntry = hasTripped || isStrongroomError(error, ...ofEntries) || isDefect(error);
     if (applier.haltedAt === 0 || !ofEntry) throw error;
     applier.halt(error as Error);
     return false;

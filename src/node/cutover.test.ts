@@ -53,6 +53,7 @@ function world(): World {
     defer: (run) => void turns.push(run),
     applier: {
       settling: false,
+      entered: () => {},
       failed: (_, error) => void outcomes.push(error.message),
       committed: (batch, index) => {
         const admission = classify(state, batch, index);

@@ -202,6 +202,11 @@ export class KnownData {
     return record.cluster;
   }
 
+  /** The progress file, which the lock of this record protects, too. */
+  get progressPath(): string {
+    return join(this.folder, "progress");
+  }
+
   private write(record: KnownRecord): void {
     const value = { version: recordVersion, directory: this.dataDir, ...record };
     const text = `${JSON.stringify(value, null, 2)}\n`;

@@ -97,28 +97,30 @@ export class MemberOpening {
    * @throws The errors of `open`, `Waiting.entrance` and `Membership.join`, and NODE_ID_TAKEN.
    */
   async enter(open: () => Promise<Replica>): Promise<Joined> {
-    for (let prefersCopy = false; ; ) {
+    // The group that this call replaces may have failed at an entry that other nodes have applied.
+    let copyFrom = this.view.service?.replica.entryGuard.copyFrom ?? 0;
+    for (;;) {
       await closeAll(this.closers.splice(this.kept));
-      if (tidySnapshots(this.system)) prefersCopy = true;
+      if (tidySnapshots(this.system)) copyFrom ||= 1;
       const replica = await open();
       await this.release();
-      const entrance = await this.entrance(replica, prefersCopy);
+      const entrance = await this.entrance(replica, copyFrom);
       if (entrance === "reopen") continue;
       if (entrance !== "follow") {
-        if (await this.copy(replica, entrance)) prefersCopy = false;
+        if (await this.copy(replica, entrance)) copyFrom = 0;
         continue;
       }
-      prefersCopy = false;
       try {
         return { replica, membership: await this.join(replica) };
       } catch (error) {
         if (!isDeparture(error)) throw error;
+        copyFrom = replica.entryGuard.copyFrom;
       }
     }
   }
 
   /** Makes the node known to the others, and waits until it can enter the group. */
-  private async entrance(replica: Replica, prefersCopy: boolean): Promise<Entrance> {
+  private async entrance(replica: Replica, copyFrom: number): Promise<Entrance> {
     const { cluster: log, node } = replica;
     assert(log !== null);
     const waiting = new Waiting(replica, new SharedDocument(node), () =>
@@ -134,7 +136,7 @@ export class MemberOpening {
     await node.cluster?.root.enroll(log.self);
     await this.connect(replica, waiting);
     let isShown = false;
-    return waiting.entrance(prefersCopy, () => {
+    return waiting.entrance(copyFrom, () => {
       if (!isShown) this.onGroup(replica);
       isShown = true;
     });

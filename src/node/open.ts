@@ -17,7 +17,7 @@ import {
 import type { AlarmListener } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { type Build, thisBuild } from "../base/feature-level.ts";
-import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
+import type { Clock, Disk, Random, Scheduler, Watchdog } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { ClusterTrust } from "../cluster/trust.ts";
 import { identityOf } from "../control/planning.ts";
@@ -34,6 +34,7 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { pathError } from "../platform/disk/path-errors.ts";
 import type { ObjectStore } from "../platform/objects/objects.ts";
+import { bootId } from "../platform/process/boot-id.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts";
@@ -41,6 +42,7 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import { holdsData, keyringGroup } from "../replica/api/data-directory.ts";
 import { Observers } from "../replica/api/observers.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
+import { ProgressFile } from "../replica/apply/progress-file.ts";
 import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
@@ -102,6 +104,8 @@ export interface NodeDeps {
   readonly stopping?: () => boolean;
   /** Called once no other process can use the data directory. The start waits for it. */
   readonly locked?: () => Promise<void>;
+  /** Lets the node end the process if a request is stuck or has failed halfway. */
+  readonly watchdog?: Watchdog;
   /** Called during the start, before each entry of the log is applied. */
   readonly replaying?: (index: number, last: number) => void;
 }
@@ -175,6 +179,8 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     cluster: deps.cluster ?? null,
     stopping: deps.stopping ?? (() => false),
     skipping: { index: options.skipEntry ?? 0 },
+    progress: new ProgressFile(),
+    watchdog: deps.watchdog ?? null,
     replaying: deps.replaying ?? (() => {}),
     shutdown: deps.shutdown ?? (() => Promise.resolve()),
     revoked: deps.revoked ?? (() => {}),
@@ -231,6 +237,7 @@ class Opening {
     closers.push(() => (this.served ? lock.release() : lock.undo()));
     refuseUnfinished(disk, options.dataDir);
     await locked?.();
+    this.loadProgress(known.progressPath);
     const { keks, broken } = kekSet;
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
@@ -238,6 +245,13 @@ class Opening {
       this.backupAnswers = await needNoTimeline(system);
     };
     return { deps: { ...own, known, mayCreate }, kekSet };
+  }
+
+  private loadProgress(path: string): void {
+    const { progress, disk, alarm } = this.system;
+    const failed = (error: Error): void => alarm("progress-unrecorded", error);
+    this.closers.push(() => progress.close());
+    progress.load({ disk, path, bootId: bootId(disk), failed });
   }
 
   async open(given: NodeDeps): Promise<StrongroomNode> {

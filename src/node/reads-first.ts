@@ -15,10 +15,12 @@ import type { Close } from "./checks.ts";
 const pauseMs = 200;
 /** Milliseconds between two periodic calls of a serving node. */
 const tickMs = 100;
+/** CPU time after which a serving node counts as stuck in a read: several work budgets. */
+const turnCpuMsMax = 60_000;
 
 /** Starts the periodic work of a serving node. @returns A function that ends it. */
 export function beginServing(replica: Replica, membership: Membership | null): Close {
-  const { destination } = replica.node;
+  const { destination, watchdog } = replica.node;
   replica.phase = "serving";
   const backup = destination === null ? null : new BackupWriter(replica, destination);
   replica.backup = backup;
@@ -33,7 +35,10 @@ export function beginServing(replica: Replica, membership: Membership | null): C
     backup?.tick();
   }, tickMs);
   timer.unref();
+  watchdog?.limitTurns(turnCpuMsMax);
   return async () => {
+    // Opening a large store again may take longer.
+    watchdog?.limitTurns(Number.POSITIVE_INFINITY);
     // The last uploads need the timer, also if nothing else keeps the process alive.
     timer.ref();
     await backup?.stop();

@@ -6,12 +6,13 @@
  */
 
 import type { Clock } from "../base/ports.ts";
-import { absentOrdinal, type Watch } from "../formats/codec/batch.ts";
+import { absentOrdinal, transactionCode, type Watch } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
 import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
 import type { Args } from "../state/commands/args.ts";
 import { type CommandContext, type CommandSpec, isWrite } from "../state/commands/command.ts";
 import { changesNothing, payForArguments } from "../state/commands/dispatch.ts";
+import { transactionRefused } from "../state/commands/errors.ts";
 import { loggedArgs } from "../state/commands/scripting/limits.ts";
 import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
 import {
@@ -55,6 +56,7 @@ import {
   admitWrite,
   halted,
   readError,
+  refuseBlocked,
 } from "./prepare/admission.ts";
 import { ColdReads } from "./prepare/cold-reads.ts";
 import { WritePreloader } from "./prepare/preload.ts";
@@ -69,6 +71,7 @@ import { runUnreplicated } from "./reply/batch-replies.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
+import type { CommandBlocks } from "./shared/command-blocks.ts";
 import { GroupSlots } from "./shared/group-slots.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
@@ -94,6 +97,7 @@ interface EngineDeps extends AdmissionDeps {
   readonly proposer: Proposer;
   readonly applier: ApplyLoop;
   readonly flusher: Flusher;
+  readonly blocks: CommandBlocks;
   readonly log: ReplicatedLog;
   readonly store: Store;
   readonly source: RecordLoader;
@@ -245,6 +249,7 @@ export class GroupEngine implements Engine {
     wait?: DiskWait,
   ): void {
     admitWrite(this.deps, spec, args);
+    if (this.deps.blocks.mayBlock) refuseBlocked(this.deps.blocks, spec.code, client, "ERR ");
     const parsed = spec.parse(args);
     if (spec.runsScripts) this.beginScripts(user);
     const isReading =
@@ -573,6 +578,9 @@ export class GroupEngine implements Engine {
   ): void {
     const writes = commands.some(({ spec }) => isWrite(spec));
     if (writes) admitTransaction(this.deps, commands);
+    if (writes && this.deps.blocks.mayBlock)
+      for (const code of [transactionCode, ...commands.map(({ spec }) => spec?.code ?? 0)])
+        refuseBlocked(this.deps.blocks, code, client, transactionRefused);
     if (wait !== undefined && !this.looks(commands, writes ? [] : watches, wait)) return;
     if (writes) {
       if (this.proposes) {

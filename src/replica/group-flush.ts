@@ -73,6 +73,7 @@ export interface FlushedGroup {
   readonly following: Error | null;
   /** The reason why the node does not follow the log of its cluster; null if it does. */
   readonly waits: Error | null;
+  readonly entryGuard: { readonly omittedFrom: number };
   /** Called when a flush has ended. */
   applied(): void;
 }
@@ -107,8 +108,9 @@ export class GroupFlush implements FlusherDeps {
   }
 
   mayFlush(): boolean {
-    const { machine, executor, storageKeys } = this.group;
-
+    const { machine, executor, storageKeys, entryGuard } = this.group;
+    // The log may still decide that the omitted entries stand.
+    if (entryGuard.omittedFrom !== 0) return false;
     return !machine.midEntry && !executor.effectsPending && !this.halted() && storageKeys.mayWrite;
   }
 

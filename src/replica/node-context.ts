@@ -8,7 +8,7 @@ import type { Audit } from "../audit/event.ts";
 import type { Alarm } from "../base/alarm.ts";
 import type { StrongroomError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
-import type { Clock, Disk, Random, Scheduler } from "../base/ports.ts";
+import type { Clock, Disk, Random, Scheduler, Watchdog } from "../base/ports.ts";
 import type { TurnQueue } from "../base/turn-queue.ts";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
 import type { MacSource } from "../control/macs.ts";
@@ -21,6 +21,7 @@ import type { ScriptRuntime } from "../state/lua/runtime.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Observers } from "./api/observers.ts";
 import type { ClusterParts, NodeTrust } from "./api/peer-api.ts";
+import type { ProgressFile } from "./apply/progress-file.ts";
 import type { AlarmCounts } from "./counters/alarms.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { NodeSettings } from "./settings.ts";
@@ -60,6 +61,10 @@ export interface NodeSystem {
   readonly stopping: () => boolean;
   /** The entry of `--skip-entry`, until it is skipped; else 0. */
   readonly skipping: { index: number };
+  /** Where the node is in the log, for the next start. */
+  readonly progress: ProgressFile;
+  /** Null if the node must not end the process. */
+  readonly watchdog: Watchdog | null;
   /** Called during a start, before each entry of the log is applied. */
   readonly replaying: (index: number, last: number) => void;
   /** Called when a client sends SHUTDOWN. */

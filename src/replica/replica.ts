@@ -5,6 +5,7 @@
  * @module
  */
 
+import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { hasCommand } from "../base/feature-level.ts";
 import { verifierOf } from "../control/macs.ts";
@@ -12,6 +13,7 @@ import type { Position } from "../control/positions.ts";
 import { type Proposal, payloadOf } from "../control/start.ts";
 import type { ControlState } from "../control/state.ts";
 import type { PhysicalKeys } from "../crypto/physical-keys.ts";
+import { evictCode, expireCode, expireFieldsCode } from "../formats/codec/batch.ts";
 import type { SealedPlace } from "../formats/sealed/place.ts";
 import { nativeEntries } from "../platform/native/entries.ts";
 import { afterTick } from "../platform/net/after-tick.ts";
@@ -22,15 +24,18 @@ import { CommandError } from "../state/keyspace/errors.ts";
 import { ResidentSet } from "../state/keyspace/resident/resident.ts";
 import { queuesRow } from "../state/keyspace/slots/state.ts";
 import { StateMachine } from "../state/machine/machine.ts";
-import type { ClusterLog } from "../storage/log/cluster-log.ts";
+import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
 import type { GroupLog } from "../storage/log/group-log.ts";
 import type { SegmentStore } from "../storage/store/segments/store.ts";
+import { askPositions } from "./api/ask-positions.ts";
 import type { GroupBackup } from "./api/backup-api.ts";
 import { folders, markIncoming } from "./api/data-directory.ts";
 import { ApplyLoop, type ApplyObserver } from "./apply/apply-loop.ts";
 import { ControlExecutor } from "./apply/control-executor.ts";
 import { fetchForEntry } from "./apply/entry-fetch.ts";
+import { EntryGuard } from "./apply/entry-guard.ts";
 import { ReplayPacing } from "./apply/pacing.ts";
+import { describeFailure, reportDrop } from "./dropped-entries.ts";
 import { GroupEngine } from "./engine.ts";
 import { MemoryLimit } from "./eviction/memory-limit.ts";
 import { flushDeletions } from "./flush/deletions.ts";
@@ -56,6 +61,7 @@ import { MemoryLoader } from "./read/memory-loader.ts";
 import { RecordLoader } from "./read/record-loader.ts";
 import { BatchReplies, refusalText } from "./reply/batch-replies.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
+import { CommandBlocks } from "./shared/command-blocks.ts";
 import { ErasureRows } from "./shared/erasure-rows.ts";
 import { type LeaderReach, notJoined, statusOf } from "./status.ts";
 
@@ -97,6 +103,8 @@ export class Replica implements ApplyObserver {
   readonly space: DiskSpace;
   readonly sharedSpace: SharedSpace;
   readonly applier: ApplyLoop;
+  readonly entryGuard: EntryGuard;
+  readonly blocks: CommandBlocks;
   readonly proposer: Proposer;
   readonly engine: GroupEngine;
   readonly expiry: ExpiryCycle;
@@ -136,6 +144,8 @@ export class Replica implements ApplyObserver {
   backup: GroupBackup | null = null;
   /** The move of slots that this node drives. */
   move: { readonly scannedShare: number } | null = null;
+  /** The end of a shared log when this node began to follow it. */
+  joinsAt = 0;
   /** Lower limit for the time of new entries, from the log. */
   clockFloorMs = 0;
   phase: "starting" | "serving" | "stopping" = "starting";
@@ -180,7 +190,9 @@ export class Replica implements ApplyObserver {
     this.catalog.attach(databases, this.flusher);
     store.compactor.flushDeletions = () => flushDeletions(this);
     const isShared = deps.cluster !== null;
-    const observed = { machine, state: control, executor, observer: this, isShared };
+    this.entryGuard = this.makeEntryGuard();
+    const guard = this.entryGuard;
+    const observed = { machine, state: control, executor, guard, observer: this, isShared };
     this.applier = new ApplyLoop({ log, opener: session, keeper: node.keeper, ...observed });
     log.onWriteError = (error) => this.applier.logFailed(error);
     this.guard = new ClockGuard({
@@ -201,6 +213,7 @@ export class Replica implements ApplyObserver {
       probe,
       settings,
     });
+    this.blocks = new CommandBlocks(databases.users, this.proposer, () => clock.nowMs());
     const bytesMax = (): number => this.flusher.residentMax;
     this.memoryLoader = new MemoryLoader({ databases, store, source, bytesMax });
     this.space = this.makeSpace();
@@ -213,7 +226,8 @@ export class Replica implements ApplyObserver {
     this.queues = new QueueUpkeep({ node, engine: this.engine, isActive });
     const timer = new CommandTimer({ probe, clock });
     const { keyEvents, blocked } = this.engine;
-    this.applier.attach(this.proposer, new BatchReplies(this.engine, timer, keyEvents, blocked));
+    const replies = new BatchReplies(this.engine, timer, keyEvents, blocked, node.progress);
+    this.applier.attach(this.proposer, replies);
     const flush = (): Promise<void> => this.flusher.flush();
     const parts = { state: control, store, log, clock, scheduler, flush, alarm };
     this.rewrites = new RewriteJobs({ ...parts, ...this.logClearing });
@@ -238,6 +252,39 @@ export class Replica implements ApplyObserver {
       store,
       log,
     });
+  }
+
+  private makeEntryGuard(): EntryGuard {
+    const { progress, watchdog, macs, clock, scheduler, stopping, alarm } = this.node;
+    return new EntryGuard({
+      progress,
+      watchdog,
+      state: this.control,
+      verify: verifierOf(macs),
+      budget: this.machine.budget,
+      cluster: this.cluster,
+      peerHasApplied: (index) => this.peerHasApplied(index),
+      storedIndex: () => this.store.durable.appliedIndex,
+      describe: (failure) => describeFailure(failure, this.blocks),
+      clock,
+      scheduler,
+      stopping,
+      alarm,
+    });
+  }
+
+  /** True if another node that follows the log or leads has applied this entry. */
+  async peerHasApplied(index: number): Promise<boolean> {
+    const { cluster, node } = this;
+    const peers = node.cluster?.peers;
+    if (cluster === null || peers === undefined) return false;
+    const ask = (member: Member) => peers.to(member).position([]);
+    const answers = await askPositions(liveOthers(cluster), ask, node.scheduler);
+    return answers.some(({ report }) => report?.follows === true && report.position.index >= index);
+  }
+
+  reportDrop(): Promise<void> {
+    return reportDrop(this.node, this.entryGuard, this.blocks);
   }
 
   private makeSpace(): DiskSpace {
@@ -267,7 +314,11 @@ export class Replica implements ApplyObserver {
       clock: guard.steady,
       scheduler: node.scheduler,
       slots: () => this.engine.slots.table,
-      mayEvict: () => this.writes && !this.sharedSpace.isShort && !node.observers.pauseExpiry,
+      mayEvict: () =>
+        this.writes &&
+        !this.sharedSpace.isShort &&
+        !node.observers.pauseExpiry &&
+        this.blocks.refusalOf(evictCode) === null,
       isDiskFull: () => this.space.isShort,
       reclaim: () => this.reclaimer.step(this.hasPages),
     });
@@ -290,6 +341,7 @@ export class Replica implements ApplyObserver {
       proposer: this.proposer,
       applier: this.applier,
       flusher: this.flusher,
+      blocks: this.blocks,
       space: this.space,
       sharedSpace: this.sharedSpace,
       role: this.role,
@@ -326,7 +378,10 @@ export class Replica implements ApplyObserver {
   }
 
   next(index: number): Promise<void> {
-    return this.pacing.before(index, this.log.last, this.phase === "starting");
+    const isStarting = this.phase === "starting";
+    // A member follows the log before it has joined, and may be stuck in an entry then.
+    if (isStarting || index <= this.joinsAt) this.node.replaying(index, this.log.last);
+    return this.pacing.before(isStarting);
   }
 
   get heldEntry(): number {
@@ -338,6 +393,10 @@ export class Replica implements ApplyObserver {
     return store.isCold
       ? (payload) => fetchForEntry(store.fetcher, engine.cold.named, payload)
       : null;
+  }
+
+  entryFailed(): void {
+    for (const observer of this.node.observers.all) observer.entryFailed?.();
   }
 
   diskFull(): void {
@@ -445,6 +504,7 @@ export class Replica implements ApplyObserver {
 
   /** Called once this node is registered as the leader. */
   lead(): void {
+    assert(this.entryGuard.omittedFrom === 0, "a leader without its verdict in the log");
     this.following = null;
     this.proposer.hold(false);
   }
@@ -461,11 +521,22 @@ export class Replica implements ApplyObserver {
     const { haltedAt, haltReason } = this.applier;
     const detail = haltedAt === 0 ? haltReason : `entry ${haltedAt}: ${error.explain()}`;
     if (error.code === "NODE_LEFT_BEHIND") this.node.alarm("left-behind", error, detail);
+    else if (error.code === "NODE_RESYNC_NEEDED") this.node.alarm("resync", error, detail);
     else if (error.code !== "NODE_STOPPING" && error !== this.waits)
       this.node.alarm("halted", error, detail);
+    if (this.entryGuard.remedy === "restart") this.restartProcess();
     this.proposer.refuse(error);
     this.engine.blocked.fail(refusalText(error));
     this.engine.progressed();
+  }
+
+  /** Ends the process, so that the next start drops the failed entry. A library stays halted. */
+  private restartProcess(): void {
+    const { watchdog } = this.node;
+    const kill = (): void => watchdog?.kill();
+    // With `everysec`, acknowledged entries may not be on the disk yet.
+    if (this.log.untilDurable === undefined) kill();
+    else this.log.untilDurable().then(kill, kill);
   }
 
   /** Periodic work, a few times per second. */
@@ -537,7 +608,8 @@ export class Replica implements ApplyObserver {
   private expire(nowMs: number): void {
     const { expiry, guard, node, proposer } = this;
     const begin = guard.monotonicMs();
-    if (node.observers.pauseExpiry) expiry.busy = false;
+    const isBlocked = this.blocks.refusalOf(expireCode) ?? this.blocks.refusalOf(expireFieldsCode);
+    if (node.observers.pauseExpiry || isBlocked !== null) expiry.busy = false;
     // Keys that are already proposed would be found again.
     else if (proposer.expiring === 0) expiry.step(nowMs);
     const ms = guard.monotonicMs() - begin;
@@ -588,7 +660,8 @@ export class Replica implements ApplyObserver {
     await this.space.close();
     await this.proposer.drained();
     this.engine.blocked.fail(refusalText(this.proposer.refusing));
-    const flushes = wasServing && this.applier.haltedBy === null && this.storageKeys.mayWrite;
+    const isSound = this.applier.haltedBy === null && this.entryGuard.omittedFrom === 0;
+    const flushes = wasServing && isSound && this.storageKeys.mayWrite;
     try {
       if (flushes) await this.flusher.flush();
     } catch (error) {

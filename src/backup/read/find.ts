@@ -78,7 +78,7 @@ export async function findCommands(
       entries.enter(stretch);
       for (const { index, timeMs, entry } of stretch.entries) {
         if (timeMs > untilMs) return;
-        if (timeMs < sinceMs) continue;
+        if (timeMs < sinceMs || stretch.dropped.has(index)) continue;
         try {
           entries.read(entry, (code, database, args) => {
             const spec = specs.get(code);

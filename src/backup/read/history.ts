@@ -7,6 +7,7 @@ import { detachBuffer } from "../../base/bytes.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import type { BasePlace, DataKey, Progress } from "../../formats/backup/content.ts";
 import type { ShippedEntry } from "../../formats/backup/entries.ts";
+import { cutFromIn } from "../../formats/codec/control.ts";
 import type { TimelineReader } from "./timeline.ts";
 
 /** The new things of one record. */
@@ -17,6 +18,8 @@ export interface Stretch extends Pick<Progress, "timeMs" | "sessions"> {
   readonly keys: readonly DataKey[];
   /** Unchanged, so still encrypted under a log key. Valid until the next stretch is read. */
   readonly entries: readonly ShippedEntry[];
+  /** Indexes of the entries that a registration drops. It is always in the same record. */
+  readonly dropped: ReadonlySet<number>;
 }
 
 /**
@@ -37,10 +40,18 @@ export async function* historyAfter(
     const all = hasNew ? await reader.entries(header.number, content) : [];
     const entries = all.slice(all.length - (lastIndex - applied));
     const keys = content.kind === "claim" ? content.keys : [];
-    yield { number: header.number, timeMs, sessions, keys, entries };
+    yield { number: header.number, timeMs, sessions, keys, entries, dropped: droppedIn(entries) };
     if (all.length > 0) detachBuffer(all[0].entry);
     applied = Math.max(applied, lastIndex);
   }
+}
+
+/** The record is authentic, so the MACs of its registrations need no check. */
+function droppedIn(entries: readonly ShippedEntry[]): Set<number> {
+  const dropped = new Set<number>();
+  for (const { index, entry } of entries)
+    for (let at = cutFromIn(entry, index, true) || index; at < index; at++) dropped.add(at);
+  return dropped;
 }
 
 /** The data keys of a base's store, among others. */

@@ -65,7 +65,7 @@ class Walk {
     return this.isPast || (by === "index" ? this.point.index : this.knownMs) >= value;
   }
 
-  take({ entries, timeMs }: Stretch): void {
+  take({ entries, dropped, timeMs }: Stretch): void {
     const { by, value } = this.goal;
     for (const shipped of entries) {
       const change = keyChangeIn(shipped.entry);
@@ -73,7 +73,7 @@ class Walk {
       this.lastIndex = shipped.index;
       this.isPast ||= shipped[by] > value;
       if (this.isPast) continue;
-      this.visit(shipped, this.point);
+      if (!dropped.has(shipped.index)) this.visit(shipped, this.point);
       this.point = { index: shipped.index, timeMs: shipped.timeMs };
     }
     this.knownMs = Math.max(this.knownMs, timeMs);

@@ -162,7 +162,9 @@ export class Shipper {
     let { lastIndex, logDigest, timeMs } = progress;
     let obstacle: Obstacle | null = null;
     const lateMs = task.monotonicMs + intervalMsDefault;
-    for (let work = 0; lastIndex < to && text.bytes < recordBytesMax; ) {
+    // A restore that had a dropped entry without its verdict would run that entry.
+    const mayEnd = (): boolean => !replica.control.history.mayBeDropped(lastIndex);
+    for (let work = 0; lastIndex < to && (text.bytes < recordBytesMax || !mayEnd()); ) {
       const next = await this.source.read(lastIndex + 1, logDigest, sessions);
       obstacle = next === null ? "gap" : await this.admit(next, sessions);
       if (next === null || obstacle !== null) break;
@@ -174,7 +176,7 @@ export class Shipper {
       if (work < slice.bytes) continue;
       work = 0;
       await task.yieldNow();
-      if (task.monotonicMs > lateMs) break;
+      if (task.monotonicMs > lateMs && mayEnd()) break;
     }
     capture.dropBefore(lastIndex + 1);
     return { lastIndex, logDigest, timeMs, obstacle };

@@ -16,8 +16,8 @@ export const nodeErrors = {
     what: "a bug in Strongroom prevents the node from applying a log entry",
     kept: "the entry was not applied, and all acknowledged writes are in the log and the store",
     todo:
-      "copy the data directory, then start a version without the bug: no data is lost; or skip " +
-      "the entry with `strongroom keys skip`: the writes in it are lost",
+      "restart the node, which drops an entry that was never acknowledged; if it halts again, " +
+      "start a version without the bug, or give up the entry's writes with `strongroom keys skip`",
   },
   NODE_DISK_FULL: {
     retryable: true,
@@ -76,6 +76,34 @@ export const nodeErrors = {
     what: "the node did not apply this log entry, because --skip-entry names it",
     kept: "nothing is lost yet",
     todo: "confirm with `strongroom keys skip INDEX`, or start the node without --skip-entry",
+  },
+  NODE_ENTRY_FAILED: {
+    retryable: false,
+    what: "this node cannot get past a log entry by itself",
+    kept: "all acknowledged writes are in the log or on other nodes",
+    todo:
+      "start the other nodes of the cluster, so that this one can copy their data; if none has " +
+      "got past the entry, see docs/operations/failed-entries.md",
+  },
+  NODE_RESYNC_NEEDED: {
+    retryable: true,
+    what: "the cluster has got past a log entry in another way than this node",
+    kept: "all acknowledged writes are in the log and on the other nodes",
+    todo: "nothing: the node reloads its data or copies that of another node, and serves again",
+  },
+  REQUEST_OVERRAN: {
+    retryable: false,
+    what: "a bug in Strongroom let a request go far beyond its work budget",
+    kept: "its log entry was not applied, and no acknowledged write is lost",
+    todo: "restart the node, which drops the entry, and report the command that the log names",
+  },
+  COMMAND_BLOCKED: {
+    retryable: true,
+    what: "this command is blocked for this user, because it has crashed the node repeatedly",
+    kept: "the command was not executed",
+    todo:
+      "find the request in the alarm `entry-dropped` and change it; then wait, or let an " +
+      "administrator run ACL UNBLOCK",
   },
   NODE_STOPPING: {
     retryable: true,

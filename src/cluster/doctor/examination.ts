@@ -6,11 +6,11 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
+import { askPositions } from "../../replica/api/ask-positions.ts";
 import type { ExaminedNode } from "../../replica/api/doctor-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
 import type { PeerCalls } from "../../replica/api/peer-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
-import { askPositions } from "../recovery/ask.ts";
 
 /** A KEK service may take seconds to fail. */
 const keksMsMax = 15_000;

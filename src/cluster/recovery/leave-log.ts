@@ -14,7 +14,8 @@ const retryMs = 1000;
 
 /** True for a halt after which the node opens its group again, and compares it with the log. */
 export function isDeparture(error: unknown): boolean {
-  return isStrongroomError(error, "NODE_LEFT_BEHIND", "LOG_LOST", "LOG_REPLACED");
+  const codes = ["NODE_LEFT_BEHIND", "NODE_RESYNC_NEEDED", "LOG_LOST", "LOG_REPLACED"] as const;
+  return isStrongroomError(error, ...codes);
 }
 
 /**
@@ -64,7 +65,9 @@ async function reasonOf(replica: Replica, error: Error): Promise<StrongroomError
 }
 
 /** A node whose store is not registered cannot flush. It has acknowledged no write. */
-async function flush({ storageKeys, machine, store, flusher }: Replica): Promise<void> {
+async function flush(replica: Replica): Promise<void> {
+  const { storageKeys, machine, store, flusher, entryGuard } = replica;
+  const isCertain = !machine.midEntry && entryGuard.omittedFrom === 0;
   const isDue = machine.appliedIndex > store.durable.appliedIndex;
-  if (isDue && storageKeys.mayWrite && !machine.midEntry) await flusher.flush();
+  if (isDue && storageKeys.mayWrite && isCertain) await flusher.flush();
 }

@@ -10,6 +10,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import { type Position, positionAt } from "../../control/positions.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
+import { askPositions, type PositionAnswer } from "../../replica/api/ask-positions.ts";
 import type { PeerCalls } from "../../replica/api/peer-api.ts";
 import type {
   PositionReport,
@@ -20,7 +21,6 @@ import type {
 import type { NodeContext } from "../../replica/node-context.ts";
 import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
 import type { LogRecovery } from "../../storage/log/cluster-recovery.ts";
-import { askPositions, type PositionAnswer } from "./ask.ts";
 import { claimedGeneration, lineageOf } from "./standing.ts";
 
 export interface RecoveryDeps {

@@ -13,13 +13,13 @@ import type { LogIndex } from "../../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import { describePosition } from "../../control/positions.ts";
+import { askPositions } from "../../replica/api/ask-positions.ts";
 import type { ClusterParts } from "../../replica/api/peer-api.ts";
 import type { AdoptionOrder } from "../../replica/api/recovery-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { type ClusterLog, liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import type { LogCondition } from "../../storage/log/cluster-recovery.ts";
 import { encodeDocument } from "../document.ts";
-import { askPositions } from "./ask.ts";
 import { continuingEntry } from "./first-entries.ts";
 import { type GroupDocument, offerPeerKey, rewindKeyringFile, takeDocument } from "./generation.ts";
 import {
@@ -63,14 +63,15 @@ export class Waiting {
 
   /**
    * Resolves once the node can enter its group.
-   * @param prefersCopy - True: copy the data of another node even if the log has all entries.
+   * @param copyFrom - If not 0, copy the data of another node that has applied this entry, even
+   *   if the log has all entries.
    * @param onWait - Called each time that the node has to wait.
    * @throws NODE_STOPPING, LOG_ACCESS_DENIED, and errors of this node's disk.
    */
-  async entrance(prefersCopy: boolean, onWait: () => void): Promise<Entrance> {
+  async entrance(copyFrom: number, onWait: () => void): Promise<Entrance> {
     const { replica } = this;
     for (;;) {
-      const found = await this.untilStopped(this.turns.run(() => this.examine(prefersCopy)));
+      const found = await this.untilStopped(this.turns.run(() => this.examine(copyFrom)));
       if (found instanceof StrongroomError) {
         this.wait(found);
         onWait();
@@ -107,7 +108,7 @@ export class Waiting {
   }
 
   /** @returns an error if the node has to wait; null if the log has changed meanwhile. */
-  private async examine(prefersCopy: boolean): Promise<Entrance | StrongroomError | null> {
+  private async examine(copyFrom: number): Promise<Entrance | StrongroomError | null> {
     const { replica, log } = this;
     const { root } = this.parts;
     const { recovery } = root;
@@ -139,7 +140,7 @@ export class Waiting {
           "a recovery has chosen a node that lacks the last rotation of the peer key",
         );
       const lacksKeys = lineage === "same" && last < knownIndex(replica);
-      if (this.standing !== "ahead" && !lacksKeys) return await this.enter(prefersCopy);
+      if (this.standing !== "ahead" && !lacksKeys) return await this.enter(copyFrom);
       if (lineage !== "same") return this.forked("a recovery has chosen another node");
       await reportLoss(replica, recovery);
       return this.lost();
@@ -177,16 +178,17 @@ export class Waiting {
   }
 
   /** For a log that is open, and does not end before this node's last entry. */
-  private async enter(prefersCopy: boolean): Promise<Entrance | StrongroomError> {
+  private async enter(copyFrom: number): Promise<Entrance | StrongroomError> {
     const { log, replica, standing } = this;
     if (standing === "fork") return this.forked("the log has another entry there");
-    if (standing === "continues" && !prefersCopy) return "follow";
+    if (standing === "continues" && copyFrom === 0) return "follow";
     const { position } = replica;
     const { scheduler } = replica.node;
+    const indexMin = Math.max(log.first - 1, copyFrom);
     const ask = (member: Member) => this.parts.peers.to(member).position([position]);
     const answers = (await askPositions(liveOthers(log), ask, scheduler)).flatMap(
       ({ member, report }) => {
-        const isCurrent = report?.follows === true && report.position.index >= log.first - 1;
+        const isCurrent = report?.follows === true && report.position.index >= indexMin;
         return isCurrent ? [{ member, contains: report.contains[0] }] : [];
       },
     );

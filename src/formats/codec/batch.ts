@@ -30,6 +30,11 @@ export const commandCodeMin = 0x100;
 export const batchHeaderBytes = 20;
 
 /** Reads a batch. Counts are checked against the remaining bytes. */
+/** The budget of the batch that begins at `at`; 0 if it is truncated. */
+export function budgetIn(buffer: Buffer, at: number): number {
+  return buffer.length < at + batchHeaderBytes ? 0 : buffer.readInt32BE(at + 12);
+}
+
 export class BatchDecoder {
   buffer: Buffer = Buffer.alloc(0);
   at = 0;

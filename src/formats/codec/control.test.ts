@@ -10,7 +10,9 @@ import {
   controlMacInput,
   controlOpcodes,
   decodeBootstrap,
+  decodeCutFrom,
   decodeRegistration,
+  decodeRegistrationBody,
   encodeBootstrap,
   encodeControlPayload,
   encodeRegistration,
@@ -91,10 +93,12 @@ const wrapsHex = "020d66696c653a30303131323233330002aabb02c3a9000101";
 
 describe("golden vectors", () => {
   test("registration", () => {
-    expect(encodeRegistration(registration, stamp).toString("hex")).toBe(
-      `01${stampHex}${registrationHex}`,
+    expect(encodeRegistration(registration, stamp, 0x0102).toString("hex")).toBe(
+      `01${stampHex}${registrationHex}0000000000000102`,
     );
-    expect(encodeRegistration(registration).toString("hex")).toBe(`01${unasked}${registrationHex}`);
+    expect(encodeRegistration(registration).toString("hex")).toBe(
+      `01${unasked}${registrationHex}${"00".repeat(8)}`,
+    );
   });
   test("bootstrap", () => {
     expect(encodeBootstrap(bootstrap, stamp).toString("hex")).toBe(
@@ -138,12 +142,19 @@ describe("golden vectors", () => {
   });
 });
 
+function recodeRegistration(body: Buffer): Buffer {
+  const { registration, cutFrom } = decodeRegistrationBody(body);
+  return encodeRegistration(registration, stampOf(body), cutFrom);
+}
+
+test("a registration drops at most the two entries before it", () => {
+  const body = encodeRegistration(registration, stamp, 7);
+  expect([8, 9].map((index) => decodeCutFrom(body, index))).toEqual([7, 7]);
+  for (const index of [6, 7, 10]) expect(() => decodeCutFrom(body, index)).toThrow(/FORMAT_RANGE/);
+});
+
 const samples: [string, Buffer, (body: Buffer) => Buffer][] = [
-  [
-    "registration",
-    encodeRegistration(registration, stamp),
-    (b) => encodeRegistration(decodeRegistration(b), stampOf(b)),
-  ],
+  ["registration", encodeRegistration(registration, stamp), recodeRegistration],
   [
     "bootstrap",
     encodeBootstrap(bootstrap, stamp),
@@ -227,7 +238,7 @@ test("random bytes are refused with a code or are canonical", () => {
   const decoders = [
     (b: Buffer) => encodeKeyChange(decodeKeyChange(b), stampOf(b)),
     (b: Buffer) => encodeBootstrap(decodeBootstrap(b), stampOf(b)),
-    (b: Buffer) => encodeRegistration(decodeRegistration(b), stampOf(b)),
+    recodeRegistration,
   ];
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), fc.nat(2), fc.nat(11), (bytes, which, tag) => {

@@ -93,20 +93,65 @@ export function stampOf(body: Buffer): Stamp {
   return readHead(new ByteReader(body));
 }
 
-/** Encodes `version | stamp | registration`, without opcode and trailer. */
-export function encodeRegistration(registration: Registration, stamp: Stamp = noStamp): Buffer {
+/** Most entries that a proposer has in flight, and so most entries that a registration drops. */
+export const droppedEntriesMax = 2;
+
+/**
+ * Encodes `version | stamp | registration | cut_from u64`, without opcode and trailer.
+ * @param cutFrom - The entries from this index up to the registration are dropped; 0: none.
+ */
+export function encodeRegistration(
+  registration: Registration,
+  stamp: Stamp = noStamp,
+  cutFrom = 0,
+): Buffer {
   const writer = new ByteWriter(96);
   writeHead(writer, stamp);
   writeRegistration(writer, registration);
-  return writer.finish();
+  return writer.safe64(cutFrom).finish();
 }
 
-export function decodeRegistration(body: Buffer): Registration {
+export function decodeRegistrationBody(body: Buffer): {
+  registration: Registration;
+  cutFrom: number;
+} {
   const reader = new ByteReader(body);
   readHead(reader);
   const registration = readRegistration(reader);
+  const cutFrom = reader.safe64();
   reader.finish();
-  return registration;
+  return { registration, cutFrom };
+}
+
+export function decodeRegistration(body: Buffer): Registration {
+  return decodeRegistrationBody(body).registration;
+}
+
+/**
+ * The first entry that the registration at `index` drops; 0: none.
+ * @throws FORMAT_RANGE unless that is one of the two entries before it; FORMAT_*.
+ */
+export function decodeCutFrom(body: Buffer, index: number): number {
+  const { cutFrom } = decodeRegistrationBody(body);
+  if (cutFrom !== 0 && (cutFrom >= index || cutFrom < index - droppedEntriesMax))
+    throw new StrongroomError("FORMAT_RANGE", `entry ${index} cannot drop entry ${cutFrom}`);
+  return cutFrom;
+}
+
+/**
+ * The `cutFrom` of a log entry, without verifying its MAC; 0 for any other entry.
+ * @param hasTrailer - False only before the bootstrap of an unencrypted log.
+ */
+export function cutFromIn(entry: Buffer, index: number, hasTrailer: boolean): number {
+  if (entry[entryHeaderBytes] !== opcode.registration || entryHeaderIn(entry)?.keyId !== 0)
+    return 0;
+  const body = entry.subarray(entryHeaderBytes + 1, hasTrailer ? -trailerBytes : undefined);
+  try {
+    return decodeCutFrom(body, index);
+  } catch (error) {
+    if (!isStrongroomError(error)) throw error;
+    return 0;
+  }
 }
 
 /**

@@ -132,12 +132,17 @@ async function leaveKey(replica: Replica, keyId: number): Promise<void> {
   await store.removed();
 }
 
-async function applyEntry(replica: Replica, cut: Cut, { index, entry }: ShippedEntry) {
+async function applyEntry(
+  replica: Replica,
+  cut: Cut,
+  { index, entry }: ShippedEntry,
+  isDropped: boolean,
+) {
   const { applier, flusher } = replica;
   const skip = cut.skips.get(index);
   const change = keyChangeIn(entry);
   if (change?.kind === "retire") await leaveKey(replica, change.keyId);
-  await applier.replay(index, entry, skip);
+  await applier.replay(index, entry, skip, isDropped);
   if (change !== null) await writeUnderActiveKey(replica);
   if (flusher.full) await flusher.flush();
 }
@@ -147,11 +152,15 @@ async function applyEntries(replica: Replica, cut: Cut): Promise<void> {
   const { reader, head } = cut.overview;
   const { source } = reader;
   const step = `group ${cut.group}: replaying the log`;
-  for await (const { keys, entries } of historyAfter(reader, cut.base, head.header.number)) {
+  for await (const { keys, entries, dropped } of historyAfter(
+    reader,
+    cut.base,
+    head.header.number,
+  )) {
     addKeys(node.keystore, keys);
     for (const shipped of entries) {
       if (shipped.index > cut.index) break;
-      await applyEntry(replica, cut, shipped);
+      await applyEntry(replica, cut, shipped, dropped.has(shipped.index));
     }
     checkSignal(source);
     reclaimer.step();

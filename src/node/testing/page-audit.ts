@@ -97,7 +97,8 @@ export async function reclaimAll(node: StrongroomNode): Promise<void> {
     while (dropped.waiting > 0) reclaimer.step();
     // The flush may find more collections that were replaced, and keys expire in the background.
     await node.engine.evictAll();
-  } while (dropped.waiting > 0);
+    // The node's own reclaimer may have deleted pages during the flush.
+  } while (dropped.waiting > 0 || databases.resident.dirty.length > 0);
 }
 
 /** Call it directly after `reclaimAll`. */

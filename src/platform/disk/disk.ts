@@ -180,6 +180,11 @@ export class NodeDisk implements Disk {
     return lockFile(path, this.#native, mode);
   }
 
+  map(file: DiskFile, bytes: number): Buffer | null {
+    const mapped = this.#native?.mapFile(file.fd, bytes);
+    return mapped === undefined ? null : Buffer.from(mapped);
+  }
+
   alignedBuffer(bytes: number): Buffer {
     return alignedBuffer(bytes);
   }

@@ -270,11 +270,15 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   setSlice(thread: number, nanoseconds: number): number;
   /** Sets RLIMIT_CORE to 0. @returns 0 or a negated errno. */
   forbidCoreDumps(): number;
+  /** `Disk.map`; undefined if the file cannot be mapped. */
+  mapFile(fd: number, length: number): ArrayBuffer | undefined;
+  /** Ends the process at once, from any thread (_exit(2)). */
+  exitProcess(status: number): never;
   /** Address of the first byte modulo 4096. */
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 17;
+const version = 18;
 
 function load(): NativeAddon | null {
   if (process.env.STRONGROOM_NATIVE === "off") return null;

@@ -46,6 +46,8 @@ export type Access = "open" | "read";
 export interface MemoryDiskOptions {
   /** Supports O_DIRECT and enforces its alignment. Default true. */
   readonly direct?: boolean;
+  /** Can map files, as with the addon. Default true. */
+  readonly maps?: boolean;
   /** syncDirectory throws EINVAL, as on filesystems that lack it. Default false. */
   readonly noDirectorySync?: boolean;
 }
@@ -368,6 +370,12 @@ export class MemoryDisk implements Disk {
       release();
     };
     return { made, release, remove };
+  }
+
+  /** Changes of the memory are no counted operations. */
+  map({ path }: DiskFile, bytes: number): Buffer | null {
+    if (this.options.maps === false) return null;
+    return Buffer.from(this.#inode(path).map().buffer, 0, bytes);
   }
 
   alignedBuffer(bytes: number): Buffer {

@@ -66,6 +66,19 @@ export class MemoryInode {
   /** Flipped bits by position. Overwriting a byte removes them. */
   readonly #rot = new Map<number, number>();
 
+  #isMapped = false;
+
+  /** The present contents, which the caller may change. The file must not grow afterwards. */
+  map(): Uint8Array {
+    this.#isMapped = true;
+    return this.#current.view();
+  }
+
+  /** Turns the changes of mapped memory into a write. */
+  #takeMapped(): void {
+    if (this.#isMapped) this.write(this.#current.view(), 0);
+  }
+
   get length(): number {
     return this.#current.length;
   }
@@ -95,6 +108,7 @@ export class MemoryInode {
   }
 
   sync(): void {
+    this.#takeMapped();
     for (const change of this.#changes) if (change.fate === "pending") change.fate = "durable";
     this.#settle();
   }
@@ -124,6 +138,7 @@ export class MemoryInode {
 
   /** The file in its state after a crash. */
   afterCrash(variant: CrashVariant, choose: () => number): MemoryInode {
+    this.#takeMapped();
     const found = Content.of(this.#base.view());
     for (const change of this.#changes) {
       if (change.fate === "durable") found.apply(change);

@@ -5,6 +5,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import { outputGate } from "../../base/output-gate.ts";
 import type { Reply } from "../../resp/reply.ts";
 import { ReplyError, type Value, ValueReply } from "../../resp/values.ts";
 import type { Args } from "../../state/commands/args.ts";
@@ -80,7 +81,7 @@ export function submit(
   late?: () => Error,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const done = (): void => resolve();
+    const done = (): void => outputGate.deliver(resolve, (error) => reject(late?.() ?? error));
     const client = {
       reply,
       closed: false,

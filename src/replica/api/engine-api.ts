@@ -44,6 +44,8 @@ export interface Client {
   readonly hasDeferredReads: boolean;
   /** With `noTouch`, the client's reads do not count as accesses of keys, except for TOUCH. */
   readonly session?: { readonly noTouch: boolean };
+  /** Name of the ACL user, who is blamed if a write fails its entry. Absent: the node itself. */
+  readonly userName?: string | undefined;
   /** True if scripts that the client submits now must not write: `min-replicas-to-write`. */
   readonly lacksReplicas?: boolean;
   /**
@@ -244,6 +246,8 @@ export interface EngineObserver {
    * and writes while the log of a cluster is short of space.
    */
   hold?(commands: "writes" | "all"): () => void;
+  /** An entry has failed halfway and may be dropped. No output that waits may be sent. */
+  entryFailed?(): void;
   /** The node has taken the data of another node. Later commands go to this engine. */
   replaced?(engine: Engine): void;
   /** A row of `users` has changed: mostly the rules of a user, who may be deleted. */

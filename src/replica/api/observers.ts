@@ -10,6 +10,7 @@ import type { EngineObserver } from "./engine-api.ts";
 
 const reports = [
   "ready",
+  "entryFailed",
   "replaced",
   "userChanged",
   "slotsChanged",

@@ -4,6 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import { outputGate } from "../../base/output-gate.ts";
 import { ReplyError, type Value, ValueReply } from "../../resp/values.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
@@ -91,21 +92,24 @@ export class QueueStore {
 
   /**
    * Resolves with the reply when the write is durable and applied.
+   * @param userName - See `Client.userName`.
    * @throws CommandError with an error reply; QUEUE_OUTCOME_UNKNOWN; NODE_STOPPING.
    */
-  write(spec: CommandSpec, args: Args): Promise<Value> {
+  write(spec: CommandSpec, args: Args, userName?: string): Promise<Value> {
     return attempting((wait, done, fail) => {
       if (this.isClosed) throw new StrongroomError("NODE_STOPPING");
       if (this.mustWait) return void this.waiting.push(wait.resume);
       const reply = new ValueReply(false);
-      const completed = (): void => {
+      const answer = (): void => {
         const value = reply.take();
         if (value instanceof ReplyError) fail(new CommandError(value.message));
         else done(value);
       };
       const abandon = (): void => fail(new StrongroomError("QUEUE_OUTCOME_UNKNOWN"));
+      const completed = (): void => outputGate.deliver(answer, abandon);
       const client = {
         reply,
+        userName,
         closed: false,
         hasDeferredReads: true,
         completed,

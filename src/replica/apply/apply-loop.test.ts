@@ -21,6 +21,8 @@ import { BatchReplies } from "../reply/batch-replies.ts";
 import { BlockedClients } from "../reply/blocked-clients.ts";
 import { CommandTimer } from "../reply/command-timer.ts";
 import { ApplyLoop, type ApplyLoopDeps } from "./apply-loop.ts";
+import { EntryGuard, type EntryGuardDeps } from "./entry-guard.ts";
+import { ProgressFile } from "./progress-file.ts";
 
 const clock = { nowMs: () => 1, monotonicMs: () => 1, sinceBootMs: () => 1 };
 
@@ -78,7 +80,10 @@ function member(shared: SharedLog, isShared = false) {
   const log = shared as unknown as ReplicatedLog;
   const turns: (() => void)[] = [];
   const probe = new CommandProbe();
+  const progress = new ProgressFile();
+  const alone = { progress, state, budget: machine.budget, watchdog: null, cluster: null };
   const applier = new ApplyLoop({
+    guard: new EntryGuard(alone as unknown as EntryGuardDeps),
     log,
     isShared,
     keeper: { document: planClearStart({ bytes: Buffer.alloc }, "node") },
@@ -88,6 +93,7 @@ function member(shared: SharedLog, isShared = false) {
     opener: { open: () => ({ at: 0, end: 0 }) },
     observer: {
       applied: () => {},
+      entryFailed: () => {},
       diskFull: () => {},
       halted: () => {},
       room: () => null,
@@ -110,7 +116,13 @@ function member(shared: SharedLog, isShared = false) {
   const blocked = new BlockedClients(proposer);
   applier.attach(
     proposer,
-    new BatchReplies({ read: () => {}, observers: probe.observers }, timer, events, blocked),
+    new BatchReplies(
+      { read: () => {}, observers: probe.observers },
+      timer,
+      events,
+      blocked,
+      progress,
+    ),
   );
   proposer.restart();
   const reply = new RespWriter();

@@ -2,13 +2,15 @@
  * The apply loop of a group. It takes every committed entry in log order, checks whether it is
  * admitted, applies it, and answers its clients. Entries of this process come from the proposer,
  * with their plaintext. All others come from the log, also at a start, and are opened first. An
- * entry that cannot be applied halts the group, and the applied index does not advance.
+ * entry that cannot be applied halts the group, and the applied index does not advance. If its
+ * commands are the cause, `EntryGuard` may drop it after a restart.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { outputGate } from "../../base/output-gate.ts";
 import {
   type Admission,
   advance,
@@ -19,18 +21,21 @@ import {
 } from "../../control/admit.ts";
 import type { KeyringFileKeeper } from "../../control/keeper.ts";
 import type { ControlState } from "../../control/state.ts";
+import { budgetIn } from "../../formats/codec/batch.ts";
+import { droppedEntriesMax } from "../../formats/codec/control.ts";
 import type { Skip } from "../../formats/codec/key-change.ts";
 import { entryHeaderBytes, entryHeaderIn, opcode } from "../../formats/codec/log-entry.ts";
 import { discardSink } from "../../state/machine/discard.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
-import type { ReplicatedLog } from "../../storage/log/log.ts";
+import type { LogEntry, ReplicatedLog } from "../../storage/log/log.ts";
 import { type CommittedEntry, type EntryOpener, LoggedEntry } from "../propose/logged-entry.ts";
 import type { PendingBatch, PendingControl } from "../propose/pending-batch.ts";
 import type { Proposer } from "../propose/proposer.ts";
 import type { Applier } from "../propose/proposer-ports.ts";
-import { type BatchReplies, failAll, refusalText } from "../reply/batch-replies.ts";
+import { type BatchReplies, failAll } from "../reply/batch-replies.ts";
 import type { ControlExecutor } from "./control-executor.ts";
 import { haltOf, isDefect } from "./defect.ts";
+import type { EntryGuard } from "./entry-guard.ts";
 
 /** Learns what the apply loop has done. */
 export interface ApplyObserver {
@@ -42,6 +47,8 @@ export interface ApplyObserver {
   applied(): void;
   /** Called once, when the group halts. */
   halted(error: StrongroomError): void;
+  /** Called when the commands of an entry have failed. No reply to them may leave the node. */
+  entryFailed(): void;
   /** Called when the log had no disk space for an entry. */
   diskFull(): void;
   /** Null if the next entry of another node may be applied now; otherwise resolves when it may. */
@@ -58,6 +65,7 @@ export interface ApplyLoopDeps {
   readonly machine: StateMachine;
   readonly state: ControlState;
   readonly executor: ControlExecutor;
+  readonly guard: EntryGuard;
   readonly opener: EntryOpener;
   readonly observer: ApplyObserver;
 }
@@ -97,6 +105,10 @@ export class ApplyLoop implements Applier {
   get settling(): boolean {
     const given = this.haltedAt !== 0 && !this.applying;
     return this.deps.executor.effectsPending && this.haltedBy === null && !given;
+  }
+
+  entered(session: bigint): void {
+    this.deps.guard.enterSession(session, this.deps.machine.appliedIndex);
   }
 
   committed(batch: PendingBatch, index: number): void {
@@ -159,35 +171,62 @@ export class ApplyLoop implements Applier {
    * @throws the error of an entry that cannot be applied; `haltedAt` is its index.
    */
   async follow(to?: LogIndex): Promise<void> {
-    const { log, machine, state, observer } = this.deps;
+    const { log, machine } = this.deps;
     const from = (machine.appliedIndex + 1) as LogIndex;
     if (!this.deps.isShared) await this.readSkips(from);
+    // An entry waits here for its successors, as far as the log has them. They may drop it.
+    const pending: LogEntry[] = [];
     for await (const { index, entry } of log.follow(from, to)) {
-      await observer.next(index);
-      this.needRunning();
-      try {
-        if (this.passes(this.skips.get(index), entry)) continue;
-        if (index === observer.heldEntry) throw new StrongroomError("NODE_ENTRY_HELD");
-        await this.applyLogged(index, entry);
-        // This entry may have added the key that signs a skip. Search for skips again.
-        if (state.keyringIndex === index && !this.deps.isShared)
-          await this.readSkips((index + 1) as LogIndex);
-      } catch (error) {
-        this.haltedAt = index;
-        throw error;
-      }
+      pending.push({ index, entry });
+      const lookAhead = index < Math.min(to ?? log.last, log.last) ? droppedEntriesMax : 0;
+      while (pending.length > lookAhead && (await this.step(pending, to === undefined)))
+        pending.shift();
+      // The log may reuse the buffer.
+      if (pending.length > 0) pending[pending.length - 1] = { index, entry: Buffer.from(entry) };
     }
+    assert(pending.length === 0, "the log has ended before its last entry");
     this.needRunning();
+  }
+
+  /**
+   * Applies, skips or omits the first of these entries.
+   * @returns false if the next entry of the log must be read first.
+   */
+  private async step([first, ...later]: readonly LogEntry[], mayLead: boolean): Promise<boolean> {
+    const { state, guard, observer, isShared } = this.deps;
+    const { index, entry } = first;
+    await observer.next(index);
+    this.needRunning();
+    try {
+      if (this.passes(this.skips.get(index), entry)) return true;
+      if (index === observer.heldEntry && guard.omittedFrom === 0)
+        throw new StrongroomError("NODE_ENTRY_HELD");
+      const logged = await this.checked(index, entry);
+      const decision = await guard.decide(index, logged, later, mayLead);
+      if (decision === "read-on") return false;
+      if (decision === "omit") this.omit(index, logged);
+      else await this.applyLogged(index, logged);
+      // This entry may have added the key that signs a skip. Search for skips again.
+      if (state.keyringIndex === index && !isShared) await this.readSkips((index + 1) as LogIndex);
+      return true;
+    } catch (error) {
+      this.haltedAt = index;
+      throw error;
+    }
   }
 
   /**
    * Applies the next entry from a backup, which the log does not have.
    * @param skip - The operator's skip of this index, if there is one.
+   * @param isDropped - True if a later registration drops the entry.
    * @throws the error of an entry that cannot be applied, or the reason of a halt.
    */
-  async replay(index: number, entry: Buffer, skip: Skip | undefined): Promise<void> {
+  async replay(index: number, entry: Buffer, skip: Skip | undefined, isDropped: boolean) {
     if (this.haltedBy !== null) throw this.haltedBy;
-    if (!this.passes(skip, entry)) await this.applyLogged(index, entry);
+    if (this.passes(skip, entry)) return;
+    const logged = await this.checked(index, entry);
+    if (isDropped) this.omit(index, logged);
+    else await this.applyLogged(index, logged);
   }
 
   /** The entries of other nodes do not end with a halt of this one, whose memory is limited. */
@@ -195,11 +234,31 @@ export class ApplyLoop implements Applier {
     if (this.deps.isShared && this.haltedBy !== null) throw this.haltedBy;
   }
 
-  private async applyLogged(index: number, entry: Buffer): Promise<void> {
-    const { state, opener, observer } = this.deps;
+  /** @throws unless the entry continues the history of this node. */
+  private async checked(index: number, entry: Buffer): Promise<LoggedEntry> {
+    const { state, opener } = this.deps;
     const logged = new LoggedEntry(entry, state.deps.sha256, opener);
     if (logged.isControl) await this.recording;
     if (this.deps.isShared) needHonestEntry(state, logged, index, this.deps.keeper.document);
+    else needSameHistory(state, logged, index);
+    return logged;
+  }
+
+  /** A dropped entry keeps its place in the log and in its session, but runs no command. */
+  private omit(index: number, entry: CommittedEntry): void {
+    const { machine, state } = this.deps;
+    if (classifyRead(state, entry, index) === "apply") {
+      // Opening the entry authenticates it.
+      entry.payload();
+      advance(state, entry);
+    }
+    machine.skip(index);
+    state.logDigest = entry.digest;
+    state.starts.note(index, entry.session);
+  }
+
+  private async applyLogged(index: number, logged: LoggedEntry): Promise<void> {
+    const { observer } = this.deps;
     const own = this.proposer.take(logged);
     if (own === null) {
       // Another node has taken the place of this node's next entry.
@@ -223,9 +282,7 @@ export class ApplyLoop implements Applier {
 
   /** True if the entry has commands that will run. @throws as `apply` would. */
   private willRun(index: number, entry: CommittedEntry): boolean {
-    const { state } = this.deps;
-    needSameHistory(state, entry, index);
-    return !entry.isControl && classifyRead(state, entry, index) === "apply";
+    return !entry.isControl && classifyRead(this.deps.state, entry, index) === "apply";
   }
 
   /**
@@ -254,14 +311,31 @@ export class ApplyLoop implements Applier {
   }
 
   private applyCommands(index: number, entry: CommittedEntry, own: PendingBatch | null): void {
-    const { machine, state } = this.deps;
+    const { machine, state, guard } = this.deps;
     const payload = entry.payload();
-    if (own !== null) this.replies.begin(own);
     const sink = own === null ? this.replies.others : this.replies;
-    machine.apply(index, entry, payload, 0, payload.length, sink);
+    guard.begin(index, entry, budgetIn(payload, 1));
+    outputGate.close();
+    try {
+      if (own !== null) this.replies.begin(own);
+      machine.apply(index, entry, payload, 0, payload.length, sink);
+      guard.finish();
+    } catch (error) {
+      // For an entry of this process, `fail` opens the gate.
+      if (own === null) this.dropOutput(error);
+      guard.trip(error);
+      throw error;
+    }
+    outputGate.open(null);
     advance(state, entry);
     if (own === null) this.replies.endOthers();
     else this.replies.end();
+  }
+
+  /** Discards all replies that the failed entry has produced. */
+  private dropOutput(error: unknown): void {
+    outputGate.open(haltOf(error, true));
+    this.deps.observer.entryFailed();
   }
 
   private async applyControl(
@@ -269,10 +343,11 @@ export class ApplyLoop implements Applier {
     entry: CommittedEntry,
     own: PendingControl | null,
   ): Promise<void> {
-    const { machine, state, executor } = this.deps;
+    const { machine, state, executor, guard } = this.deps;
     if (entry instanceof LoggedEntry) await executor.openBootstrapKeys(entry.bytes);
     const payload = entry.payload();
     machine.apply(index, entry, payload, 0, payload.length, discardSink);
+    guard.confirmed();
     state.logDigest = entry.digest;
     state.starts.note(index, entry.session);
     await executor.applyKeyEffects();
@@ -310,24 +385,24 @@ export class ApplyLoop implements Applier {
       return;
     }
     if (this.haltedBy === null) this.haltedAt = index;
-    const halt = this.halt(error);
-    // The other nodes apply the entry. After an error reply the clients would send it again.
-    if (this.deps.isShared) for (const client of batch.clients) client?.abandon?.();
-    failAll(batch, halt, this.answered(index, halt));
+    const hasRun = outputGate.isClosed;
+    try {
+      const unanswered = hasRun ? this.replies.abort() : 0;
+      const halt = this.halt(error);
+      // The entry may still be applied, elsewhere or after a restart. After an error reply its
+      // clients would send their commands again.
+      const mayStand = this.deps.isShared || this.deps.guard.remedy !== null;
+      if (mayStand) for (const client of batch.clients) client?.abandon?.();
+      failAll(batch, halt, unanswered);
+    } finally {
+      if (hasRun) this.dropOutput(error);
+    }
   }
 
   private failControl(index: number, own: PendingControl, error: Error): void {
     if (this.haltedBy === null) this.haltedAt = index;
     const halt = this.halt(error);
     own.reject(isDefect(error) ? halt : error);
-  }
-
-  /** After a failed batch: returns how many of its commands have their reply. */
-  private answered(index: number, error: unknown): number {
-    const { machine } = this.deps;
-    const { resident } = machine.databases;
-    const begun = machine.midEntry && resident.index === index;
-    return begun ? this.replies.abort(resident.ordinal, refusalText(error)) : 0;
   }
 
   /** Searches the log for skip entries. */

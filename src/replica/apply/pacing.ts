@@ -1,6 +1,6 @@
 /**
  * Interrupts a long sequence of log entries, such as the replay at a start. The process can then
- * answer health checks and signals, and report its progress.
+ * answer health checks and signals.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -10,8 +10,6 @@ export interface PacingDeps {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly stopping: () => boolean;
-  /** Called during a start, before entry `index` of a log that ends at `last` is applied. */
-  readonly replaying: (index: number, last: number) => void;
 }
 
 const turnMs = 50;
@@ -28,9 +26,8 @@ export class ReplayPacing {
    * Call it before each entry that is read from the log.
    * @throws NODE_STOPPING if the node was asked to stop during its start.
    */
-  async before(index: number, last: number, isStarting: boolean): Promise<void> {
-    const { clock, scheduler, stopping, replaying } = this.deps;
-    if (isStarting) replaying(index, last);
+  async before(isStarting: boolean): Promise<void> {
+    const { clock, scheduler, stopping } = this.deps;
     if (clock.monotonicMs() < this.turnEndMs) return;
     await scheduler.yieldNow();
     if (isStarting && stopping()) throw new StrongroomError("NODE_STOPPING");

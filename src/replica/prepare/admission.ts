@@ -10,7 +10,7 @@ import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { outOfMemory, transactionRefused } from "../../state/commands/errors.ts";
 import { OverBudget } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
-import type { QueuedCommand } from "../api/engine-api.ts";
+import type { Client, QueuedCommand } from "../api/engine-api.ts";
 import type { DiskSpace } from "../flush/disk-space.ts";
 import type { SharedSpace } from "./shared-space.ts";
 
@@ -54,6 +54,17 @@ export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCom
   let bytes = 0;
   for (const { spec, args } of commands)
     if (spec !== null && isWrite(spec)) bytes += admitWrite(to, spec, args, bytes);
+}
+
+/** @throws CommandError if the user's requests with this command have made the node restart. */
+export function refuseBlocked(
+  blocks: { refusalOf(code: number, user?: string): StrongroomError | null },
+  code: number,
+  client: Client,
+  prefix: string,
+): void {
+  const refusal = blocks.refusalOf(code, client.userName);
+  if (refusal !== null) throw commandErrorOf(refusal, prefix);
 }
 
 /** The error reply for a read that met a damaged record, or whose reply has no room. */

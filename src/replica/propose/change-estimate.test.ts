@@ -127,6 +127,7 @@ function rigProposer() {
     defer: (run) => void turns.push(run),
     applier: {
       settling: false,
+      entered: () => {},
       committed: (batch) => proposer.release(batch),
       failed: () => {},
     },

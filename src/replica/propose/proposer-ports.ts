@@ -24,6 +24,8 @@ export interface EntrySealer {
 
 /** Takes the batches of the proposer once their outcome is known. */
 export interface Applier {
+  /** Called before the first batch of a session is proposed, and possibly again later. */
+  entered(session: bigint): void;
   /** Takes a batch that is durable. Applies it, then calls `release`. */
   committed(batch: PendingBatch, index: number): void;
   /** Answers a batch that is not in the log and never will be. */

@@ -32,6 +32,7 @@ test("proposer: a batch that cannot be sealed is answered after the earlier one"
     defer: (run) => void turns.push(run),
     applier: {
       settling: false,
+      entered: () => {},
       committed: (batch, index) => {
         events.push(`durable ${index}`);
         proposer.release(batch);

@@ -9,6 +9,7 @@ import { assert } from "../../base/assert.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import type { Admission } from "../../control/admit.ts";
 import type { Watch } from "../../formats/codec/batch.ts";
+import { droppedEntriesMax } from "../../formats/codec/control.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { AppendDone } from "../../storage/log/log.ts";
 import type { Client, QueuedCommand } from "../api/engine-api.ts";
@@ -24,8 +25,11 @@ import type { EntryTap, ProposerDeps } from "./proposer-ports.ts";
 
 /** Size at which a batch is proposed. The log keeps buffers for entries of 1 MiB. */
 const batchBytesMax = 960 << 10;
-/** Entries on their way to the disk: one is written while the next is sealed. */
-const inFlightMax = 2;
+/**
+ * Entries that are proposed and not applied yet: one is written while the next is sealed. Other
+ * nodes rely on this bound: an entry with that many successors in its session was finished.
+ */
+const inFlightMax = droppedEntriesMax;
 /** Most bytes on their way to the disk. A larger entry goes alone, so large values wait. */
 const sentBytesMax = 32 << 20;
 /** Limit for the estimated change of all unapplied batches together. */
@@ -96,7 +100,9 @@ export class Proposer {
   /** Continues with the next sequence number of the session. */
   restart(): void {
     assert(this.inFlight === 0, "the session changed under entries in flight");
-    this.nextSeq = this.deps.sealer.restart() + 1;
+    const { sealer, applier } = this.deps;
+    this.nextSeq = sealer.restart() + 1;
+    if (sealer.session !== 0n) applier.entered(sealer.session);
   }
 
   write(client: Client | null, code: number, db: number, args: Args): void {
@@ -230,7 +236,7 @@ export class Proposer {
       if (this.held === 0) this.failAll(this.refusing);
       return;
     }
-    while (!this.recovering && !this.exclusive && this.inFlight < inFlightMax) {
+    while (!this.recovering && !this.exclusive && this.held < inFlightMax) {
       if (this.queue.length === 0 && !this.holding) this.close();
       if (this.holding) this.preferControl();
       const batch = this.queue[0];

@@ -33,6 +33,7 @@ function sinkFor(clients: readonly (Client | null)[], timed: readonly number[] =
     new CommandTimer({ probe, clock: { monotonicMs: () => 0 } }),
     { held: false, publish: () => {}, scriptCalled: () => {}, deliver: () => {} },
     new BlockedClients({ write: () => {} }),
+    { blame: () => {} },
   );
   const batch = new PendingBatch();
   batch.clients.push(...clients);
@@ -83,7 +84,7 @@ test("sink: after a bulk, a command that could not be applied has no reply yet",
   const one = new Listener();
   const sink = sinkFor([one, one, one, one]);
   sink.replyOk(0, 3);
-  expect(sink.abort(3, "ERR no")).toBe(3);
+  expect(sink.abort()).toBe(3);
   expect(one.text()).toBe("+OK\r\n".repeat(3));
   expect(one.reported).toEqual([3]);
 });

@@ -19,6 +19,7 @@ import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 import type { Client, Engine, QueuedCommand } from "../api/engine-api.ts";
 import type { Observers } from "../api/observers.ts";
+import { ownUser, userTag } from "../api/user-tag.ts";
 import type { AuditedWrite, PendingBatch, PendingTransaction } from "../propose/pending-batch.ts";
 import type { BlockedClients } from "./blocked-clients.ts";
 import type { CommandTimer } from "./command-timer.ts";
@@ -29,12 +30,19 @@ export interface Reader extends Pick<Engine, "read"> {
   readonly observers: Pick<Observers, "failed">;
 }
 
+/** Keeps the request that runs, for the case that its entry fails. */
+export interface Blame {
+  /** @param user - A `userTag`; 0: not known. */
+  blame(command: number, user: number): void;
+}
+
 type Delivery = Pick<KeyEventQueue, "held" | "deliver" | "publish" | "scriptCalled">;
 
 export class BatchReplies implements BatchSink {
   /** The sink for batches of other nodes, which may serve blocked clients of this one. */
   readonly others: BatchSink = {
     ...discardSink,
+    running: (code) => this.progress.blame(code, 0),
     replyToWaiter: (waiter) => this.beginWaiter(waiter),
     waiterServed: (waiter) => this.waiterServed(waiter),
     waiterDue: (waiter, inMs) => this.waiterDue(waiter, inMs),
@@ -45,14 +53,27 @@ export class BatchReplies implements BatchSink {
   private readonly watch: CommandTimer;
   private readonly blocked: BlockedClients;
   private readonly events: Delivery;
+  private readonly progress: Blame;
+  /** The user of the last request, and its tag. */
+  private userName = ownUser;
+  private tag = userTag(ownUser);
   private batch: PendingBatch | null = null;
   private last: Client | null = null;
   /** Place of the current command in the batch. */
   private place = -1;
   private transaction: PendingTransaction | null = null;
   private kept = false;
+  /** The reply of the waiting client that is being served. */
+  private waiterReply: Reply | null = null;
 
-  constructor(reader: Reader, watch: CommandTimer, events: Delivery, blocked: BlockedClients) {
+  constructor(
+    reader: Reader,
+    watch: CommandTimer,
+    events: Delivery,
+    blocked: BlockedClients,
+    progress: Blame,
+  ) {
+    this.progress = progress;
     this.reader = reader;
     this.blocked = blocked;
     this.watch = watch;
@@ -75,27 +96,20 @@ export class BatchReplies implements BatchSink {
   }
 
   /**
-   * Called when command `ordinal` could not be applied. Completes the commands before it. If it is
-   * a transaction that had begun, fills the rest of its array with the error `text`.
-   * @returns the first command without a reply.
+   * Called when the batch has failed halfway. The caller discards all replies to it.
+   * @returns the first command whose client is still waiting.
    */
-  abort(ordinal: number, text: string): number {
+  abort(): number {
+    const first = this.last === null ? this.place + 1 : this.place;
+    // An error must follow, and would become an element of an incomplete reply.
+    this.last?.reply.retract?.(0);
+    this.waiterReply?.retract?.(0);
     this.events.held = false;
     this.watch.end();
     this.batch = null;
-    if (this.place < ordinal) {
-      this.endCommand();
-      return ordinal;
-    }
-    const { transaction } = this;
-    if (transaction === null) {
-      this.last = null;
-      return ordinal;
-    }
-    for (let n = transaction.next - 1; n < transaction.commands.length; n++) this.reply.error(text);
+    this.last = null;
     this.transaction = null;
-    this.endCommand();
-    return ordinal + 1;
+    return first;
   }
 
   /** Called when a batch of another node was applied. */
@@ -127,6 +141,17 @@ export class BatchReplies implements BatchSink {
     } catch (error) {
       this.reader.observers.failed(error);
     }
+  }
+
+  running(code: number, of: number | Waiter): void {
+    const { clients } = this.batch as PendingBatch;
+    const client = typeof of === "number" ? clients[of] : this.blocked.clientOf(of);
+    const name = client?.userName ?? ownUser;
+    if (name !== this.userName) {
+      this.userName = name;
+      this.tag = userTag(name);
+    }
+    this.progress.blame(code, this.tag);
   }
 
   plainSetsMax(ordinal: number, max: number): number {
@@ -233,11 +258,13 @@ export class BatchReplies implements BatchSink {
   /** The changes so far are those of the command that serves the waiter, and precede its reply. */
   private beginWaiter(waiter: Waiter): Reply {
     this.events.deliver(this.last);
-    return this.blocked.replyTo(waiter);
+    this.waiterReply = this.blocked.replyTo(waiter);
+    return this.waiterReply;
   }
 
   /** The waiter's own changes follow its reply, and precede its next command. */
   waiterServed(waiter: Waiter): void {
+    this.waiterReply = null;
     this.events.deliver(this.blocked.clientOf(waiter));
     this.guarded(() => this.blocked.served(waiter));
   }

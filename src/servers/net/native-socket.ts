@@ -5,6 +5,7 @@
  * here.
  * @module
  */
+import { outputGate } from "../../base/output-gate.ts";
 import type { NativeSocket, NativeSockets, SocketEvents } from "../../platform/net/sockets.ts";
 import type { BufferPool, Chunk } from "../../resp/pool.ts";
 import type { Connection } from "../redis/connection/connection.ts";
@@ -93,6 +94,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
   }
 
   flush(): void {
+    outputGate.assertOpen();
     const { connection } = this;
     if (connection === null || this.ending || this.socket.closed) return;
     const { writer } = connection;

@@ -4,7 +4,9 @@
  * has finished.
  * @module
  */
+
 import type { Server, Socket } from "node:net";
+import { outputGate } from "../../base/output-gate.ts";
 import { loadNative } from "../../platform/native/native.ts";
 import type { BufferPool, Chunk } from "../../resp/pool.ts";
 import type { Connection } from "../redis/connection/connection.ts";
@@ -120,6 +122,7 @@ export class SocketTransport implements Transport {
   }
 
   flush(): void {
+    outputGate.assertOpen();
     const { connection, socket } = this;
     if (connection === null || this.ending || socket.destroyed) return;
     const { writer } = connection;

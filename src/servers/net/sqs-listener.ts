@@ -4,11 +4,13 @@
  * for a request are bounded, and a connection has one request at a time.
  * @module
  */
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TlsOptions } from "node:tls";
 import { isLoopback, parseBind } from "../../base/address.ts";
+import { outputGate } from "../../base/output-gate.ts";
 import { SqsError } from "../sqs/errors.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
 import { freeBytesMax, Room } from "../sqs/room.ts";
@@ -165,6 +167,7 @@ export class SqsListener {
     const reply = ({ status, headers, body }: SqsReply): void => {
       present.isAnswered = true;
       const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
+      outputGate.assertOpen();
       response.writeHead(status, { ...headers, "content-length": bytes }).end(body);
     };
     this.readBody(request, head, exchange, (body) => {

@@ -70,6 +70,8 @@ export interface ParkedConnection {
   flush(): void;
   /** Resumes if the parser is paused for this reason. */
   resume(from: PauseReason): void;
+  /** Closes the connection without sending its replies. */
+  abandon(): void;
 }
 
 /** The server, as far as connections use it. */

@@ -4,6 +4,7 @@
  */
 import type { QueueCounters } from "../../replica/api/queue-api.ts";
 import type { QueueStore } from "../../replica/api/queue-store.ts";
+import type { Value } from "../../resp/values.ts";
 import { CommandAccess } from "../../state/acl/access.ts";
 import {
   type QueueAction,
@@ -13,6 +14,7 @@ import {
 } from "../../state/acl/queue-actions.ts";
 import type { User } from "../../state/acl/user.ts";
 import { Args } from "../../state/commands/args.ts";
+import type { CommandSpec } from "../../state/commands/command.ts";
 import { configureQueue } from "../../state/commands/queues/configure.ts";
 import { Queue } from "../../state/commands/queues/queue.ts";
 import { rowsChanged } from "../../state/commands/server/change-rows.ts";
@@ -93,6 +95,11 @@ export class Call {
     this.exchange = exchange;
   }
 
+  /** `QueueStore.write` in the name of the caller. */
+  write(spec: CommandSpec, args: Args): Promise<Value> {
+    return this.parts.store.write(spec, args, this.caller.user()?.name);
+  }
+
   /** @param queue - Null: the action alone counts. */
   may(queue: string | null, permission = this.permission): boolean {
     const user = this.caller.user();
@@ -151,7 +158,7 @@ export class Call {
       const { target } = redriveOf(RedrivePolicy);
       const fields = { from, to, retentionMs: 1000 * Number(MessageRetentionPeriod), target };
       try {
-        return void (await store.write(configureQueue.spec, configureQueue.args(name, fields)));
+        return void (await this.write(configureQueue.spec, configureQueue.args(name, fields)));
       } catch (error) {
         if (!(error instanceof CommandError && error.message === rowsChanged)) throw error;
       }

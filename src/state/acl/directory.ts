@@ -29,6 +29,9 @@ const accessKeyRows = "access key ";
  * in it, so no key outlives its user.
  */
 const accessKeyGuard = "access keys";
+/** Precedes a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
+export const blockRows = "blocked command ";
+export const blockRowName = (user: string, code: number): string => `${blockRows}${code} ${user}`;
 const accessKeysMax = 10_000;
 const usersMax = 10_000;
 /** Attempts to change a user that others change at the same time. */
@@ -258,6 +261,22 @@ export class UserDirectory {
     await this.change(() => {
       found = [...new Set(names)].filter((name) => this.users.has(name));
       return new Map(found.map((name) => [name, null]));
+    });
+    return found.length;
+  }
+
+  /**
+   * Lifts the blocks of a user's commands; with null, all blocks.
+   * @returns their number.
+   * @throws CommandError if the node does not accept writes.
+   */
+  async unblock(user: string | null): Promise<number> {
+    const isMeant = (name: string): boolean =>
+      name.startsWith(blockRows) && (user === null || name.endsWith(` ${user}`));
+    let found: string[] = [];
+    await this.commit(undefined, () => {
+      found = [...this.shared.all.keys()].filter(isMeant);
+      return found.map((name) => this.row(name, ""));
     });
     return found.length;
   }

@@ -11,6 +11,7 @@ const serverRows: Readonly<Record<string, string>> = {
   "admin fast dangerous": "lastsave role",
   "admin slow dangerous": `
     acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser acl|users
+    acl|unblock
     bgrewriteaof bgsave cluster|addslots cluster|addslotsrange cluster|bumpepoch
     cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover
     cluster|flushslots cluster|forget cluster|meet cluster|replicas cluster|replicate

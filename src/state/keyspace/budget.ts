@@ -117,6 +117,8 @@ export class Budget {
   /** Digests of the scripts whose compilation was paid, and the bytes of their code. */
   readonly compiled = new Set<string>();
   compiledBytes = 0;
+  /** Work that no request reaches unless a command forgets to pay in advance. */
+  ceiling = Number.POSITIVE_INFINITY;
   /** The limit that has stopped a command last. */
   reached: OverBudget | null = null;
   memory: MemoryLimits = widestLimits;
@@ -209,10 +211,18 @@ export class Budget {
     return Math.max(0, this.usedMax - this.used);
   }
 
-  /** Counts work. @throws OverBudget if the budget is spent and `isStrict`. */
+  /**
+   * Counts work.
+   * @throws OverBudget if the budget is spent and `isStrict`; REQUEST_OVERRAN at the `ceiling`.
+   *   The latter is no reply: it fails the whole log entry.
+   */
   charge(units: number): void {
-    if (this.isStrict) this.pay(units);
-    else this.used += units;
+    if (this.isStrict) {
+      this.pay(units);
+      return;
+    }
+    this.used += units;
+    if (this.used > this.ceiling) throw new StrongroomError("REQUEST_OVERRAN");
   }
 
   /**

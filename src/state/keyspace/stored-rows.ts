@@ -26,6 +26,8 @@ interface Hashes {
 export class StoredRows implements TextRows {
   /** Called after each change. */
   changed: (name: string) => void = () => {};
+  /** Counts the changes. */
+  version = 0;
   private readonly hashName: Buffer;
   private readonly database: Hashes;
   private readonly begin: () => void;
@@ -63,6 +65,7 @@ export class StoredRows implements TextRows {
       hash.set(field, Buffer.from(text, "latin1"));
       all.set(name, text);
     }
+    this.version++;
     this.changed(name);
   }
 }

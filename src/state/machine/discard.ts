@@ -35,6 +35,7 @@ export const discardReply: Reply = {
 };
 
 export const discardSink: BatchSink = {
+  running: nothing,
   plainSetsMax: (_ordinal, max) => max,
   replyOk: nothing,
   replyFor: () => discardReply,

@@ -21,6 +21,11 @@ const budgetsMax = 3;
 /** The least budget of a client that is served. 10,000 clients then use half a default budget. */
 export const waiterUnitsMin = 100_000;
 
+/** A request overruns at two budgets, but not before it has exceeded its own by about 0.5 s. */
+const overrunUnitsMin = 100_000_000;
+/** The changes that arguments cause are not paid in advance. They cost less than this per byte. */
+const overrunUnitsPerByte = 64;
+
 /** The part of `scriptUnits` that remains after a shorter script. */
 const scriptMemory = 0.9;
 
@@ -32,6 +37,11 @@ export class EntryBudget {
    * may exceed the budget by the changes of its last command.
    */
   measured: ((units: number, budget: number) => void) | null = null;
+  /**
+   * Scales the work at which a request fails its whole entry. It may differ between replicas,
+   * because it decides no reply. Infinity: never.
+   */
+  overrunFactor = Number.POSITIVE_INFINITY;
   /** The most units that recent scripts have used. The proposer expects as many of the next one. */
   scriptUnits = 0;
   private readonly budget = new Budget("ENTRY_CHANGES_TOO_MUCH");
@@ -42,6 +52,8 @@ export class EntryBudget {
   private spareUnits = 0;
   /** A request starts only while the entry has changed at most so many bytes. */
   private startBytesMax = 0;
+  /** The work of one request at which it overruns. */
+  private overrunUnits = 0;
   private usedBefore = 0;
   /** Units for the clients that this entry has served. */
   private waiterUnits = 0;
@@ -66,10 +78,13 @@ export class EntryBudget {
     this.units = units;
     this.spareUnits = (units * spareShare) / requests;
     this.startBytesMax = bytes + (this.changeMax ?? entryChangeMax);
+    const excess = Math.max(units, overrunUnitsMin) + bytes * overrunUnitsPerByte;
+    this.overrunUnits = (units + excess) * this.overrunFactor;
     this.waiterUnits = 0;
     if (this.lookUnits.size > 0) this.lookUnits.clear();
     this.idle.reset();
     this.budget.reset();
+    this.setCeiling();
     // The last defence: the request that starts last has room for its greatest change.
     const lastBytes = this.changeMax === null ? requestChangeMax : 2 * this.changeMax;
     this.budget.allowChanges(this.startBytesMax + lastBytes);
@@ -89,6 +104,7 @@ export class EntryBudget {
   begin(isSingle: boolean): OverBudget | null {
     const { budget, units } = this;
     this.usedBefore = budget.used;
+    this.setCeiling();
     if (budget.used < units) budget.allow(units);
     else if (isSingle && budget.used < budgetsMax * units)
       budget.allow(this.spareUnits, "ENTRY_TOO_LONG");
@@ -104,6 +120,7 @@ export class EntryBudget {
   beginWaiter(waiter: object): void {
     this.budget.held = 0;
     this.usedBefore = this.budget.used;
+    this.setCeiling();
     const left = this.units - this.waiterUnits;
     const least = waiterUnitsMin - (this.lookUnits.get(waiter) ?? 0);
     if (this.waiterUnits === 0) this.budget.allow(left);
@@ -115,6 +132,10 @@ export class EntryBudget {
     const units = this.budget.used - this.usedBefore;
     this.lookUnits.set(waiter, (this.lookUnits.get(waiter) ?? 0) + units);
     this.endWaiter();
+  }
+
+  private setCeiling(): void {
+    this.budget.ceiling = this.budget.used + this.overrunUnits;
   }
 
   endWaiter(): void {

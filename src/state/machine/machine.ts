@@ -213,6 +213,7 @@ export class StateMachine {
     if (max < togetherMin) return 0;
     // Also resets the time, which reads run by the sink may have changed.
     this.place(index, ordinal);
+    sink.running(set.code, ordinal);
     const done = databases.applySets(reader, set.code, max);
     if (done > 0) sink.replyOk(ordinal, done);
     return done;
@@ -225,6 +226,7 @@ export class StateMachine {
     reader.command();
     this.checkDatabase(reader.database);
     databases.firstInEntry = ordinal === 0 && reader.code !== transactionCode;
+    if (reader.code < commandCodeMin) sink.running(reader.code, ordinal);
     if (reader.code === transactionCode) this.transaction(ordinal, sink);
     else if (reader.code === expireCode) this.expire();
     else if (reader.code === expireFieldsCode) this.expireFields();
@@ -299,6 +301,7 @@ export class StateMachine {
     place: "alone" | "transaction" | "uncounted",
   ): void {
     const { reader } = this;
+    sink.running(spec.code, this.databases.resident.ordinal);
     const args = this.argumentsOf();
     if (spec.runsScripts) this.beginScript(spec, args, sink);
     const { database } = reader;

@@ -16,6 +16,11 @@ import type { Waiter } from "./waiting/waiter.ts";
  * their place between the writes. Other nodes discard all replies.
  */
 export interface BatchSink {
+  /**
+   * Names the request that is to blame if the entry fails from now on.
+   * @param of - The ordinal of the command, or the client that is served.
+   */
+  running(code: number, of: number | Waiter): void;
   /** Returns how many of the next `max` commands may be applied before the first is answered. */
   plainSetsMax(ordinal: number, max: number): number;
   /** Reports `count` successful SETs from `ordinal` on. Each gets the reply OK. */

@@ -127,7 +127,7 @@ export interface ClusterLog extends ReplicatedLog {
   wait(waits: boolean): void;
   /**
    * Deletes an entry that no node can apply, and all later ones.
-   * @param index - The last entry that `follow` has delivered.
+   * @param index - An entry that `follow` has delivered.
    * @returns false if a node leads, or the log has another entry there.
    * @throws LOG_UNREACHABLE: the outcome is open.
    */

@@ -108,7 +108,7 @@ export function clusterSuite(name: string, harness: ClusterHarness): void {
       expect(await b.log.discard(4 as LogIndex)).toBe(false);
       await a.log.close();
       await until(() => b.log.leader === null);
-      expect(await b.log.discard(3 as LogIndex)).toBe(false);
+      expect(await b.log.discard(5 as LogIndex)).toBe(false);
       const endMs = performance.now() + 20_000;
       while (!(await b.log.discard(4 as LogIndex))) {
         expect(performance.now()).toBeLessThan(endMs);

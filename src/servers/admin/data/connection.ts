@@ -4,7 +4,9 @@
  * follower relays its commands.
  * @module
  */
+
 import { StrongroomError } from "../../../base/errors.ts";
+import { outputGate } from "../../../base/output-gate.ts";
 import { RequestWriter, type Word } from "../../../resp/requests.ts";
 import type { User } from "../../../state/acl/user.ts";
 import type { Connection } from "../../redis/connection/connection.ts";
@@ -56,6 +58,7 @@ export class CallConnection implements Transport {
   }
 
   flush(): void {
+    outputGate.assertOpen();
     this.connection.writer.drain((chunk, from, to) => {
       this.replies.feed(chunk.buffer.subarray(from, to));
       this.server.buffers.give(chunk);

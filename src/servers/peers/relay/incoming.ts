@@ -3,7 +3,9 @@
  * is a connection like any other; this file replaces its socket.
  * @module
  */
+
 import { StrongroomError } from "../../../base/errors.ts";
+import { outputGate } from "../../../base/output-gate.ts";
 import type { Chunk } from "../../../resp/pool.ts";
 import type { RelayedSession } from "../../redis/cluster-api.ts";
 import type { Connection } from "../../redis/connection/connection.ts";
@@ -95,6 +97,7 @@ class IncomingRelay implements Transport, StreamEvents {
   }
 
   flush(): void {
+    outputGate.assertOpen();
     this.connection.writer.drain(this.take);
     this.unsent.send(this.stream);
     this.sendChanges();

@@ -9,6 +9,7 @@
 
 import type { AuditEvent } from "../../../audit/event.ts";
 import { detachBuffer } from "../../../base/bytes.ts";
+import { outputGate } from "../../../base/output-gate.ts";
 import { RespParser } from "../../../resp/parser.ts";
 import type { BufferPool } from "../../../resp/pool.ts";
 import type { Reply } from "../../../resp/reply.ts";
@@ -139,6 +140,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.restricted ? this.session.user.name : null;
   }
 
+  get userName(): string {
+    return this.session.user.name;
+  }
+
   get lacksReplicas(): boolean {
     return this.server.lacksReplicas;
   }
@@ -239,7 +244,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (this.pausedBy === ended && this.idle) this.transport.end();
   }
 
+  /** A command inside a log entry, such as CLIENT UNPAUSE, may let other connections run. */
   private send(): void {
+    if (outputGate.isClosed) return;
     this.totals.outputBytes += this.writer.pending;
     this.transport.flush();
   }

@@ -21,6 +21,7 @@ interface ObservingServer extends Omit<ConnectionServer, "engine"> {
   isDivided: boolean;
   readonly tracking: ClientTracking;
   engineReady(): void;
+  discardOutput(): void;
 }
 
 /** The observer that stays attached while the server runs. */
@@ -32,6 +33,7 @@ export function serverObserver(server: ObservingServer): EngineObserver {
   };
   return {
     ready: () => server.engineReady(),
+    entryFailed: () => server.discardOutput(),
     hold: (commands) => (commands === "all" ? holdClients(server) : server.pause.hold(commands)),
     replaced(engine) {
       server.engine = engine;

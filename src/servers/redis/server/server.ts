@@ -268,6 +268,11 @@ export class RedisServer implements ConnectionServer {
     this.scheduleTick();
   }
 
+  /** Closes the connections whose output waits for the end of the tick. */
+  discardOutput(): void {
+    for (const connection of this.toFlush.splice(0)) connection.abandon();
+  }
+
   private scheduleTick(): void {
     if (this.ticking) return;
     this.ticking = true;

@@ -67,7 +67,7 @@ export async function start(call: Call, name: string, destination: string | null
   else if (isFifoName(destination) !== isFifoName(name))
     throw invalid("The source queue and the destination queue must be of the same type.");
   const fields = { id: ids.next(), destination: destination ?? "", rate: rate ?? 0 };
-  const count = await store.write(startMove.spec, startMove.args(name, fields));
+  const count = await call.write(startMove.spec, startMove.args(name, fields));
   if (count !== null) return { id: fields.id, count: count as number };
   throw invalid(
     "There is already a task running. Only one active task is allowed for " +
@@ -79,7 +79,7 @@ export async function start(call: Call, name: string, destination: string | null
 export async function cancel(call: Call, name: string, id: string | null): Promise<number> {
   const task = (await tasksOf(call, name)).find((one) => one.id === (id ?? one.id));
   if (task === undefined) throw notFound("Task does not exist.");
-  const moved = await call.parts.store.write(cancelMove.spec, cancelMove.args(name, task));
+  const moved = await call.write(cancelMove.spec, cancelMove.args(name, task));
   if (moved === null) throw notFound("Only a task that is RUNNING can be cancelled.");
   return moved as number;
 }

@@ -132,7 +132,7 @@ export async function purge(call: Call, name: string): Promise<number> {
   const count = await call
     .read(name, (_, { counts }) => counts.visible + counts.inFlight + counts.delayed)
     .catch(() => 0);
-  await call.parts.store.write(purgeQueue.spec, purgeQueue.args(name, {}));
+  await call.write(purgeQueue.spec, purgeQueue.args(name, {}));
   return count;
 }
 
@@ -142,9 +142,9 @@ export const PurgeQueue = action("PurgeQueue", { QueueUrl: text }, async (call, 
 });
 
 export const DeleteQueue = action("DeleteQueue", { QueueUrl: text }, async (call, { QueueUrl }) => {
-  const { store, polling } = call.parts;
+  const { polling } = call.parts;
   const name = call.queueAt(QueueUrl);
-  await store.write(dropQueue.spec, dropQueue.args(name, {}));
+  await call.write(dropQueue.spec, dropQueue.args(name, {}));
   polling.changed(name);
   return undefined;
 });

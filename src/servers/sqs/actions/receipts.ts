@@ -47,13 +47,13 @@ function outcomesOf(valid: readonly ReturnType<typeof checked>[], reply: Value):
 const nothingValid = (call: Call, name: string): Promise<Outcome[]> => call.read(name, () => []);
 
 function remove(call: Call, name: string, entries: readonly Entry[]): Promise<Outcome[]> {
-  const { store, polling, counts } = call.parts;
+  const { polling, counts } = call.parts;
   return runEntries(
     entries,
     (entry) => checked(name, entry),
     async (valid) => {
       if (valid.length === 0) return nothingValid(call, name);
-      const reply = await store.write(deleteMessages.spec, deleteMessages.args(name, {}, valid));
+      const reply = await call.write(deleteMessages.spec, deleteMessages.args(name, {}, valid));
       const outcomes = outcomesOf(valid, reply);
       counts.deleted += outcomes.filter((outcome) => outcome === undefined).length;
       polling.changed(name);
@@ -63,16 +63,13 @@ function remove(call: Call, name: string, entries: readonly Entry[]): Promise<Ou
 }
 
 function change(call: Call, name: string, entries: readonly Entry[]): Promise<Outcome[]> {
-  const { store, polling } = call.parts;
+  const { polling } = call.parts;
   return runEntries(
     entries,
     (entry) => checked(name, entry),
     async (valid) => {
       if (valid.length === 0) return nothingValid(call, name);
-      const reply = await store.write(
-        changeVisibility.spec,
-        changeVisibility.args(name, {}, valid),
-      );
+      const reply = await call.write(changeVisibility.spec, changeVisibility.args(name, {}, valid));
       polling.changed(name);
       return outcomesOf(valid, reply);
     },

@@ -46,7 +46,7 @@ interface Asked {
 
 /** One write. The receive must count as under way. */
 async function takeNow(call: Call, asked: Asked, known: Attributes | null): Promise<Message[]> {
-  const { store, polling, counts } = call.parts;
+  const { polling, counts } = call.parts;
   const { name, countMax, attempt } = asked;
   try {
     // Settings and permissions may have changed during a wait.
@@ -63,7 +63,7 @@ async function takeNow(call: Call, asked: Asked, known: Attributes | null): Prom
       attempt,
       ...redrive,
     });
-    const [dead, ...taken] = (await store.write(receiveMessages.spec, args)) as [
+    const [dead, ...taken] = (await call.write(receiveMessages.spec, args)) as [
       number,
       ...Buffer[],
     ];

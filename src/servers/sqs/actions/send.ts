@@ -93,14 +93,14 @@ function checkEntry({ parts, caller }: Call, isFifo: boolean, settings: Attribut
 }
 
 async function send(call: Call, name: string, entries: readonly Entry[], isBatch: boolean) {
-  const { store, polling, counts } = call.parts;
+  const { polling, counts } = call.parts;
   const isFifo = isFifoName(name);
   const settings = await call.read(name, ({ attributes }) => attributes);
   if (isFifo) for (const entry of entries) checkFifo(entry, settings, isBatch);
   const check = (entry: Entry) => checkEntry(call, isFifo, settings, entry);
   return runEntries(entries, check, async (valid) => {
     if (valid.length === 0) return [];
-    const answers = await store.write(sendMessages.spec, sendMessages.args(name, {}, valid));
+    const answers = await call.write(sendMessages.spec, sendMessages.args(name, {}, valid));
     counts.sent += valid.length;
     polling.changed(name);
     return (answers as Buffer[]).map((answer, n) => ({

@@ -78,6 +78,7 @@ class RecordingSink implements BatchSink {
   /** Number of SETs applied in bulk. */
   grouped = 0;
 
+  running(): void {}
   plainSetsMax(_ordinal: number, max: number): number {
     return this.grouping ? max : 0;
   }

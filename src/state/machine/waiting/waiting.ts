@@ -131,7 +131,8 @@ export class Waiting {
     turns.sort((one, other) => byArrival(other.waiter, one.waiter));
     for (let turn = turns.pop(); turn !== undefined; turn = turns.pop()) {
       const { waiter, line } = turn;
-      const { waits } = waiter.spec;
+      const { waits, code } = waiter.spec;
+      sink.running(code, waiter);
       databases.budget.charge(price.command);
       const outcome = waits.isServed ? this.look(waiter, place, sink) : waits.type === type;
       if (outcome === false) continue;

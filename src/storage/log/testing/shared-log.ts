@@ -52,6 +52,7 @@ export class SharedGroup {
   /** Counts the changes of the leader. */
   term = 0;
   clockMs = 0;
+  failureTimeoutMs = validMs;
   /** False for a node that must not take over now. */
   mayLead: (nodeId: string) => boolean = () => true;
   /** True once a node has found that the log ends before its own last entry. */
@@ -242,7 +243,6 @@ export class SharedLog implements ClusterLog {
     requestBytesMax: Number.POSITIVE_INFINITY,
     shortage: () => new StrongroomError("LOG_ETCD_SPACE"),
   };
-  readonly failureTimeoutMs = validMs;
   isRenewed = true;
   keptFrom = Number.POSITIVE_INFINITY;
   clockFloorMs = 0;
@@ -272,6 +272,9 @@ export class SharedLog implements ClusterLog {
     for (const member of group.members) member.notify();
   }
 
+  get failureTimeoutMs(): number {
+    return this.group.failureTimeoutMs;
+  }
   get first(): LogIndex {
     return this.group.first as LogIndex;
   }
@@ -424,7 +427,7 @@ export class SharedLog implements ClusterLog {
 
   async discard(index: LogIndex): Promise<boolean> {
     const { group } = this;
-    if (group.leader !== null || index !== this.delivered) return false;
+    if (group.leader !== null || index > this.delivered) return false;
     group.entries.splice(index - group.first);
     return true;
   }

@@ -14,6 +14,7 @@ import { load } from "./acl/load.ts";
 import { log } from "./acl/log.ts";
 import { save } from "./acl/save.ts";
 import { setuser } from "./acl/setuser.ts";
+import { unblock } from "./acl/unblock.ts";
 import { users } from "./acl/users.ts";
 import { whoami } from "./acl/whoami.ts";
 
@@ -33,6 +34,7 @@ export const acl = container({
     log,
     save,
     setuser,
+    unblock,
     users,
     whoami,
   ],

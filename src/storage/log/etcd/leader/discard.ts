@@ -1,7 +1,7 @@
 /**
  * Deletes the end of a log that no node can apply. See `ClusterLog.discard`. Hazard: another node
  * may have continued the log meanwhile. So the transaction names the present term and the revision
- * of the entry at which this node halted.
+ * of the last entry that this node has read.
  * @module
  */
 import { StrongroomError } from "../../../../base/errors.ts";
@@ -28,12 +28,12 @@ export async function discardFrom(
   index: number,
 ): Promise<boolean> {
   const { held } = tail;
-  if (leadership.waitMs > 0 || held.index !== index) return false;
+  if (leadership.waitMs > 0 || held.index < index) return false;
   const { incarnation, revision } = view.leader;
   const compare: Comparison[] = [
     writtenAt(keys.lost, 0),
     writtenAt(keys.leader, revision),
-    writtenAt(keys.entry(index), held.revision),
+    writtenAt(keys.entry(held.index), held.revision),
   ];
   const success: Operation[] = [
     { kind: "delete", ...keys.entriesFrom(index) },

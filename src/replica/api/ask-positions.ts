@@ -3,8 +3,8 @@
  * @module
  */
 import type { Scheduler } from "../../base/ports.ts";
-import type { PositionReport } from "../../replica/api/recovery-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
+import type { PositionReport } from "./recovery-api.ts";
 
 export interface PositionAnswer {
   readonly member: Member;

@@ -1,0 +1,49 @@
+#!/bin/sh
+# `supervise.sh PROGRAM [ARGUMENT…]` runs a node, and starts it again after a crash or a kill. A
+# node relies on that to get rid of a request that it cannot finish
+# (docs/operations/failed-entries.md). Any other exit status becomes that of this script. SIGTERM
+# and SIGINT stop the node, and SIGHUP is passed on.
+
+# systemd and the runtime of a container do this themselves, and expect the node as their child.
+if [ $$ -eq 1 ] || [ -n "${NOTIFY_SOCKET:-}" ]; then exec "$@"; fi
+
+# Where util-linux is installed, a SIGKILL to this script ends the node, too.
+if setpriv --pdeathsig KILL true 2>/dev/null; then set -- setpriv --pdeathsig KILL "$@"; fi
+
+child= stopping= signalled= crashes=0
+pass_on() {
+  signalled=1
+  [ -z "$child" ] || kill -s "$1" "$child" 2>/dev/null
+}
+trap 'stopping=1; pass_on TERM' TERM INT
+trap 'pass_on HUP' HUP
+
+# Sets `status`. A signal interrupts `wait`, which reports 127 if the child has already ended.
+wait_for_child() {
+  signalled=1
+  while [ -n "$signalled" ]; do
+    signalled=
+    wait "$child" 2>/dev/null
+    result=$?
+    [ $result -eq 127 ] && [ -n "$status" ] || status=$result
+  done
+  child=
+}
+
+while [ -z "$stopping" ]; do
+  began=$(date +%s) status=
+  # A command in the background would read from /dev/null.
+  { "$@" <&9 9<&- & } 9<&0
+  child=$!
+  [ -z "$stopping" ] || pass_on TERM
+  wait_for_child
+  # 70 is a crash. Above 128, a signal has ended the node; SIGINT and SIGTERM are meant to.
+  case $status in 130 | 143) exit "$status" ;; esac
+  [ -z "$stopping" ] && { [ "$status" -eq 70 ] || [ "$status" -gt 128 ]; } || exit "$status"
+  [ $(($(date +%s) - began)) -lt 60 ] || crashes=0
+  crashes=$((crashes + 1))
+  # One request may need two restarts. A node that keeps crashing waits longer.
+  pause=$((crashes <= 4 ? 0 : crashes <= 8 ? 1 : 5))
+  echo "strongroom: the node ended with status $status; starting it again in $pause s" >&2
+  sleep "$pause"
+done

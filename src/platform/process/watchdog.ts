@@ -1,0 +1,87 @@
+/**
+ * Ends the process when its main thread is stuck in one log entry or in one read. A second thread
+ * (watchdog-worker.ts) measures CPU time, so a slow disk or a paused process never trips it.
+ *
+ * Hazard: an entry that is marked as failed may be dropped from the log, so it must never finish
+ * and answer its clients. Finishing and tripping therefore exclude each other by compare-and-swap.
+ * @module
+ */
+import { extname } from "node:path";
+import { Worker } from "node:worker_threads";
+import type { Watchdog, WatchdogMark } from "../../base/ports.ts";
+import { killProcess } from "./exit.ts";
+
+/** The memory that both threads share. */
+export interface WatchdogWords {
+  /**
+   * One counter: odd while an entry is being applied, and `tripped` once the worker ends the
+   * process. The main thread changes it whenever it makes progress.
+   */
+  readonly turn: Int32Array;
+  /** See `field`. Written before the counter changes. */
+  readonly fields: Float64Array;
+}
+
+export const tripped = -1;
+export const field = {
+  index: 0,
+  entryMsMax: 1,
+  /** The limit outside of entries. */
+  turnMsMax: 2,
+  markFd: 3,
+  markPosition: 4,
+  markValue: 5,
+} as const;
+
+const heartbeatMs = 250;
+/** Keeps the counter positive, and its lowest bit intact. */
+const turnMask = 0x3fff_ffff;
+
+export class ThreadWatchdog implements Watchdog {
+  private readonly turn = new Int32Array(new SharedArrayBuffer(4));
+  private readonly fields = new Float64Array(new SharedArrayBuffer(8 * 6));
+  /** The last value that this thread has given to the counter. */
+  private own = 0;
+
+  /** @param failed - Called if the thread ends. The process then runs without a watchdog. */
+  constructor(failed: (error: Error) => void) {
+    this.fields[field.turnMsMax] = Number.POSITIVE_INFINITY;
+    // The sources end in .ts, the files of a bundle or a package in .js.
+    const file = new URL(`watchdog-worker${extname(import.meta.url)}`, import.meta.url);
+    const workerData: WatchdogWords = { turn: this.turn, fields: this.fields };
+    const resourceLimits = { maxOldGenerationSizeMb: 32, maxYoungGenerationSizeMb: 1 };
+    const worker = new Worker(file, { execArgv: [], argv: [], resourceLimits, workerData });
+    worker.on("error", failed).unref();
+    setInterval(() => this.advance(2), heartbeatMs).unref();
+  }
+
+  limitTurns(cpuMsMax: number): void {
+    this.fields[field.turnMsMax] = cpuMsMax;
+  }
+
+  beginEntry(index: number, cpuMsMax: number, mark: WatchdogMark): void {
+    const { fields } = this;
+    fields[field.index] = index;
+    fields[field.entryMsMax] = cpuMsMax;
+    fields[field.markFd] = mark.fd;
+    fields[field.markPosition] = mark.position;
+    fields[field.markValue] = mark.value;
+    this.advance(1);
+  }
+
+  endEntry(): void {
+    this.advance(this.own % 2);
+  }
+
+  kill(): void {
+    killProcess();
+  }
+
+  private advance(steps: number): void {
+    const next = (this.own + steps) & turnMask;
+    // If the worker has tripped, it is about to end the process.
+    while (Atomics.compareExchange(this.turn, 0, this.own, next) === tripped)
+      Atomics.wait(this.turn, 0, tripped);
+    this.own = next;
+  }
+}

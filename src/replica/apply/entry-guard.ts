@@ -1,0 +1,230 @@
+/**
+ * The safety net for a request that throws, never ends or kills the process while its log entry is
+ * applied. An entry that its proposer never finished was never acknowledged, so the proposer may
+ * drop it at its next start. It then omits the entry in memory, and writes that verdict into its
+ * registration. Every other node follows the verdict.
+ *
+ * Hazards: an acknowledged entry must never be dropped, and replicas must not disagree about an
+ * entry. So a node that has omitted entries saves nothing until the log confirms the omission, and
+ * a node on the wrong side of a verdict gives up its state. docs/decisions/0120-poison-requests.md.
+ * @module
+ */
+import type { Alarm } from "../../base/alarm.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Clock, Scheduler, Watchdog } from "../../base/ports.ts";
+import { readCutFrom } from "../../control/apply.ts";
+import type { VerifyMac } from "../../control/macs.ts";
+import type { ControlState } from "../../control/state.ts";
+import { droppedEntriesMax } from "../../formats/codec/control.ts";
+import { budgetMax } from "../../state/keyspace/budget.ts";
+import type { EntryBudget } from "../../state/machine/entry-budget.ts";
+import type { ClusterLog } from "../../storage/log/cluster-log.ts";
+import type { LogEntry } from "../../storage/log/log.ts";
+import type { CommittedEntry, LoggedEntry } from "../propose/logged-entry.ts";
+import type { Cause, Failure, ProgressFile } from "./progress-file.ts";
+import { verdictOn } from "./verdict.ts";
+
+/** CPU time that an entry with the greatest budget may take: several times what it needs. */
+export const entryCpuMsMax = 60_000;
+/** The limit for small budgets, which do not bound the work on large arguments. */
+const entryCpuMsMin = 5000;
+/** The proposer waits this many failure timeouts before it drops, so a healthy follower wins. */
+const takeoverTimeouts = 2;
+/** Other nodes wait this many for a verdict, because the proposer has to start again first. */
+const verdictTimeouts = 10;
+const pollMs = 100;
+
+/** Errors of an entry that a newer version has written. It is no poison for the other nodes. */
+const ofNewerVersion = ["ENTRY_COMMAND_UNKNOWN", "ENTRY_OPCODE_UNKNOWN", "FORMAT_VERSION"] as const;
+
+/** `read-on`: decide again when the log has delivered another entry. */
+export type Decision = "apply" | "omit" | "read-on";
+
+export interface EntryGuardDeps {
+  readonly progress: ProgressFile;
+  /** Null if the process must not be ended, as in a library. */
+  readonly watchdog: Watchdog | null;
+  readonly state: ControlState;
+  readonly verify: VerifyMac;
+  readonly budget: Pick<EntryBudget, "overrunFactor">;
+  /** Null for an embedded log. */
+  readonly cluster: Pick<ClusterLog, "last" | "isLost" | "failureTimeoutMs"> | null;
+  /** True if another node that follows the log or leads has applied this entry. */
+  readonly peerHasApplied: (index: number) => Promise<boolean>;
+  /** Index of the last entry that the store has. */
+  readonly storedIndex: () => number;
+  /** Describes a failure for the operator, without arguments. */
+  readonly describe: (failure: Failure) => string;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly stopping: () => boolean;
+  readonly alarm: Alarm;
+}
+
+/** One crash may be a coincidence, such as a `kill -9`. */
+const isPoison = ({ cause, count }: Failure): boolean => cause !== "crash" || count > 1;
+
+export class EntryGuard {
+  /** The first of the entries that this node has omitted, until the verdict is applied; else 0. */
+  omittedFrom = 0;
+  /** The failure for which this node has decided to drop entries. Its taker resets it. */
+  dropped: Failure | null = null;
+  /** Not 0 if this node needs the data of another one that has applied the entry at this index. */
+  copyFrom = 0;
+  /**
+   * What may end the halt at an entry. `restart`: the next start drops it. `retry`: it may succeed
+   * with higher limits. `peer`: another node applies or drops it. Null: only an operator can.
+   */
+  remedy: "restart" | "retry" | "peer" | null = null;
+  private readonly deps: EntryGuardDeps;
+  private omittedSession = 0n;
+  /** The entry that `decide` has found to stand. It has no limits. */
+  private standingIndex = 0;
+  /** The entry with earlier failures that was reached last, and when. */
+  private suspect = { index: 0, sinceMs: 0 };
+  private isRetry = false;
+
+  constructor(deps: EntryGuardDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Decides what happens to the next entry from the log.
+   * @param later - See `verdictOn`.
+   * @param mayLead - False if the log cannot be extended, so that no verdict will come.
+   * @throws NODE_RESYNC_NEEDED, NODE_ENTRY_FAILED, NODE_STOPPING.
+   */
+  async decide(
+    index: number,
+    entry: LoggedEntry,
+    later: readonly LogEntry[],
+    mayLead: boolean,
+  ): Promise<Decision> {
+    const { state, verify, progress } = this.deps;
+    const { omittedFrom } = this;
+    const isSecond =
+      entry.session === this.omittedSession && index < omittedFrom + droppedEntriesMax;
+    if (omittedFrom !== 0 && isSecond && !entry.isControl) return "omit";
+    const cutFrom = entry.isControl ? readCutFrom(state, index, entry.bytes, verify) : 0;
+    if (cutFrom !== omittedFrom) throw await this.disagreement(index, cutFrom);
+    if (entry.isControl) return "apply";
+    const verdict = verdictOn(index, entry, later, state, verify);
+    if (verdict === "dropped") return this.omit(index, entry);
+    if (verdict === "stands") this.standingIndex = index;
+    const failure = progress.failureOf(entry.session, index);
+    if (failure === undefined) return "apply";
+    this.report(failure);
+    const isOpen = verdict === "open";
+    if (isOpen && !mayLead && isPoison(failure))
+      throw new StrongroomError("NODE_ENTRY_FAILED", this.deps.describe(failure));
+    const isOwn = progress.isUnacknowledged(entry.session, index);
+    const drops = isOpen && isOwn && isPoison(failure);
+    const patience = drops ? takeoverTimeouts : isOpen && !isOwn ? verdictTimeouts : 0;
+    const learned = mayLead ? await this.askCluster(failure, index + later.length, patience) : null;
+    if (learned !== null || !drops) return learned ?? "apply";
+    this.dropped = failure;
+    return this.omit(index, entry);
+  }
+
+  private omit(index: number, entry: CommittedEntry): "omit" {
+    this.omittedFrom = index;
+    this.omittedSession = entry.session;
+    return "omit";
+  }
+
+  private report(failure: Failure): void {
+    const { clock, alarm, describe } = this.deps;
+    if (this.suspect.index === failure.index) return;
+    this.suspect = { index: failure.index, sinceMs: clock.monotonicMs() };
+    if (isPoison(failure)) alarm("entry-failed", describe(failure));
+  }
+
+  /**
+   * Waits for the other nodes to settle an entry at which this node has failed.
+   * @param lastRead - The last entry that the log has delivered.
+   * @param timeouts - The longest wait, in failure timeouts.
+   * @returns null if they have not.
+   */
+  private async askCluster(failure: Failure, lastRead: number, timeouts: number) {
+    const { cluster, peerHasApplied, clock, scheduler, stopping, describe } = this.deps;
+    if (cluster === null) return null;
+    const endMs = this.suspect.sinceMs + timeouts * cluster.failureTimeoutMs;
+    for (;;) {
+      const isApplied = await peerHasApplied(failure.index);
+      // That node may have omitted the entry, and written its verdict meanwhile.
+      if (this.standingIndex !== failure.index && cluster.last > lastRead) return "read-on";
+      if (cluster.isLost && timeouts > 0) throw new StrongroomError("LOG_LOST");
+      if (isApplied && isPoison(failure)) throw this.resync(failure.index, describe(failure));
+      if (isApplied) return "apply";
+      if (clock.monotonicMs() >= endMs) return null;
+      if (stopping()) throw new StrongroomError("NODE_STOPPING");
+      await scheduler.delay(pollMs);
+    }
+  }
+
+  /** The error for a node that has applied a dropped entry, or has omitted one that stands. */
+  private async disagreement(index: number, cutFrom: number): Promise<StrongroomError> {
+    const { storedIndex, peerHasApplied } = this.deps;
+    if (cutFrom === 0) return this.resync(0, `entry ${this.omittedFrom} stands`);
+    const detail = `entry ${cutFrom} was dropped after this node had applied it`;
+    if (storedIndex() < cutFrom) return this.resync(0, detail);
+    if (await peerHasApplied(index)) return this.resync(index, detail);
+    this.remedy = "peer";
+    return new StrongroomError("NODE_ENTRY_FAILED", detail);
+  }
+
+  private resync(copyFrom: number, detail: string): StrongroomError {
+    this.copyFrom = copyFrom;
+    return new StrongroomError("NODE_RESYNC_NEEDED", detail);
+  }
+
+  /** Call it after each control entry. `decide` has compared it with the omitted entries. */
+  confirmed(): void {
+    this.omittedFrom = 0;
+  }
+
+  /** Call it before this process proposes in a session. */
+  enterSession(session: bigint, appliedIndex: number): void {
+    this.deps.progress.enterSession(session, appliedIndex);
+  }
+
+  /**
+   * Call it before the commands of an entry run. `finish` or `trip` must follow.
+   * @param units - The work budget in the entry.
+   */
+  begin(index: number, { session }: CommittedEntry, units: number): void {
+    const { progress, watchdog, cluster, budget } = this.deps;
+    const failure = progress.failureOf(session, index);
+    // Limits make sense only for an entry that its proposer may still drop.
+    const mayBeDropped = cluster !== null || progress.isUnacknowledged(session, index);
+    const isLimited = mayBeDropped && this.standingIndex !== index;
+    const factor = isLimited ? 2 ** (failure?.count ?? 0) : Number.POSITIVE_INFINITY;
+    this.isRetry = failure !== undefined && isPoison(failure);
+    this.remedy = null;
+    budget.overrunFactor = factor;
+    progress.begin(session, index);
+    const cpuMsMax = Math.max(entryCpuMsMin, (entryCpuMsMax * units) / budgetMax);
+    watchdog?.beginEntry(index, factor * cpuMsMax, progress.mark);
+  }
+
+  /** The entry is complete. Its replies may leave after this call, and not before. */
+  finish(): void {
+    this.deps.watchdog?.endEntry();
+    this.deps.progress.finish();
+  }
+
+  /** Records that the entry has thrown, and chooses the `remedy`. */
+  trip(error: unknown): void {
+    const { progress, watchdog, alarm, describe } = this.deps;
+    watchdog?.endEntry();
+    if (isStrongroomError(error, ...ofNewerVersion)) {
+      progress.finish();
+      return;
+    }
+    const cause: Cause = isStrongroomError(error, "REQUEST_OVERRAN") ? "budget" : "exception";
+    const failure = progress.trip(cause);
+    if (failure.isUnacknowledged && progress.isRecorded && !this.isRetry) this.remedy = "restart";
+    else this.remedy = cause === "budget" ? "retry" : "peer";
+    alarm("entry-failed", describe(failure));
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Tells the operator about log entries that have failed or were dropped, and blocks the command
+ * that keeps causing them. The reports name the user and the command, never arguments.
+ * @module
+ */
+
+import { ownUser } from "./api/user-tag.ts";
+import type { EntryGuard } from "./apply/entry-guard.ts";
+import type { Cause, Failure } from "./apply/progress-file.ts";
+import type { NodeContext } from "./node-context.ts";
+import { type CommandBlocks, commandName } from "./shared/command-blocks.ts";
+
+const causeTexts: Readonly<Record<Cause, string>> = {
+  crash: "the process died in it, for example out of memory",
+  exception: "it raised an unexpected error",
+  budget: "it went far beyond its work budget",
+  watchdog: "it did not finish",
+};
+
+function describeRequest(command: number, user: string | null): string {
+  const of = user === null ? "an unknown user" : user === ownUser ? "the node" : `user ${user}`;
+  return `command ${commandName(command)} of ${of}`;
+}
+
+/** Such as `entry 81, command eval of user app: it did not finish`. */
+export function describeFailure(failure: Failure, blocks: CommandBlocks): string {
+  const request = describeRequest(failure.command, blocks.userOf(failure.user));
+  return `entry ${failure.index}, ${request}: ${causeTexts[failure.cause]}`;
+}
+
+/**
+ * Reports the entries that this node has dropped, if any. Call it after the registration with the
+ * verdict, and before clients are served, so that a new block holds from the beginning.
+ */
+export async function reportDrop(
+  { alarm, audit }: NodeContext,
+  guard: EntryGuard,
+  blocks: CommandBlocks,
+): Promise<void> {
+  const failure = guard.dropped;
+  if (failure === null) return;
+  const { index, command, cause } = failure;
+  const user = blocks.userOf(failure.user);
+  const blamed = user === null || user === ownUser ? {} : { user };
+  const detail = { command: commandName(command), entry: index, cause };
+  alarm("entry-dropped", describeFailure(failure, blocks));
+  audit.note({ event: "node", what: "drop-entry", ...blamed, detail });
+  // If the log refuses the write, only this drop goes uncounted.
+  const blockMs = user === null ? 0 : await blocks.countDrop(command, user).catch(() => 0);
+  guard.dropped = null;
+  if (blockMs === 0) return;
+  const seconds = blockMs / 1000;
+  alarm("command-blocked", `${describeRequest(command, user)}, for ${seconds} s`);
+  audit.note({ event: "node", what: "block-command", ...blamed, detail: { ...detail, seconds } });
+}
