@@ -123,6 +123,15 @@ groups:
         annotations:
           summary: 'Data that was deleted longer ago than --erase-within may still be in a file'
           description: 'Remove the cause that `strongroom erase status` shows. See docs/operations/erasure.md'
+      - alert: StrongroomEntryDropped
+        # A node raises this alarm while it starts, so no scrape may have seen the counter at 0.
+        expr: '(strongroom_alarms_total{event="entry-dropped"} > 0 and ignoring(event) strongroom_uptime_seconds < 600) or increase(strongroom_alarms_total{event="entry-dropped"}[10m]) > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A request has crashed the node, and its log entry was dropped'
+          description: 'The log names the user and the command. See docs/operations/failed-entries.md'
       - alert: StrongroomLocksSoon
         expr: 'increase(strongroom_alarms_total{event="lock-soon"}[10m]) > 0'
         for: 0m

@@ -46,6 +46,12 @@ const verifyBackup = "verify the backup, and look for a clone, or a rule that ex
 const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
   "backup-damaged": ["backup", true, "the backup has lost an object", verifyBackup],
   "backup-new-timeline": ["backup", false, "the backup has begun a new timeline", verifyBackup],
+  "entry-dropped": [
+    "service",
+    false,
+    "a request has crashed the node, and its log entry was dropped",
+    "find its user and command in the node's log, and see docs/operations/failed-entries.md",
+  ],
   "flush-failed": ["service", false, "a flush to the store has failed", "check the disk"],
   "lock-soon": [
     ...(["encryption", true, "no KEK opens the data keys, so the node will stop"] as const),

@@ -73,6 +73,14 @@ const cases: readonly Case[] = [
       strongroom_erasure_deadline_seconds: always(600),
     },
   ],
+  [
+    "EntryDropped",
+    2,
+    {
+      'strongroom_alarms_total{event="entry-dropped"}': always(1),
+      strongroom_uptime_seconds: "10+60x90",
+    },
+  ],
   ["LocksSoon", 6, { 'strongroom_alarms_total{event="lock-soon"}': event }],
   ["RotationFailed", 6, { 'strongroom_alarms_total{event="rotation-failed"}': event }],
   ["SidecarUnsettled", 6, { strongroom_encryption_sidecar_usable: always(0) }],
