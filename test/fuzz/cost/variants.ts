@@ -17,15 +17,22 @@ const smallShape = { count: 3, names: shortNames };
 /** Calls count as the same if the logarithms of their units differ by less. */
 const resolution = 0.4;
 
-function resultOf(spec: CommandSpec, { line, state }: Call): { text: string; isValid: boolean } {
+interface Result {
+  readonly text: string;
+  readonly isValid: boolean;
+  readonly hasChanged: boolean;
+}
+
+function resultOf(spec: CommandSpec, { line, state }: Call): Result {
   const bench = benchWith(state.name, () => state.build(smallShape));
   const { changes } = bench;
   const { units, error } = bench.run(line, budget);
   const paid = new Budget();
   payForArguments(paid, spec, Args.of(...line.slice(1)));
   const level = Math.round(Math.log(Math.max(1, units - paid.used)) / resolution);
-  const text = [state.name, error || level, bench.changes > changes, bench.waiting].join();
-  return { text, isValid: error === "" };
+  const hasChanged = bench.changes > changes;
+  const text = [state.name, error || level, hasChanged, bench.waiting].join();
+  return { text, isValid: error === "", hasChanged };
 }
 
 /** The variants with different results, without those that are refused. */
@@ -39,10 +46,13 @@ export function variantsOf(spec: CommandSpec): Variant[] {
     if (tried.has(name)) continue;
     tried.add(name);
     const call = callOf(spec, variant, { repeats: 2 });
-    const { text, isValid } = resultOf(spec, call);
+    const result = resultOf(spec, call);
+    // A first value can create the work of the later ones, which two repeats hardly show.
+    const isMixed = [...variant].some(([place, choice]) => choice > 0 && place.endsWith(" later"));
+    const text = `${result.text} ${isMixed && result.hasChanged}`;
     if (results.has(text)) continue;
     results.add(text);
-    if (isValid) found.push(variant);
+    if (result.isValid) found.push(variant);
     for (const [place, choices] of call.places)
       for (let choice = 0; choice < choices; choice++)
         queue.push(new Map(variant).set(place, choice));
