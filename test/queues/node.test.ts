@@ -103,9 +103,9 @@ test("queues: a stop ends waiting receives, and a restore has messages and keys"
   expect((await restored.run("backup", "restore", "--backup", backup)).status).toBe(0);
   expect((await restored.run("verify")).output).toContain("damage: 0");
   const rdb = join(restored.folder, "dump.rdb");
-  expect(await cli("backup", "export", "--backup", backup, "--rdb", rdb)).toContain(
-    "no SQS queues",
-  );
+  const exporting = ["export", "--backup", backup, "--rdb", rdb];
+  expect(await cli("backup", ...exporting)).toMatch(/RESTORE_DIFFERS.*no SQS queues/);
+  expect(await cli("backup", ...exporting, "--accept", "no-queues")).toContain(`wrote ${rdb}`);
   await restored.start();
   const wrong = sqsAt(ports.plain, { ...key, secret: "wrong" });
   await expect(wrong.listQueues()).rejects.toThrow("does not match");

@@ -185,7 +185,7 @@ export class DirectoryObjects implements ObjectStore {
   /** The absolute path. */
   readonly url: string;
   /** The place to which the path led at first. Null as long as the directory has not existed. */
-  #realPath: string | null = null;
+  #first: { readonly realPath: string; readonly dev: number } | null = null;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #running = 0;
   readonly #waiting = new Set<() => void>();
@@ -329,16 +329,25 @@ export class DirectoryObjects implements ObjectStore {
 
   /** The operator's path may contain links, but must keep leading to the same place. */
   async #pinRoot(): Promise<Pinned> {
-    const root = await Pinned.root(this.url);
+    using held = new DisposableStack();
+    const root = held.use(await Pinned.root(this.url));
     const realPath = root.realPath();
-    this.#realPath ??= realPath;
-    if (realPath === this.#realPath) return root;
-    root[Symbol.dispose]();
-    throw new StrongroomError("DESTINATION_UNREACHABLE", `${this.url} now leads to another place`);
+    const { dev } = await root.status();
+    this.#first ??= { realPath, dev };
+    if (realPath !== this.#first.realPath) throw this.#gone("now leads to another place");
+    // A volume that is unmounted leaves its empty mount point. It may return as another device.
+    if (dev !== this.#first.dev && (await fs.readdir(root.path)).length === 0)
+      throw this.#gone("is no longer mounted; after a change of the volume, start again");
+    held.move();
+    return root;
+  }
+
+  #gone(how: string): StrongroomError {
+    return new StrongroomError("DESTINATION_UNREACHABLE", `${this.url} ${how}`);
   }
 
   async #findRoot(): Promise<Pinned | null> {
-    const wasSeen = this.#realPath !== null;
+    const wasSeen = this.#first !== null;
     try {
       return await this.#pinRoot();
     } catch (error) {
@@ -346,7 +355,7 @@ export class DirectoryObjects implements ObjectStore {
         throw new StrongroomError("DESTINATION_REFUSED", `${this.url} is not a directory`);
       if (codeOf(error) !== "ENOENT") throw error;
       if (!wasSeen) return null;
-      throw new StrongroomError("DESTINATION_UNREACHABLE", `${this.url} has disappeared`);
+      throw this.#gone("has disappeared");
     }
   }
 
