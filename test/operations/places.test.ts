@@ -46,7 +46,7 @@ test("places: every command refuses an unusable data directory", async () => {
   const clear = ["--encryption", "off", "--admin-port", "0", "--data-dir"];
   expectRefused(await run("serve", ...clear, file), join(file, "lock"), "ENOTDIR");
   expectRefused(await run("serve", ...clear, inside), inside, "ENOTDIR");
-  expectRefused(await run("verify", "--data-dir", file), join(file, "lock"), "ENOTDIR");
+  expectRefused(await run("verify", "--data-dir", file), file, "ENOTDIR");
   const status = await run("status", "--data-dir", file);
   expect([status.status, status.output]).toEqual([1, expect.stringMatching(/ADMIN_NOT_RUNNING/)]);
 });
