@@ -35,7 +35,7 @@ export class Clients {
   }
 
   /** @returns undefined if the outcome is open. */
-  private async send(to: Machine, name: string, ...args: string[]): Promise<Value | undefined> {
+  async send(to: Machine, name: string, ...args: string[]): Promise<Value | undefined> {
     const { process, node } = to;
     if (process === null || node === null) return new ReplyError("no connection");
     const run = async (): Promise<Value> => {
@@ -114,7 +114,8 @@ export class Clients {
 
   /**
    * Without etcd, the only copy of a write may be in the memory of the nodes. It survives if the
-   * process that has acknowledged it stays alive or has flushed it, and keeps its disk.
+   * process that has acknowledged it stays alive or has flushed it, and keeps its disk. If it
+   * is in the backup, only the operator can give it up.
    */
   private readonly mayBeLost = (push: Operation): boolean => {
     const { mayFork, cluster } = this.group;
@@ -122,6 +123,8 @@ export class Clients {
     if (mayFork) return true;
     if (cluster.lossMs < push.beganMs - patienceMs) return false;
     if (witness === undefined) return true;
+    const isShipped = witness.index <= witness.process.shippedIndex;
+    if (isShipped && cluster.destination?.wasIgnored === false) return false;
     return witness.process.brokenMs < Infinity && witness.process.savedIndex < witness.index;
   };
 

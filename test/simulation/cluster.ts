@@ -3,6 +3,7 @@
  * only after an event for which the documentation allows it.
  * @module
  */
+import { Destination } from "./backup/destination.ts";
 import { EtcdService } from "./etcd/service.ts";
 import type { EtcdStore } from "./etcd/store.ts";
 import { Lineage } from "./lineage.ts";
@@ -57,6 +58,8 @@ export class Cluster {
   readonly network: Network;
   readonly etcd: EtcdService;
   readonly groups: Group[];
+  /** Null in a run without a backup. */
+  readonly destination: Destination | null;
   /** How often each fault, command and alarm has occurred. */
   readonly counts = new Map<string, number>();
   readonly backups: EtcdStore[] = [];
@@ -73,6 +76,7 @@ export class Cluster {
     this.etcd = new EtcdService(world, this.network);
     this.etcd.quotaBytes = plan.quotaBytes;
     this.groups = plan.sizes.map((size, number) => new Group(this, number, size));
+    this.destination = plan.hasBackup ? new Destination(this.groups[0]) : null;
   }
 
   get machines(): Machine[] {

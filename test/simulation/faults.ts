@@ -13,7 +13,7 @@ import { type Action, closeLogs, commands } from "./operator.ts";
 export const foreignPrefix = "/other/";
 
 /** Runs `end` after 0.1 to 12 s, unless all faults have ended by then. */
-function later(cluster: Cluster, end: () => void): void {
+export function later(cluster: Cluster, end: () => void): void {
   const ms = 10 ** cluster.world.between(2, 4.1);
   cluster.world.after(ms, () => cluster.isFaulty && end());
 }

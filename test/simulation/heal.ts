@@ -42,6 +42,7 @@ export async function endFaults(cluster: Cluster): Promise<void> {
   world.note("the faults end");
   network.heal();
   etcd.heal();
+  cluster.destination?.heal();
   for (const { key } of etcd.store.below(foreignPrefix)) etcd.store.write(key, null);
   for (const { process, disk } of cluster.machines) {
     disk.stopAfter(Number.POSITIVE_INFINITY);

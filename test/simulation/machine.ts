@@ -22,12 +22,14 @@ import { openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
 import { type EtcdRoot, openEtcdRoot } from "../../src/storage/log/etcd/open.ts";
 import { etcdRoot, type Group } from "./cluster.ts";
 import { noPoint, type Point, pointOf } from "./lineage.ts";
-import { Actor, Finding } from "./world.ts";
+import { Actor, Finding, type World } from "./world.ts";
 
 const primitives = loadPrimitives();
 const kek = Buffer.alloc(32, 7);
 /** The newer build has a second feature level, to which APPEND belongs. */
 const commandLevels = new Map([["append", 2]]);
+export const builds = (levelMax: number) => ({ levelMin: 1, levelMax, commandLevels });
+export const kekOf = (world: World) => async () => new LocalKek(kek, primitives, world.random);
 /** A supervisor waits this long for a stop, and before it repeats a refused start. */
 const stopMsMax = 20_000;
 const restartMs = 1000;
@@ -42,6 +44,8 @@ export class NodeProcess extends Actor {
   isStopping = false;
   /** The last entry that is safe from the end of this process. */
   savedIndex = 0;
+  /** The last entry that this process has put into the backup. */
+  shippedIndex = 0;
   /** When the process was killed, or its disk emptied. */
   brokenMs = Number.POSITIVE_INFINITY;
   beganMs = 0;
@@ -58,6 +62,8 @@ export class Machine {
   process: NodeProcess | null = null;
   levelMax = 1;
   skewMs = 0;
+  /** True if the data directory brings the id of the node. */
+  hasOwnId = false;
   /** The newest state that the store has had since the disk was emptied. */
   stored: Point = noPoint;
   /** The processes that have used this disk. */
@@ -108,14 +114,18 @@ export class Machine {
     const { cluster, machines } = this.group;
     const { world, plan } = cluster;
     const ports = world.portsOf(process, () => this.skewMs);
-    const options = { ...smallOptions, ...plan.node, nodeId: this.name, founders: machines.length };
+    const id = this.hasOwnId ? {} : { nodeId: this.name };
+    const options = { ...smallOptions, ...plan.node, ...id, founders: machines.length };
+    const destination = cluster.destination?.clientOf(process, cluster.destination.original);
     const peers = new PeerConnections({ host: this.name, port: 1 });
     process.node = await openNode(options, {
       ...ports,
       disk: this.disk,
-      build: { levelMin: 1, levelMax: this.levelMax, commandLevels },
+      ...(destination && { destination }),
+      host: this.name,
+      build: builds(this.levelMax),
       cluster: await this.connect(process, peers),
-      openKek: async () => new LocalKek(kek, primitives, world.random),
+      openKek: kekOf(world),
       alarm: (event, detail) => this.alarm(process, event, detail),
       stopping: () => process.isStopping,
       shutdown: async () => void world.after(0, () => void this.stop()),
@@ -181,7 +191,7 @@ export class Machine {
     };
   }
 
-  private alarm(process: NodeProcess, event: string, detail: string): void {
+  protected alarm(process: NodeProcess, event: string, detail: string): void {
     if (process.mayThrow()) return;
     const { cluster } = this.group;
     this.note(`alarm ${event}: ${detail.slice(0, 240)}`);
@@ -190,6 +200,8 @@ export class Machine {
     if (event === "halted") cluster.world.after(0, () => this.failed(process, "halt", detail));
     if (detail.startsWith("a bug"))
       cluster.world.fail(new Finding("crash", `${this.name}: ${detail}`));
+    if (event === "backup-new-timeline" && !this.group.mayFork && cluster.lossMs < 0)
+      cluster.world.fail(new Finding("timeline abandoned", `${this.name}: ${detail}`));
     if (event === "history-forked" && !this.group.mayFork)
       cluster.world.fail(new Finding("fork", `${this.name}: ${detail}`));
   }
@@ -204,7 +216,7 @@ export class Machine {
   }
 
   /** Starts a halted or refused node again. @throws Finding if nothing explains the failure. */
-  private failed(process: NodeProcess, kind: string, detail: string): void {
+  protected failed(process: NodeProcess, kind: string, detail: string): void {
     const { cluster, mayFork, mayMissUpgrade } = this.group;
     if (!process.alive) return;
     const isOutdated = this.levelMax === 1 && /FEATURE_/.test(detail);
@@ -239,6 +251,7 @@ export class Machine {
     const { world } = this.group.cluster;
     process.isStopping = true;
     const close = async (): Promise<void> => {
+      await node?.cluster?.stepAside().catch(() => {});
       process.sqs?.close();
       await node?.close();
     };
@@ -260,7 +273,7 @@ export class Machine {
     this.group.failures.delete(this);
   }
 
-  private check(process: NodeProcess): void {
+  protected check(process: NodeProcess): void {
     const { lineage, cluster } = this.group;
     if (this.disk.crashed) {
       this.note("loses power in the middle of a write");
@@ -271,6 +284,7 @@ export class Machine {
     if (replica === null) return;
     if (replica.machine.timeMs > cluster.world.wallMs + clockAheadMsMax)
       throw new Finding("clock ahead", `${this.name} is at ${replica.machine.timeMs}`);
+    cluster.destination?.observe(process);
     const { durable } = replica.store;
     if (durable === this.checked || durable.appliedIndex === 0) return;
     this.checked = durable;

@@ -3,13 +3,13 @@
  * A command may fail with a coded error, but must not harm the data.
  * @module
  */
-import { StrongroomError } from "../../src/base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../src/base/errors.ts";
 import type { StrongroomNode } from "../../src/node/open.ts";
 import type { RecoveryProgress } from "../../src/replica/api/recovery-api.ts";
 import { closeEtcdLogs } from "../../src/storage/log/etcd/close.ts";
 import { type Cluster, etcdRoot, type Group } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
-import { Actor, NoAnswer } from "./world.ts";
+import { Actor, Finding, NoAnswer } from "./world.ts";
 
 /** Does something to a machine, its group or the cluster. */
 export type Action = (machine: Machine, cluster: Cluster) => unknown;
@@ -55,9 +55,25 @@ export async function recover(
   goesOn: () => boolean,
 ): Promise<RecoveryProgress["phase"] | undefined> {
   const { cluster } = machine.group;
-  const request = { id: cluster.requestId(), ...choice };
+  const request = { id: cluster.requestId(), ...choice, ignoresBackup: false };
+  // The operator gives up the newer writes of the backup, once he has been told of them.
+  const step = async ({ cluster: view }: StrongroomNode) => {
+    try {
+      return await view?.recover(request);
+    } catch (error) {
+      if (!isStrongroomError(error, "RECOVERY_BACKUP_AHEAD") || cluster.destination === null)
+        throw error;
+      if (cluster.lossMs < 0 && !machine.group.mayFork)
+        throw new Finding("needless refusal", error.message);
+      machine.note(`recover: ${error.message}`);
+      cluster.count("recover ignores the backup");
+      cluster.destination.wasIgnored = true;
+      request.ignoresBackup = true;
+      return view?.recover(request);
+    }
+  };
   for (;;) {
-    const progress = await command(machine, "recover", (node) => node.cluster?.recover(request));
+    const progress = await command(machine, "recover", step);
     if (progress === undefined) return undefined;
     const { phase, isNew, nodes, chosen } = progress;
     const positions = nodes.map(({ nodeId, state, index }) => `${nodeId} ${state} at ${index}`);

@@ -19,6 +19,8 @@ export interface Plan {
   /** Number of nodes of each group. */
   readonly sizes: readonly number[];
   readonly hasQueues: boolean;
+  /** Only with one group. */
+  readonly hasBackup: boolean;
   readonly faultsMs: number;
   readonly quotaBytes: number;
   /** Size of the largest value. */
@@ -30,13 +32,19 @@ export interface Plan {
 /** The seed selects the mode, so that consecutive seeds have all of them. */
 export const modeOf = (seed: number): Mode => modes[seed % modes.length];
 
+/** A run with a backup takes longer, so only every fifth block of ten seeds has one. */
+export const hasBackupIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 1;
+
 export function drawPlan(world: World, seed: number): Plan {
   const mode = modeOf(seed);
   const validMs = world.pick([1000, 2000, 2000, 2000, 4000]);
   const isLarge = mode === "space" || mode === "slow";
+  const hasBackup = hasBackupIn(seed);
+  const sizes = world.pick([[3], [3], [3], [3], [3], [2], [4], [2, 2]]);
   return {
     mode,
-    sizes: world.pick([[3], [3], [3], [3], [3], [2], [4], [2, 2]]),
+    sizes: hasBackup ? sizes.slice(0, 1) : sizes,
+    hasBackup,
     hasQueues: seed % (2 * modes.length) >= modes.length,
     faultsMs: Math.round(world.between(8000, 25_000)),
     quotaBytes: mode === "space" ? 2 << 20 : 2 ** 31,

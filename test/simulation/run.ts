@@ -4,6 +4,8 @@
  * @module
  */
 import { attacks } from "./attacks.ts";
+import { backupActions } from "./backup/actions.ts";
+import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
@@ -33,7 +35,8 @@ const lingerMsMax = 25_000;
 type Named = [name: string, action: Action];
 
 /** Some of the general actions, and some of those that belong to the mode. */
-function drawActions({ world, plan }: Cluster): { general: Named[]; special: Named[] } {
+function drawActions(cluster: Cluster): { general: Named[]; special: Named[] } {
+  const { world, plan } = cluster;
   const some = (all: Record<string, Action>, share: number): Named[] => {
     const named = Object.entries(all);
     return [world.pick(named), ...named.filter(() => world.chance() < share)];
@@ -47,6 +50,7 @@ function drawActions({ world, plan }: Cluster): { general: Named[]; special: Nam
     hostile: { ...attacks, ...riskyDisasters },
   };
   const general = [...some(faults, 0.3), ...some(commands, 0.3)];
+  if (plan.hasBackup) general.push(...some(backupActions(cluster), 0.7));
   return { general, special: some(special[plan.mode], 0.6) };
 }
 
@@ -104,6 +108,7 @@ async function script(cluster: Cluster): Promise<void> {
   await inAll(needHealth);
   const queues = plan.hasQueues ? new QueueClients(cluster) : null;
   await queues?.create();
+  if (plan.hasBackup) await inAll(addGuests);
   // Without any store, the loss of etcd is the loss of the database.
   for (const { process, node } of cluster.machines)
     if (process !== null && node !== null) await world.ask(process, () => node.checkpoint(), 5000);
@@ -130,6 +135,7 @@ async function script(cluster: Cluster): Promise<void> {
     await queues.check();
     for (const machine of cluster.machines) machine.compareState();
   }
+  if (plan.hasBackup) await inAll(checkBackups);
   for (const { name, disk } of cluster.machines)
     for (const [path, bytes] of disk.contents()) needSecrecy(`${name}:${path}`, bytes);
 }

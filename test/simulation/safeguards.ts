@@ -74,6 +74,23 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   "move-whole": [
     ["state/commands/queues/step-move.ts", "next.slice(0, count)", "next.slice(1, count)"],
   ],
+  /** A restore repeats the erasures of another timeline only on request. */
+  "foreign-erasures": [
+    ["backup/read/erasures.ts", "throw await undecided(other, open);", "erasures.push(...open);"],
+  ],
+  /** A restored member does not join the group from which it was copied. */
+  "history-id": [["control/document.ts", "&& one !== other;", "&& false;"]],
+  /** A copy does not advise to delete the timeline of a running database. */
+  "live-timeline": [["key-management/erasure/backups.ts", "advice = isLive", "advice = false"]],
+  /** A clone does not continue the timeline that its original still writes. */
+  "clone-waits": [["backup/write/start.ts", "await needSilence(node, other);", "{}"]],
+  /** A recovery compares the chosen node with the backup. */
+  "backup-ahead": [[`${recovery}waiting.ts`, "await this.checkBackup();", "{}"]],
+  /** A leader uploads its last writes before it hands over. */
+  "last-uploads": [
+    ["cluster/view.ts", "await this.service?.replica.backup?.finish();", ""],
+    ["cluster/leadership.ts", "await replica.backup?.handOver();", ""],
+  ],
   /** A leader on a slow link waits longer for each retry, and hands over. */
   "slow-leader": [
     [`${etcd}leader/append.ts`, "timeout.failed(error);", ""],

@@ -85,9 +85,8 @@ export function needNoTimeline(system: NodeSystem): Promise<boolean> {
  */
 async function needSilence(node: NodeSystem, { head, about }: OtherWriter): Promise<void> {
   const { clock, scheduler } = node;
-  const { header, content } = head;
-  const ageMs = Math.max(0, clock.nowMs() - content.timeMs);
-  const endMs = clock.monotonicMs() + watchMs - ageMs;
+  const { header } = head;
+  const endMs = clock.monotonicMs() + watchMs;
   let number = header.number;
   const look = async (objects: ObjectStore, signal: AbortSignal): Promise<void> => {
     number = await headNumberOf({ objects, signal }, header);

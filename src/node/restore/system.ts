@@ -14,7 +14,8 @@ import type { NodeOptions } from "../../replica/api/api.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { type NodeDeps, systemOf } from "../open.ts";
 
-export interface RestoreDeps extends Pick<NodeDeps, "disk" | "clock" | "random" | "build"> {
+export interface RestoreDeps
+  extends Pick<NodeDeps, "disk" | "clock" | "random" | "scheduler" | "build"> {
   readonly source: BackupSource;
   readonly kekSet: KekSet;
 }
