@@ -98,7 +98,7 @@ export class Membership {
     this.leadership = new Leadership(replica, log, encryption);
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
     this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });
-    this.repair = new EntryRepair(replica);
+    this.repair = new EntryRepair(replica, log);
     this.registration = new StorageRegistration(replica, log, peers);
     this.publisher = new KeyringPublisher(root, replica.node);
     replica.shareKeyring = () => this.publisher.published();
@@ -143,7 +143,7 @@ export class Membership {
   /** Call it a few times per second. */
   tick(): void {
     const { node } = this.replica;
-    void this.repair.tick();
+    this.repair.tick();
     this.checkLog();
     this.contact.tick();
     this.enroll();

@@ -24,7 +24,7 @@ import { CommandError } from "../state/keyspace/errors.ts";
 import { ResidentSet } from "../state/keyspace/resident/resident.ts";
 import { queuesRow } from "../state/keyspace/slots/state.ts";
 import { StateMachine } from "../state/machine/machine.ts";
-import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
+import { type ClusterLog, type Member, otherLeader } from "../storage/log/cluster-log.ts";
 import type { GroupLog } from "../storage/log/group-log.ts";
 import type { SegmentStore } from "../storage/store/segments/store.ts";
 import { askPositions } from "./api/ask-positions.ts";
@@ -263,7 +263,7 @@ export class Replica implements ApplyObserver {
       verify: verifierOf(macs),
       budget: this.machine.budget,
       cluster: this.cluster,
-      peerHasApplied: (index) => this.peerHasApplied(index),
+      leaderHasApplied: (index) => this.leaderHasApplied(index),
       storedIndex: () => this.store.durable.appliedIndex,
       describe: (failure) => describeFailure(failure, this.blocks),
       clock,
@@ -273,13 +273,13 @@ export class Replica implements ApplyObserver {
     });
   }
 
-  /** True if another node that follows the log or leads has applied this entry. */
-  async peerHasApplied(index: number): Promise<boolean> {
+  /** See `EntryGuardDeps`. */
+  async leaderHasApplied(index: number): Promise<boolean> {
     const { cluster, node } = this;
     const peers = node.cluster?.peers;
     if (cluster === null || peers === undefined) return false;
     const ask = (member: Member) => peers.to(member).position([]);
-    const answers = await askPositions(liveOthers(cluster), ask, node.scheduler);
+    const answers = await askPositions(otherLeader(cluster), ask, node.scheduler);
     return answers.some(({ report }) => report?.follows === true && report.position.index >= index);
   }
 

@@ -4,7 +4,8 @@
  * @module
  */
 import { StrongroomError } from "../../src/base/errors.ts";
-import { call } from "../../src/replica/api/call.ts";
+import { call, replyOf } from "../../src/replica/api/call.ts";
+import type { Client } from "../../src/replica/api/engine-api.ts";
 import { ReplyError, type Value } from "../../src/resp/values.ts";
 import { Args } from "../../src/state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../src/state/commands/command.ts";
@@ -42,7 +43,12 @@ export class Clients {
       if (node.cluster?.leads !== true) return new ReplyError("not the leader");
       const spec = commandNamed(name) as CommandSpec;
       if (isWrite(spec) && node.engine.busy) return new ReplyError("the server holds writes back");
-      return call(node.engine, spec, 0, Args.of(...args), () => new NoAnswer());
+      const late = (): Error => new NoAnswer();
+      if (!isWrite(spec)) return call(node.engine, spec, 0, Args.of(...args), late);
+      // There is no such ACL user, so that poison blocks no command.
+      const write = (client: Client): void =>
+        node.engine.write({ ...client, userName: "nobody" }, spec, 0, Args.of(...args));
+      return replyOf(write, late);
     };
     try {
       return await this.group.cluster.world.ask(process, run, patienceMs);
@@ -52,16 +58,24 @@ export class Clients {
     }
   }
 
-  /** @returns true if the operation has succeeded. */
-  async perform(kind: Operation["kind"], to: Machine): Promise<boolean> {
+  /**
+   * @param prepare - Learns the token of a push before it is sent.
+   * @returns true if the operation has succeeded.
+   */
+  async perform(
+    kind: Operation["kind"],
+    to: Machine,
+    prepare?: (token: string) => void,
+  ): Promise<boolean> {
     const { cluster } = this.group;
     const { world } = cluster;
     const { process } = to;
     const [key, operations] = world.pick([...this.lists]);
-    const token = kind === "push" ? `${secret}${++this.tokens}` : "";
+    const token = kind === "push" ? `${secret}${this.group.number}.${++this.tokens}` : "";
     const beganMs = world.nowMs;
     const operation: Operation = { kind, token, beganMs, endedMs: 0, fate: "open", length: 0 };
     operations.push(operation);
+    prepare?.(token);
     const reply = await (kind === "push"
       ? this.send(to, "rpush", key, token)
       : this.send(to, "lindex", key, "-1"));

@@ -10,6 +10,7 @@ import { Lineage } from "./lineage.ts";
 import { Machine, type NodeProcess } from "./machine.ts";
 import { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
+import { Poison } from "./poison.ts";
 import type { World } from "./world.ts";
 
 export const etcdRoot = "/simulation";
@@ -60,6 +61,7 @@ export class Cluster {
   readonly groups: Group[];
   /** Null in a run without a backup. */
   readonly destination: Destination | null;
+  readonly poison: Poison = new Poison(this);
   /** How often each fault, command and alarm has occurred. */
   readonly counts = new Map<string, number>();
   readonly backups: EtcdStore[] = [];

@@ -106,6 +106,8 @@ async function recoverGroup(group: Group, at: Machine): Promise<void> {
   const all = { nodes: withData.length, from: "" };
   const phase = await recover(at, all, within(world.nowMs + 15_000));
   if (phase === "done" || phase === "intact") return;
+  // No node can apply the end of the closed log, so the operator gives it up.
+  if (phase === "later-entries" && group.cluster.poison.hasStruck) group.mayFork = true;
   if (group.mayFork) {
     const [{ name }] = withData.toSorted((a, b) => b.applied.index - a.applied.index);
     await recover(at, { nodes: 1, from: name }, within(world.nowMs + 15_000));

@@ -10,6 +10,7 @@ import { LocalKek } from "../../src/crypto/kek/local.ts";
 import { openNode, type StrongroomNode } from "../../src/node/open.ts";
 import { smallOptions } from "../../src/node/testing/harness.ts";
 import { loadPrimitives } from "../../src/platform/crypto/primitives.ts";
+import { bootIdPath } from "../../src/platform/process/boot-id.ts";
 import { type CrashVariant, MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import type { ClusterParts, ClusterView } from "../../src/replica/api/peer-api.ts";
 import type { Replica } from "../../src/replica/replica.ts";
@@ -68,6 +69,7 @@ export class Machine {
   stored: Point = noPoint;
   /** The processes that have used this disk. */
   private users: NodeProcess[] = [];
+  private boots = 0;
   private checked: unknown = null;
 
   constructor(name: string, group: Group) {
@@ -101,10 +103,12 @@ export class Machine {
     const process = new NodeProcess(this.name);
     const { disk } = this;
     this.note(`starts, with levels up to ${this.levelMax}`);
+    const readFile = MemoryDisk.prototype.readFile.bind(disk);
+    disk.readFile = (path) => (path === bootIdPath ? Buffer.from(`${this.boots}`) : readFile(path));
     this.process = process;
     this.users.push(process);
     process.beganMs = world.nowMs;
-    process.mayThrow = () => disk.crashed;
+    process.mayThrow = () => disk.crashed || !process.alive;
     process.afterEvent = () => this.check(process);
     const refused = (error: unknown) => world.after(0, () => this.refused(process, error));
     world.after(0, () => void this.open(process).catch(refused), process);
@@ -127,6 +131,7 @@ export class Machine {
       cluster: await this.connect(process, peers),
       openKek: kekOf(world),
       alarm: (event, detail) => this.alarm(process, event, detail),
+      watchdog: cluster.poison.watchdogOf(this, process),
       stopping: () => process.isStopping,
       shutdown: async () => void world.after(0, () => void this.stop()),
     });
@@ -197,6 +202,7 @@ export class Machine {
     this.note(`alarm ${event}: ${detail.slice(0, 240)}`);
     cluster.count(`alarm ${event}`);
     cluster.onAlarm(this);
+    if (cluster.poison.explains(this, event, detail)) return;
     if (event === "halted") cluster.world.after(0, () => this.failed(process, "halt", detail));
     if (detail.startsWith("a bug"))
       cluster.world.fail(new Finding("crash", `${this.name}: ${detail}`));
@@ -242,6 +248,9 @@ export class Machine {
     process.kill();
     this.process = null;
     this.disk = this.disk.fork(variant);
+    if (variant.kind === "kept") return;
+    this.boots++;
+    this.group.cluster.poison.rebooted(this);
   }
 
   /** As SIGTERM does. */
@@ -271,6 +280,7 @@ export class Machine {
     this.disk = new MemoryDisk();
     this.stored = noPoint;
     this.group.failures.delete(this);
+    this.group.cluster.poison.cure();
   }
 
   protected check(process: NodeProcess): void {
@@ -302,7 +312,7 @@ export class Machine {
   compareState(): void {
     const replica = this.process?.replica ?? null;
     if (replica === null || !this.serves || replica.machine.midEntry || this.disk.crashed) return;
-    if (replica.phase !== "serving") return;
+    if (replica.phase !== "serving" || replica.entryGuard.omittedFrom !== 0) return;
     const hash = stateHash(replica.databases, (data) => primitives.sha256(data)).toString("hex");
     this.group.lineage.compare(this.applied, hash, this.name);
     for (const { clientAddress, nodeId } of this.node?.cluster?.members ?? [])

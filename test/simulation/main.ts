@@ -4,7 +4,7 @@
  */
 import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { hasBackupIn, type Mode, modeOf, modes } from "./plan.ts";
+import { hasBackupIn, hasPoisonIn, type Mode, modeOf, modes } from "./plan.ts";
 import { removeSafeguard, safeguards } from "./safeguards.ts";
 
 interface Options {
@@ -12,6 +12,7 @@ interface Options {
   readonly count?: number;
   readonly mode?: Mode;
   readonly backup?: true;
+  readonly poison?: true;
   readonly trace?: true | "all";
   readonly keepGoing?: true;
   readonly without?: string;
@@ -28,6 +29,7 @@ const options = new Command("npm run simulate --")
   .option("--seed <n>", "the first seed; each run takes the next one (default: random)", whole)
   .option("--count <n>", "number of runs (default: 100, or 1 with --seed)", whole)
   .addOption(new Option("--mode <name>", "run only the seeds of this mode").choices(modes))
+  .option("--poison", "run only the seeds with poison entries")
   .option("--backup", "run only the seeds with a backup")
   .addOption(
     new Option("--trace [all]", "print faults and alarms; all: also clients and etcd").choices([
@@ -66,6 +68,7 @@ console.log(`first seed ${seed}`);
 for (; total.runs < count && (total.findings === 0 || options.keepGoing); seed++) {
   if (modeOf(seed) !== (options.mode ?? modeOf(seed))) continue;
   if (options.backup && !hasBackupIn(seed)) continue;
+  if (options.poison && !hasPoisonIn(seed)) continue;
   const outcome = await simulate(seed, trace);
   total.runs++;
   total.virtualMs += outcome.virtualMs;

@@ -21,6 +21,7 @@ export interface Plan {
   readonly hasQueues: boolean;
   /** Only with one group. */
   readonly hasBackup: boolean;
+  readonly hasPoison: boolean;
   readonly faultsMs: number;
   readonly quotaBytes: number;
   /** Size of the largest value. */
@@ -35,6 +36,9 @@ export const modeOf = (seed: number): Mode => modes[seed % modes.length];
 /** A run with a backup takes longer, so only every fifth block of ten seeds has one. */
 export const hasBackupIn = (seed: number): boolean => Math.floor(seed / 10) % 5 === 1;
 
+/** Poison hides other faults, so every third seed has none. */
+export const hasPoisonIn = (seed: number): boolean => seed % 3 !== 0;
+
 export function drawPlan(world: World, seed: number): Plan {
   const mode = modeOf(seed);
   const validMs = world.pick([1000, 2000, 2000, 2000, 4000]);
@@ -46,6 +50,7 @@ export function drawPlan(world: World, seed: number): Plan {
     sizes: hasBackup ? sizes.slice(0, 1) : sizes,
     hasBackup,
     hasQueues: seed % (2 * modes.length) >= modes.length,
+    hasPoison: hasPoisonIn(seed),
     faultsMs: Math.round(world.between(8000, 25_000)),
     quotaBytes: mode === "space" ? 2 << 20 : 2 ** 31,
     bulkBytes: isLarge ? 30_000 : world.pick([100, 6000]),

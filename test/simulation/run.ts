@@ -35,7 +35,7 @@ const lingerMsMax = 25_000;
 type Named = [name: string, action: Action];
 
 /** Some of the general actions, and some of those that belong to the mode. */
-function drawActions(cluster: Cluster): { general: Named[]; special: Named[] } {
+function drawActions(cluster: Cluster, clients: Clients[]): { general: Named[]; special: Named[] } {
   const { world, plan } = cluster;
   const some = (all: Record<string, Action>, share: number): Named[] => {
     const named = Object.entries(all);
@@ -50,13 +50,14 @@ function drawActions(cluster: Cluster): { general: Named[]; special: Named[] } {
     hostile: { ...attacks, ...riskyDisasters },
   };
   const general = [...some(faults, 0.3), ...some(commands, 0.3)];
+  if (plan.hasPoison) general.push(...Object.entries(cluster.poison.actions(clients)));
   if (plan.hasBackup) general.push(...some(backupActions(cluster), 0.7));
   return { general, special: some(special[plan.mode], 0.6) };
 }
 
-async function inject(cluster: Cluster): Promise<Promise<unknown>[]> {
+async function inject(cluster: Cluster, clients: Clients[]): Promise<Promise<unknown>[]> {
   const { world, plan, etcd } = cluster;
-  const { general, special } = drawActions(cluster);
+  const { general, special } = drawActions(cluster, clients);
   const endMs = world.nowMs + plan.faultsMs;
   const pauseMsMax = world.pick([600, 1500, 2500, 5000]);
   const specialShare = plan.mode === "hostile" ? 0.5 : 0.25;
@@ -75,6 +76,11 @@ async function inject(cluster: Cluster): Promise<Promise<unknown>[]> {
   };
   for (const group of cluster.groups) group.mayFork = plan.mode === "hostile";
   cluster.backups.push(etcd.store.copy());
+  if (plan.hasPoison) {
+    const { poison } = cluster.poison.actions(clients);
+    const send = () => running.push(Promise.resolve(poison(cluster.machines[0], cluster)));
+    world.after(world.between(0, plan.faultsMs / 2), send);
+  }
   // A node that is away for long has outdated data.
   if (world.chance() < 0.4) {
     await world.sleep(world.between(0, 2000));
@@ -116,12 +122,18 @@ async function script(cluster: Cluster): Promise<void> {
     Array.from({ length: clientsPerGroup }, () => one.work()),
   );
   if (queues !== null) working.push(queues.work().catch((error) => world.fail(error)));
-  const running = await inject(cluster);
+  const running = await inject(cluster, clients);
   cluster.isFaulty = false;
   await endFaults(cluster);
   await Promise.race([Promise.all([...running, ...working]), world.sleep(lingerMsMax)]);
-  if (groups.every((group) => !group.mayNeedRecovery) && world.chance() < 0.4)
+  const isIntact = groups.every((group) => !group.mayNeedRecovery);
+  if (!isIntact) cluster.poison.cure();
+  if (isIntact && world.chance() < 0.4) {
+    // One node alone cannot get past an entry that only the others can finish or drop.
+    if (cluster.poison.hasStruck) await inAll(needHealth);
+    cluster.poison.cure();
     await inAll(needLoneSurvivor);
+  }
   if (plan.mode === "slow") {
     await inAll(needHealth);
     await needSlowProgress(groups[0], clients[0]);

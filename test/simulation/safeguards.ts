@@ -9,6 +9,8 @@ import { registerHooks } from "node:module";
 type Edit = readonly [path: string, text: string, replacement: string];
 
 const recovery = "cluster/recovery/";
+const guard = "replica/apply/entry-guard.ts";
+const progress = "replica/apply/progress-file.ts";
 const etcd = "storage/log/etcd/";
 
 export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
@@ -91,6 +93,20 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
     ["cluster/view.ts", "await this.service?.replica.backup?.finish();", ""],
     ["cluster/leadership.ts", "await replica.backup?.handOver();", ""],
   ],
+  /** One death in an entry drops nothing. */
+  "drop-second-death": [[guard, "count > 1", "count > 0"]],
+  /** An entry that its proposer has finished is never dropped. */
+  "drop-unfinished": [
+    [progress, "return index > view.getFloat64(at.finished, true)", "return true"],
+  ],
+  /** A progress file from before a reboot may be outdated. */
+  "drop-same-boot": [[progress, "this.recover(bootId !== null &&", "this.recover(true ||"]],
+  /** Only the proposer drops an entry. */
+  "drop-own": [[guard, "drops = isOpen && isOwn", "drops = isOpen"]],
+  /** Only the last two entries of the log can be dropped. */
+  "drop-tail": [[guard, "drops = isOpen && isOwn", "drops = isOwn"]],
+  /** A node that has applied a dropped entry, or omitted one that stands, gives up its state. */
+  "drop-verdict": [[guard, "cutFrom !== omittedFrom", "false"]],
   /** A leader on a slow link waits longer for each retry, and hands over. */
   "slow-leader": [
     [`${etcd}leader/append.ts`, "timeout.failed(error);", ""],

@@ -17,7 +17,12 @@ import { askPositions } from "../../replica/api/ask-positions.ts";
 import type { ClusterParts } from "../../replica/api/peer-api.ts";
 import type { AdoptionOrder } from "../../replica/api/recovery-api.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type ClusterLog, liveOthers, type Member } from "../../storage/log/cluster-log.ts";
+import {
+  type ClusterLog,
+  liveOthers,
+  type Member,
+  otherLeader,
+} from "../../storage/log/cluster-log.ts";
 import type { LogCondition } from "../../storage/log/cluster-recovery.ts";
 import { encodeDocument } from "../document.ts";
 import { continuingEntry } from "./first-entries.ts";
@@ -181,7 +186,9 @@ export class Waiting {
   private async enter(copyFrom: number): Promise<Entrance | StrongroomError> {
     const { log, replica, standing } = this;
     if (standing === "fork") return this.forked("the log has another entry there");
-    if (standing === "continues" && copyFrom === 0) return "follow";
+    // Without a leader, the node's own attempt at a failed entry may be the only way on.
+    const prefersCopy = copyFrom === 1 || (copyFrom > 1 && otherLeader(log).length > 0);
+    if (standing === "continues" && !prefersCopy) return "follow";
     const { position } = replica;
     const { scheduler } = replica.node;
     const indexMin = Math.max(log.first - 1, copyFrom);

@@ -49,8 +49,11 @@ export interface EntryGuardDeps {
   readonly budget: Pick<EntryBudget, "overrunFactor">;
   /** Null for an embedded log. */
   readonly cluster: Pick<ClusterLog, "last" | "isLost" | "failureTimeoutMs"> | null;
-  /** True if another node that follows the log or leads has applied this entry. */
-  readonly peerHasApplied: (index: number) => Promise<boolean>;
+  /**
+   * True if another node leads and has applied this entry. A follower does not count: its entries
+   * may still be dropped, and without a leader it may be unable to send its data.
+   */
+  readonly leaderHasApplied: (index: number) => Promise<boolean>;
   /** Index of the last entry that the store has. */
   readonly storedIndex: () => number;
   /** Describes a failure for the operator, without arguments. */
@@ -146,11 +149,11 @@ export class EntryGuard {
    * @returns null if they have not.
    */
   private async askCluster(failure: Failure, lastRead: number, timeouts: number) {
-    const { cluster, peerHasApplied, clock, scheduler, stopping, describe } = this.deps;
+    const { cluster, leaderHasApplied, clock, scheduler, stopping, describe } = this.deps;
     if (cluster === null) return null;
     const endMs = this.suspect.sinceMs + timeouts * cluster.failureTimeoutMs;
     for (;;) {
-      const isApplied = await peerHasApplied(failure.index);
+      const isApplied = await leaderHasApplied(failure.index);
       // That node may have omitted the entry, and written its verdict meanwhile.
       if (this.standingIndex !== failure.index && cluster.last > lastRead) return "read-on";
       if (cluster.isLost && timeouts > 0) throw new StrongroomError("LOG_LOST");
@@ -164,11 +167,11 @@ export class EntryGuard {
 
   /** The error for a node that has applied a dropped entry, or has omitted one that stands. */
   private async disagreement(index: number, cutFrom: number): Promise<StrongroomError> {
-    const { storedIndex, peerHasApplied } = this.deps;
+    const { storedIndex, leaderHasApplied } = this.deps;
     if (cutFrom === 0) return this.resync(0, `entry ${this.omittedFrom} stands`);
     const detail = `entry ${cutFrom} was dropped after this node had applied it`;
     if (storedIndex() < cutFrom) return this.resync(0, detail);
-    if (await peerHasApplied(index)) return this.resync(index, detail);
+    if (await leaderHasApplied(index)) return this.resync(index, detail);
     this.remedy = "peer";
     return new StrongroomError("NODE_ENTRY_FAILED", detail);
   }

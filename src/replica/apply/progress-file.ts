@@ -208,17 +208,28 @@ export class ProgressFile {
       view.setFloat64(at.finished, index, true);
     view.setUint8(at.state, states.idle);
     this.publish(0, at.ownSession);
+    if (this.failures.length > 0) this.forget(view.getBigUint64(at.session, true), index);
+  }
+
+  private forget(session: bigint, index: number): void {
+    const overcome = this.failureOf(session, index);
+    if (overcome === undefined) return;
+    this.failures = this.failures.filter((failure) => failure !== overcome);
+    this.saveFailures();
+  }
+
+  /** One write replaces the whole contents, so that a kill cannot leave a wrong checksum. */
+  private saveFailures(): void {
+    const copy = this.encoded(Buffer.from(this.bytes));
+    this.guarded((file) => file.write(copy, 0));
+    copy.copy(this.bytes);
   }
 
   /** Records durably that the running entry has failed. This process must not finish it. */
   trip(cause: Cause): Failure {
     const failure = this.addFailure(cause);
-    const copy = Buffer.from(this.bytes);
-    this.guarded((file) => {
-      file.write(this.encoded(copy), 0);
-      file.sync();
-    });
-    this.encoded();
+    this.saveFailures();
+    this.guarded((file) => file.sync());
     return failure;
   }
 

@@ -141,6 +141,11 @@ export function liveOthers({ members, self }: Pick<ClusterLog, "members" | "self
   );
 }
 
+/** The leader, if it is alive and another node; else an empty list. */
+export function otherLeader(log: Pick<ClusterLog, "members" | "self" | "leader">): Member[] {
+  return liveOthers(log).filter(({ incarnation }) => incarnation === log.leader?.incarnation);
+}
+
 /** A node that may have data of the cluster on its disk, whether it runs or not. */
 export interface KnownNode {
   readonly nodeId: string;

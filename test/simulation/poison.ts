@@ -1,0 +1,207 @@
+/**
+ * Pushes that fail inside their log entry: they throw, overrun, hang or kill the process, on all
+ * nodes or on some. A poison stays active after the faults have ended, so the cluster must get rid
+ * of it by itself, except where docs/operations/failed-entries.md needs an operator.
+ * @module
+ */
+import { StrongroomError } from "../../src/base/errors.ts";
+import { outputGate } from "../../src/base/output-gate.ts";
+import type { Watchdog, WatchdogMark } from "../../src/base/ports.ts";
+import { stateFolderOf } from "../../src/node/state-directory.ts";
+import { smallOptions } from "../../src/node/testing/harness.ts";
+import type { CrashVariant } from "../../src/platform/testing/memory-disk.ts";
+import { rpush } from "../../src/state/commands/lists/rpush.ts";
+import type { Clients } from "./clients.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Machine, NodeProcess } from "./machine.ts";
+import type { Action } from "./operator.ts";
+import { Finding } from "./world.ts";
+
+const progressPath = `${stateFolderOf(smallOptions.stateDir as string, smallOptions.dataDir)}/progress`;
+const effects = ["throws", "overruns", "hangs", "crashes"] as const;
+/** The detail of the errors that a poison throws. */
+const poisoned = "poisoned";
+/** Share of ordinary pushes in which the kernel writes the progress file, or a node is killed. */
+const writebackShare = 0.02;
+const killShare = 0.002;
+
+/** What a node does in the entry of a push. It returns if the node can finish that entry. */
+type Strike = (machine: Machine) => void;
+
+/** The entry that a process is applying. */
+interface Running {
+  readonly machine: Machine;
+  readonly index: number;
+  readonly mark: WatchdogMark;
+}
+
+let running: Running | null = null;
+
+const { run } = rpush;
+Object.assign(rpush, {
+  run(...[context, parsed, reply]: Parameters<typeof run>) {
+    run(context, parsed, reply);
+    if (!outputGate.isClosed || running === null) return;
+    running.machine.group.cluster.poison.strike(running.machine, parsed.args.text(1));
+  },
+});
+
+export class Poison {
+  /** True once a node has failed at an entry. */
+  hasStruck = false;
+  private readonly cluster: Cluster;
+  /** By the token of the push. */
+  private readonly strikes = new Map<string, Strike>();
+  /** The proposer of each poison, until it has a record of it that survives a reboot. */
+  private readonly unrecorded = new Map<string, Machine>();
+  /** By node and index: 1 for each death in the entry, and 2 for each trigger. */
+  private readonly evidence = new Map<string, number>();
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  watchdogOf(machine: Machine, process: NodeProcess): Watchdog {
+    return {
+      limitTurns: () => {},
+      beginEntry: (index, _, mark) => {
+        running = process.alive ? { machine, index, mark } : null;
+      },
+      endEntry: () => {
+        running = null;
+      },
+      kill: () => process.alive && this.restart(machine, { kind: "kept" }),
+    };
+  }
+
+  /** Kills the process. Its supervisor starts it again. */
+  private restart(machine: Machine, variant: CrashVariant): void {
+    const { world } = this.cluster;
+    machine.kill(variant);
+    world.after(world.pick([200, 1500, 5000]), () => machine.start());
+  }
+
+  strike(machine: Machine, token: string): void {
+    const { world, plan, isFaulty } = this.cluster;
+    this.strikes.get(token)?.(machine);
+    if (!plan.hasPoison || !isFaulty) return;
+    if (world.chance() < writebackShare) writeBack(machine);
+    if (world.chance() < killShare) this.die(machine, world.pick([kept, kept, lost]));
+  }
+
+  private note(machine: Machine, what: string, weight: number): void {
+    const { index } = running as Running;
+    const key = `${machine.name} ${index}`;
+    this.hasStruck = true;
+    this.evidence.set(key, (this.evidence.get(key) ?? 0) + weight);
+    this.cluster.count(`entry ${what}`);
+    machine.note(`entry ${index} ${what}`);
+  }
+
+  private die(machine: Machine, variant: CrashVariant): never {
+    this.note(machine, "kills the node", 1);
+    this.restart(machine, variant);
+    throw new StrongroomError("NODE_STOPPING", poisoned);
+  }
+
+  private suffer(machine: Machine, effect: (typeof effects)[number]): never {
+    if (effect === "crashes") this.die(machine, kept);
+    this.note(machine, effect, 2);
+    if (effect === "throws") throw new StrongroomError("STORE_RECORD_DAMAGED", poisoned);
+    if (effect === "overruns") throw new StrongroomError("REQUEST_OVERRAN", poisoned);
+    writeBack(machine, (running as Running).mark);
+    // The watchdog's mark must survive even a power failure.
+    this.restart(machine, this.cluster.world.pick([kept, kept, lost]));
+    throw new StrongroomError("NODE_STOPPING", poisoned);
+  }
+
+  /** Sends one or two pushes that fail on all nodes, on the leader, or on some. */
+  private async send({ group }: Machine, clients: Clients): Promise<void> {
+    const { world } = this.cluster;
+    const { leaders, machines } = group;
+    if (!(await world.until(() => group.leaders.length > 0, 3000))) return;
+    const [leader] = group.leaders;
+    const some = machines.filter(() => world.chance() < 0.5);
+    const victims = world.pick([machines, machines, leaders, some]);
+    const effect = world.pick(effects);
+    const poison = (token: string): void => {
+      this.unrecorded.set(token, leader);
+      this.strikes.set(token, (at) => {
+        if (!victims.includes(at)) return;
+        if (at === leader && effect !== "crashes") this.unrecorded.delete(token);
+        this.suffer(at, effect);
+      });
+    };
+    const first = clients.perform("push", leader, poison);
+    if (world.chance() < 0.5) await world.sleep(world.between(0, 1));
+    await Promise.all([first, world.chance() < 0.4 && clients.perform("push", leader, poison)]);
+  }
+
+  /**
+   * All nodes die after an acknowledged push. The leader returns alone, perhaps with a progress
+   * file from before the push had finished, and is killed in that entry again and again.
+   */
+  private async killInReplay({ group }: Machine, clients: Clients): Promise<void> {
+    const { world } = this.cluster;
+    const [leader] = group.leaders;
+    if (leader === undefined) return;
+    let deathsLeft = 0;
+    const strike = (at: Machine): void => {
+      if (at !== leader) return;
+      if (deathsLeft-- > 0) this.die(at, kept);
+      writeBack(at);
+    };
+    const isDone = await clients.perform("push", leader, (token) =>
+      this.strikes.set(token, strike),
+    );
+    if (!isDone || !this.cluster.isFaulty) return;
+    deathsLeft = world.pick([2, 3]);
+    for (const machine of group.machines) machine.kill(world.pick([kept, lost]));
+    leader.start();
+    await world.sleep(20_000);
+    if (this.cluster.isFaulty) for (const machine of group.machines) machine.start();
+  }
+
+  actions(clients: readonly Clients[]): Readonly<Record<string, Action>> {
+    const send: Action = (at) => this.send(at, clients[at.group.number]);
+    return {
+      poison: send,
+      "more poison": send,
+      "kills in a replay": (at) => this.killInReplay(at, clients[at.group.number]),
+    };
+  }
+
+  /** After a reboot, the proposer no longer knows that it has not finished its last entries. */
+  rebooted(machine: Machine): void {
+    for (const [token, proposer] of this.unrecorded)
+      if (proposer === machine) this.strikes.delete(token);
+  }
+
+  /** For a lost progress file, or a log that the proposer cannot continue. */
+  cure(): void {
+    this.strikes.clear();
+  }
+
+  /**
+   * @returns true if the alarm is a halt that the node ends by itself.
+   * @throws Finding if the node has dropped an entry without sufficient reason.
+   */
+  explains(machine: Machine, event: string, detail: string): boolean {
+    const index = /^entry (\d+)/.exec(detail)?.[1];
+    if (event === "entry-dropped" && (this.evidence.get(`${machine.name} ${index}`) ?? 0) < 2)
+      this.cluster.world.fail(new Finding("needless drop", `${machine.name}: ${detail}`));
+    return event === "halted" && (detail.includes(poisoned) || /NODE_ENTRY_FAILED/.test(detail));
+  }
+}
+
+const kept: CrashVariant = { kind: "kept" };
+const lost: CrashVariant = { kind: "dropped" };
+
+/** Makes the progress file durable as it is now, after the watchdog's mark if there is one. */
+function writeBack({ disk }: Machine, mark?: WatchdogMark): void {
+  if (disk.status(progressPath) === null) return;
+  const file = disk.open(progressPath, { mode: "write" });
+  if (mark !== undefined) file.write(Uint8Array.of(mark.value), mark.position);
+  file.sync();
+  file.close();
+}
