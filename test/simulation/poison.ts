@@ -13,12 +13,17 @@ import type { CrashVariant } from "../../src/platform/testing/memory-disk.ts";
 import { rpush } from "../../src/state/commands/lists/rpush.ts";
 import type { Clients } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
+import { etcdHost } from "./etcd/service.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
 import type { Action } from "./operator.ts";
 import { Finding } from "./world.ts";
 
 const progressPath = `${stateFolderOf(smallOptions.stateDir as string, smallOptions.dataDir)}/progress`;
 const effects = ["throws", "overruns", "hangs", "crashes"] as const;
+type Effect = (typeof effects)[number];
+const kept: CrashVariant = { kind: "kept" };
+const lost: CrashVariant = { kind: "dropped" };
+const aloneMsMax = 20_000;
 /** The detail of the errors that a poison throws. */
 const poisoned = "poisoned";
 /** Share of ordinary pushes in which the kernel writes the progress file, or a node is killed. */
@@ -27,6 +32,8 @@ const killShare = 0.002;
 
 /** What a node does in the entry of a push. It returns if the node can finish that entry. */
 type Strike = (machine: Machine) => void;
+
+type Scene = (leader: Machine, clients: Clients) => Promise<void>;
 
 /** The entry that a process is applying. */
 interface Running {
@@ -104,7 +111,7 @@ export class Poison {
     throw new StrongroomError("NODE_STOPPING", poisoned);
   }
 
-  private suffer(machine: Machine, effect: (typeof effects)[number]): never {
+  private suffer(machine: Machine, effect: Effect): never {
     if (effect === "crashes") this.die(machine, kept);
     this.note(machine, effect, 2);
     if (effect === "throws") throw new StrongroomError("STORE_RECORD_DAMAGED", poisoned);
@@ -115,59 +122,92 @@ export class Poison {
     throw new StrongroomError("NODE_STOPPING", poisoned);
   }
 
-  /** Sends one or two pushes that fail on all nodes, on the leader, or on some. */
-  private async send({ group }: Machine, clients: Clients): Promise<void> {
-    const { world } = this.cluster;
-    const { leaders, machines } = group;
-    if (!(await world.until(() => group.leaders.length > 0, 3000))) return;
-    const [leader] = group.leaders;
-    const some = machines.filter(() => world.chance() < 0.5);
-    const victims = world.pick([machines, machines, leaders, some]);
-    const effect = world.pick(effects);
-    const poison = (token: string): void => {
+  /** Sends a push that fails on these nodes. @returns true if it was acknowledged. */
+  private push(clients: Clients, leader: Machine, victims: readonly Machine[], effect: Effect) {
+    return clients.perform("push", leader, (token) => {
       this.unrecorded.set(token, leader);
       this.strikes.set(token, (at) => {
         if (!victims.includes(at)) return;
         if (at === leader && effect !== "crashes") this.unrecorded.delete(token);
         this.suffer(at, effect);
       });
-    };
-    const first = clients.perform("push", leader, poison);
+    });
+  }
+
+  /** Sends one or two pushes that fail on all nodes, on the leader, or on some. */
+  readonly send: Scene = async (leader, clients) => {
+    const { world } = this.cluster;
+    const { machines } = leader.group;
+    const some = machines.filter(() => world.chance() < 0.5);
+    const victims = world.pick([machines, machines, [leader], some]);
+    const effect = world.pick(effects);
+    const pushes = [this.push(clients, leader, victims, effect)];
     if (world.chance() < 0.5) await world.sleep(world.between(0, 1));
-    await Promise.all([first, world.chance() < 0.4 && clients.perform("push", leader, poison)]);
+    if (world.chance() < 0.4) pushes.push(this.push(clients, leader, victims, effect));
+    await Promise.all(pushes);
+  };
+
+  /** Kills all nodes but one, which must not drop an acknowledged entry while it is alone. */
+  private async leaveAlone(survivor: Machine): Promise<void> {
+    const { world } = this.cluster;
+    const others = survivor.group.machines.filter((machine) => machine !== survivor);
+    for (const machine of others) machine.kill(world.pick([kept, lost]));
+    await world.until(() => survivor.serves, aloneMsMax);
+    for (const machine of others) machine.start();
   }
 
   /**
-   * All nodes die after an acknowledged push. The leader returns alone, perhaps with a progress
-   * file from before the push had finished, and is killed in that entry again and again.
+   * The leader dies after an acknowledged push. It returns, perhaps with a progress file from
+   * before the push had finished, and is killed in that entry again and again.
    */
-  private async killInReplay({ group }: Machine, clients: Clients): Promise<void> {
+  private readonly killInReplay: Scene = async (leader, clients) => {
     const { world } = this.cluster;
-    const [leader] = group.leaders;
-    if (leader === undefined) return;
     let deathsLeft = 0;
     const strike = (at: Machine): void => {
       if (at !== leader) return;
       if (deathsLeft-- > 0) this.die(at, kept);
       writeBack(at);
     };
-    const isDone = await clients.perform("push", leader, (token) =>
-      this.strikes.set(token, strike),
-    );
-    if (!isDone || !this.cluster.isFaulty) return;
+    if (!(await clients.perform("push", leader, (token) => this.strikes.set(token, strike))))
+      return;
     deathsLeft = world.pick([2, 3]);
-    for (const machine of group.machines) machine.kill(world.pick([kept, lost]));
+    leader.kill(world.pick([kept, lost]));
     leader.start();
-    await world.sleep(20_000);
-    if (this.cluster.isFaulty) for (const machine of group.machines) machine.start();
-  }
+    await this.leaveAlone(leader);
+  };
 
-  actions(clients: readonly Clients[]): Readonly<Record<string, Action>> {
-    const send: Action = (at) => this.send(at, clients[at.group.number]);
-    return {
-      poison: send,
-      "more poison": send,
-      "kills in a replay": (at) => this.killInReplay(at, clients[at.group.number]),
+  /** A follower fails at an acknowledged push, and the others die before it has started again. */
+  private readonly failAlone: Scene = async (leader, clients) => {
+    const { world } = this.cluster;
+    const follower = world.pick(leader.group.machines.filter((machine) => machine !== leader));
+    if (!(await this.push(clients, leader, [follower], "hangs"))) return;
+    await world.until(() => follower.process === null, 500);
+    await this.leaveAlone(follower);
+  };
+
+  /** Only the leader fails. The followers finish the entry, but cannot take over in time. */
+  private readonly lateFollowers: Scene = async (leader, clients) => {
+    const { world, network } = this.cluster;
+    const followers = leader.group.machines.filter((machine) => machine !== leader);
+    const links = followers.map(({ name }) => network.link(name, etcdHost));
+    for (const link of links) link.isCut = true;
+    await this.push(clients, leader, [leader], world.pick(effects));
+    await world.until(() => leader.serves, world.pick([5000, aloneMsMax]));
+    for (const link of links) link.heal();
+  };
+
+  /** The situations that random faults rarely produce. */
+  readonly races: Readonly<Record<string, Scene>> = {
+    "kills in a replay": this.killInReplay,
+    "failed follower alone": this.failAlone,
+    "late followers": this.lateFollowers,
+  };
+
+  /** Makes an action of a scene, which waits a moment for a leader. */
+  actionOf(scene: Scene, clients: readonly Clients[]): Action {
+    return async ({ group }, cluster) => {
+      const hasLeader = await cluster.world.until(() => group.leaders.length > 0, 3000);
+      if (hasLeader && cluster.isFaulty) await scene(group.leaders[0], clients[group.number]);
     };
   }
 
@@ -193,9 +233,6 @@ export class Poison {
     return event === "halted" && (detail.includes(poisoned) || /NODE_ENTRY_FAILED/.test(detail));
   }
 }
-
-const kept: CrashVariant = { kind: "kept" };
-const lost: CrashVariant = { kind: "dropped" };
 
 /** Makes the progress file durable as it is now, after the watchdog's mark if there is one. */
 function writeBack({ disk }: Machine, mark?: WatchdogMark): void {

@@ -50,7 +50,11 @@ function drawActions(cluster: Cluster, clients: Clients[]): { general: Named[]; 
     hostile: { ...attacks, ...riskyDisasters },
   };
   const general = [...some(faults, 0.3), ...some(commands, 0.3)];
-  if (plan.hasPoison) general.push(...Object.entries(cluster.poison.actions(clients)));
+  if (plan.hasPoison) {
+    const { poison } = cluster;
+    const scenes = [["poison", poison.send] as const, world.pick(Object.entries(poison.races))];
+    for (const [name, scene] of scenes) general.push([name, poison.actionOf(scene, clients)]);
+  }
   if (plan.hasBackup) general.push(...some(backupActions(cluster), 0.7));
   return { general, special: some(special[plan.mode], 0.6) };
 }
@@ -77,7 +81,7 @@ async function inject(cluster: Cluster, clients: Clients[]): Promise<Promise<unk
   for (const group of cluster.groups) group.mayFork = plan.mode === "hostile";
   cluster.backups.push(etcd.store.copy());
   if (plan.hasPoison) {
-    const { poison } = cluster.poison.actions(clients);
+    const poison = cluster.poison.actionOf(cluster.poison.send, clients);
     const send = () => running.push(Promise.resolve(poison(cluster.machines[0], cluster)));
     world.after(world.between(0, plan.faultsMs / 2), send);
   }
@@ -133,6 +137,12 @@ async function script(cluster: Cluster): Promise<void> {
     if (cluster.poison.hasStruck) await inAll(needHealth);
     cluster.poison.cure();
     await inAll(needLoneSurvivor);
+  }
+  if (isIntact && plan.hasPoison && world.chance() < 0.5) {
+    await inAll(needHealth);
+    const [name, race] = world.pick(Object.entries(cluster.poison.races));
+    world.note(name.toUpperCase());
+    await race(groups[0].leaders[0] ?? groups[0].machines[0], clients[0]);
   }
   if (plan.mode === "slow") {
     await inAll(needHealth);
