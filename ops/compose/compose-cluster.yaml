@@ -42,21 +42,21 @@ services:
     ports:
       - "127.0.0.1:7000:6380"
       # - "127.0.0.1:9324:9324"
-    volumes: ["node-1:/var/lib/strongroom"]
+    volumes: ["node-1:/var/lib/strongroom", "state-1:/var/lib/strongroom-state"]
   node-2:
     <<: *node
     command: serve --node-id node-2 --announce 127.0.0.1:7001 --announce-peer node-2:6382
     ports:
       - "127.0.0.1:7001:6380"
       # - "127.0.0.1:9325:9324"
-    volumes: ["node-2:/var/lib/strongroom"]
+    volumes: ["node-2:/var/lib/strongroom", "state-2:/var/lib/strongroom-state"]
   node-3:
     <<: *node
     command: serve --node-id node-3 --announce 127.0.0.1:7002 --announce-peer node-3:6382
     ports:
       - "127.0.0.1:7002:6380"
       # - "127.0.0.1:9326:9324"
-    volumes: ["node-3:/var/lib/strongroom"]
+    volumes: ["node-3:/var/lib/strongroom", "state-3:/var/lib/strongroom-state"]
   etcd-1:
     <<: *etcd
     command: >-
@@ -80,7 +80,16 @@ networks:
   etcd:
     internal: true
 
-volumes: { node-1: {}, node-2: {}, node-3: {}, etcd-1: {}, etcd-2: {}, etcd-3: {} }
+volumes:
+  node-1:
+  node-2:
+  node-3:
+  state-1:
+  state-2:
+  state-3:
+  etcd-1:
+  etcd-2:
+  etcd-3:
 
 secrets:
   kek:

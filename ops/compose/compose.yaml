@@ -16,10 +16,12 @@ services:
     ports:
       - "127.0.0.1:6380:6380"
       # - "127.0.0.1:9324:9324"
-    volumes: ["data:/var/lib/strongroom"]
+    # Whoever can write the data must not be able to write the state directory.
+    volumes: ["data:/var/lib/strongroom", "state:/var/lib/strongroom-state"]
 
 volumes:
   data:
+  state:
 
 secrets:
   kek:

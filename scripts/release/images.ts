@@ -64,14 +64,15 @@ export function buildImage(release: Release, arch: Arch): void {
     Env: [
       "PATH=/opt/strongroom/bin:/bin",
       "STRONGROOM_DATA_DIR=/var/lib/strongroom/data",
-      "STRONGROOM_STATE_DIR=/var/lib/strongroom/state",
+      "STRONGROOM_STATE_DIR=/var/lib/strongroom-state/state",
       "STRONGROOM_BIND=*,-::*",
       "STRONGROOM_HEALTH_PORT=6383",
     ],
     ExposedPorts: { "6380/tcp": {}, "6383/tcp": {} },
     Healthcheck: { Test, ...times, Retries: 3 },
   };
-  writeImage(release, { name: "strongroom", arch, folder, volume: "var/lib/strongroom", config });
+  const volumes = ["var/lib/strongroom", "var/lib/strongroom-state"];
+  writeImage(release, { name: "strongroom", arch, folder, volumes, config });
 }
 
 export function buildEtcdImage(release: Release, arch: Arch): void {
@@ -82,5 +83,5 @@ export function buildEtcdImage(release: Release, arch: Arch): void {
   run([...go, "-o", join(folder, "bin/etcd"), "."], sources, environment);
   run(["cp", join(root, "LICENSE"), folder]);
   const config = { Entrypoint: ["/bin/etcd"], Env: ["ETCD_DATA_DIR=/var/lib/etcd/data"] };
-  writeImage(release, { name: "strongroom-etcd", arch, folder, volume: "var/lib/etcd", config });
+  writeImage(release, { name: "strongroom-etcd", arch, folder, volumes: ["var/lib/etcd"], config });
 }

@@ -17,8 +17,8 @@ export interface Image {
   readonly arch: Arch;
   /** The root of the file system. */
   readonly folder: string;
-  /** The folder of the volume, without the first slash. It belongs to `userId`. */
-  readonly volume: string;
+  /** The folders of the volumes, without the first slash. They belong to `userId`. */
+  readonly volumes: readonly string[];
   /** The field `config` of the image's configuration. */
   readonly config: object;
 }
@@ -30,11 +30,12 @@ const types = {
   layer: "application/vnd.docker.image.rootfs.diff.tar.gzip",
 };
 
-function writeLayer(release: Release, { folder, volume }: Image, path: string): void {
-  mkdirSync(join(folder, volume), { recursive: true, mode: 0o755 });
-  archive(release, path, folder, `--exclude=./${volume}`, ".");
+function writeLayer(release: Release, { folder, volumes }: Image, path: string): void {
+  const members = volumes.map((volume) => `./${volume}`);
+  for (const volume of volumes) mkdirSync(join(folder, volume), { recursive: true, mode: 0o755 });
+  archive(release, path, folder, ...members.map((member) => `--exclude=${member}`), ".");
   const owner = [`--owner=${userId}`, `--group=${userId}`, "--numeric-owner", "--mode=700"];
-  run(["tar", "-rf", path, ...owner, `--mtime=@${release.timeS}`, "-C", folder, `./${volume}`]);
+  run(["tar", "-rf", path, ...owner, `--mtime=@${release.timeS}`, "-C", folder, ...members]);
 }
 
 export function writeImage(release: Release, image: Image): void {
@@ -58,7 +59,8 @@ export function writeImage(release: Release, image: Image): void {
   const platform = { architecture: processors[arch].debian, os: "linux" };
   const created = new Date(release.timeS * 1000).toISOString();
   const Labels = { "org.opencontainers.image.version": release.version };
-  const own = { User: `${userId}:${userId}`, Volumes: { [`/${image.volume}`]: {} }, Labels };
+  const Volumes = Object.fromEntries(image.volumes.map((volume) => [`/${volume}`, {}]));
+  const own = { User: `${userId}:${userId}`, Volumes, Labels };
   const content = { ...platform, created, rootfs, history: [{ created }] };
   const config = json(types.config, { ...content, config: { ...own, ...image.config } });
   const mediaType = types.manifest;

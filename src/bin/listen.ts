@@ -27,6 +27,7 @@ import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
 import { commands } from "../state/commands/table.ts";
 import { loadUsers } from "./acl-file.ts";
 import { setParameters, shareSettings } from "./parameters.ts";
+import { storePassword } from "./password.ts";
 import { hasSqsPort, openSqs } from "./sqs.ts";
 
 /** The PEM files of the client port. */
@@ -131,6 +132,7 @@ export async function listen(
     cluster.serve(listening.redis);
     reportLeader(cluster.view, logger);
   }
+  await storePassword(node, logger);
   return {
     port: settings.port === 0 ? 0 : listening.port,
     redis: listening.redis,

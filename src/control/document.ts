@@ -35,6 +35,11 @@ export interface KeyringFileDocument {
    * founding, its restore or its attachment. Empty for a single node, and if it is not known.
    */
   readonly historyId: string;
+  /**
+   * The log of a single node is durable at least up to this entry, so a shorter one is an old copy.
+   * Absent in a cluster, and if it is not known.
+   */
+  readonly durableIndex?: number | undefined;
   readonly featureLevel: number;
   readonly storageCutover: number;
   readonly logCutover: number;

@@ -158,6 +158,22 @@ export class KeyringFileKeeper {
   }
 
   /**
+   * Records that the log of a single node is durable up to this entry. Does nothing for a member of
+   * a cluster, or on a full disk.
+   */
+  noteDurable(durableIndex: number): Promise<void> {
+    return this.inTurn(async () => {
+      const { document } = this;
+      if (document.generation > 0 || durableIndex <= (document.durableIndex ?? 0)) return;
+      try {
+        await this.put({ ...document, durableIndex });
+      } catch (error) {
+        if (!isDiskFull(error)) throw error;
+      }
+    });
+  }
+
+  /**
    * Updates the file from the state, after an entry that changed the keyring or at a rebuild. Does
    * nothing while the file is ahead of the state, during a replay.
    * @throws SIDECAR_CONFLICT if the file belongs to another history. The file is kept.

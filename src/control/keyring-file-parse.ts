@@ -68,6 +68,7 @@ export function parseKeyringFile(bytes: Buffer): ReadKeyringFile {
     logDigest: Buffer.from(text(root, "log_digest", /^[0-9a-f]{64}$/), "hex"),
     generation: index(root, "generation"),
     historyId: Object.hasOwn(root, "history_id") ? text(root, "history_id", /^[0-9a-f]{32}$/) : "",
+    durableIndex: Object.hasOwn(root, "durable_index") ? index(root, "durable_index") : undefined,
     featureLevel: integer(root, "feature_level", 1, 0xffff_ffff),
     storageCutover: index(root, "storage_cutover_index"),
     logCutover: index(root, "log_cutover_index"),

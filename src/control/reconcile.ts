@@ -53,6 +53,17 @@ function checkEncryption(state: ControlState, encryption: Encryption): void {
 }
 
 /**
+ * Refuses an old copy of store and log beside a newer keyring file, even if no key has changed.
+ * @param last - The last entry of the log of a single node.
+ * @throws SIDECAR_NEWER.
+ */
+export function checkLogLength({ durableIndex = 0 }: KeyringFileDocument, last: number): void {
+  if (last >= durableIndex) return;
+  const detail = `it is at log entry ${durableIndex}, the log ends at ${last}`;
+  throw new StrongroomError("SIDECAR_NEWER", detail);
+}
+
+/**
  * After the replay: checks that the log has reached the state in the keyring file.
  * @throws SIDECAR_NEWER, SIDECAR_CONFLICT, and the errors of `needEncryption`.
  */

@@ -93,7 +93,7 @@ export class Listeners {
     if (problem !== null) throw new StrongroomError("CONFIG_INVALID", problem);
     if (this.isClosed) throw new StrongroomError("NODE_STOPPING");
     return this.turns.run(async () => {
-      if (options.password !== undefined) this.require(options.password);
+      if (options.password !== undefined) await this.require(options.password);
       const {
         addresses,
         port,
@@ -129,7 +129,7 @@ export class Listeners {
     settings.showSocket("unixsocket", [...this.open].find((one) => "path" in one)?.path ?? "");
   }
 
-  private require(password: string): void {
+  private async require(password: string): Promise<void> {
     const digest = this.server.redis.host.sha256(Buffer.from(password));
     if (this.open.size > 0 && this.passwordDigest?.equals(digest) !== true)
       throw new StrongroomError(
@@ -138,6 +138,7 @@ export class Listeners {
       );
     this.server.configure("requirepass", latin1(password));
     this.passwordDigest = digest;
+    await this.server.redis.users.storeRequired();
   }
 
   /** Also closes the listeners that are being opened. */

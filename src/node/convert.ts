@@ -44,7 +44,8 @@ async function flushAs({ flusher, store, log, node }: Replica, generation: numbe
   await flusher.flush();
   assert(store.durable.appliedIndex === log.last, "an entry that is not in the store");
   const historyId = generation === 0 ? "" : newHistoryId(node.random);
-  await node.keeper.write({ ...node.keeper.document, generation, historyId });
+  const { keeper } = node;
+  await keeper.write({ ...keeper.document, generation, historyId, durableIndex: undefined });
 }
 
 /**

@@ -22,7 +22,7 @@ import { TurnQueue } from "../base/turn-queue.ts";
 import { ClusterTrust } from "../cluster/trust.ts";
 import { identityOf } from "../control/planning.ts";
 import type { Position } from "../control/positions.ts";
-import { confirmReplayed } from "../control/reconcile.ts";
+import { checkLogLength, confirmReplayed } from "../control/reconcile.ts";
 import { waitForKek } from "../crypto/kek/kek-retry.ts";
 import { type KekSet, type OpenKek, openKeks } from "../crypto/kek/kek-set.ts";
 import { checkDeadline } from "../key-management/erasure/schedule.ts";
@@ -411,6 +411,7 @@ class Opening {
     const { replica } = opened.group;
     const { log, control, store } = replica;
     await checkLogMatchesStore(log, store.durable, control.deps.sha256);
+    checkLogLength(keeper.document, log.last);
     await this.restore(opened);
     const { skipEntry = 0 } = this.system.options;
     // A later start would skip whichever entry gets this index.
@@ -438,6 +439,7 @@ class Opening {
     await log.start();
     await keeper.follow(control, document.nodeId);
     await register(group.replica, this.system.options.encryption);
+    if (log.isDurable !== false) await keeper.noteDurable(log.last);
   }
 
   /** False if the replay itself has to write the keyring file. */

@@ -156,6 +156,25 @@ test("keyring file newer than log and store: refused", async () => {
   expect(contents(older, false)).toBe(before);
 });
 
+test.each(["stop", "crash"])(
+  "old store and log, newest keyring file: refused (%s)",
+  async (end) => {
+    const disk = await filled();
+    let older = copyOf(disk);
+    const node = await openTestNode(disk);
+    if (end === "stop") older = copyOf(disk);
+    await node.run("del", "k0");
+    if (end === "stop") await node.node.close();
+    rewriteFile(older, keyringFile, disk.readFile(keyringFile));
+    await node.node.close();
+    const before = contents(older);
+    expect(await refusal(older)).toBe("SIDECAR_NEWER");
+    expect(contents(older)).toBe(before);
+    older.unlink(keyringFile);
+    await expectWhole(older);
+  },
+);
+
 test("keyring file of another cluster or node: refused, and rebuilt on demand", async () => {
   const disk = await filled({ nodeId: "alpha" });
   const foreign = await filled({ nodeId: "alpha" });

@@ -44,6 +44,8 @@ import type { NodeKeyCatalog } from "./read/key-catalog.ts";
 import { flushLimitsOf } from "./settings.ts";
 
 const empty = Buffer.alloc(0);
+/** The keyring file learns of a flush at most this often. */
+const noteIntervalMs = 60_000;
 
 /** The parts of a group that take part in a flush. */
 export interface FlushedGroup {
@@ -91,6 +93,7 @@ export class GroupFlush implements FlusherDeps {
   private carried = 0;
   /** Ids of dropped keyspaces whose drop the current run makes durable. */
   private dropped: number[] = [];
+  private notedMs: number;
 
   constructor(group: FlushedGroup) {
     const { clock, scheduler, options, disk } = group.node;
@@ -99,6 +102,7 @@ export class GroupFlush implements FlusherDeps {
     this.store = group.store;
     this.keys = group.keys;
     this.clock = clock;
+    this.notedMs = clock.monotonicMs();
     this.scheduler = scheduler;
     this.limits = flushLimitsOf(options, fileSizesOf(disk, options).segmentBytes);
   }
@@ -203,6 +207,16 @@ export class GroupFlush implements FlusherDeps {
     log.truncate((index + 1) as LogIndex).catch((error: Error) => {
       group.node.alarm("log-truncate", error);
     });
+    this.noteDurable(index);
+  }
+
+  /** Lets a start after a crash recognize an older copy of store and log. */
+  private noteDurable(index: number): void {
+    const { keeper, alarm } = this.group.node;
+    const nowMs = this.clock.monotonicMs();
+    if (nowMs - this.notedMs < noteIntervalMs || this.group.phase !== "serving") return;
+    this.notedMs = nowMs;
+    keeper.noteDurable(index).catch((error: Error) => alarm("flush-failed", error));
   }
 
   idle(): void {

@@ -670,5 +670,8 @@ export class Replica implements ApplyObserver {
     } finally {
       await this.flusher.stop();
     }
+    // This also waits for the note of the last flush. Without the note, the data is still whole.
+    const durableIndex = flushes ? this.store.durable.appliedIndex : 0;
+    if (wasServing) await this.node.keeper.noteDurable(durableIndex).catch(() => {});
   }
 }

@@ -126,7 +126,11 @@ test("groups: a lockout replaces the keys of all groups, once the KEK is out of 
   const lockout = (kek: string) => administer(asked, "keys", "lockout", "--leaked", kek);
   const inUse = `file:${join(cluster.folder, "state/kek")}`;
   await expect(lockout(inUse)).rejects.toThrow(/LOCKOUT_REFUSED.* wraps key/);
+  const [accessKey] =
+    /SRAK\w+/.exec(await administer(asked, "access-keys", "create", "default")) ?? [];
   const output = await lockout("local:0123456789abcdef");
+  expect(output).toContain(`${accessKey} of default: deleted`);
+  expect(await administer(asked, "access-keys", "list")).toContain("there are no access keys");
   expect(output).toContain("does not name local:0123456789abcdef");
   const tokens = output.match(/join1\.\S+/g)?.map(settingsInToken);
   expect(tokens).toMatchObject(["0", "1"].map((group) => ({ group, peerKeyMin: "5003" })));

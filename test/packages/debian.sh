@@ -72,8 +72,15 @@ inside systemctl daemon-reload
 inside systemctl restart strongroom
 keeps_data
 
+step "an upgrade moves a state directory that is beside the data"
+inside systemctl stop strongroom
+mv system/var/lib/strongroom{-state,}/state
+inside dpkg -i "/srv/strongroom_${NEW}_amd64.deb" >/dev/null
+keeps_data
+test -s system/var/lib/strongroom-state/state/audit.jsonl -a ! -e system/var/lib/strongroom/state
+
 step "purge, install again"
 inside dpkg --purge strongroom >/dev/null 2>&1
 inside dpkg -i "/srv/strongroom_${NEW}_amd64.deb" >/dev/null 2>&1
 keeps_data
-no_plaintext system/var/lib/strongroom system/var/{log,backups}
+no_plaintext system/var/lib/strongroom{,-state} system/var/{log,backups}

@@ -50,6 +50,7 @@ prints ServiceMonitor helm template "$FILES/strongroom-chart-$OLD.tgz" \
 step "one node with a backup"
 name=strongroom-one tls=()
 deploy "$OLD" backup.existingClaim=backup
+prints audit.jsonl run ls /var/lib/strongroom-state/state
 step "kill; a new pod on a volume that the kubelet opens to its group again; upgrade"
 pkill -9 -f 'strongroom.js serve'
 keeps_data
@@ -103,7 +104,7 @@ soon run strongroom cluster doctor --deep
 step "four nodes, and three again"
 deploy "$NEW" $values,cluster.nodes=4
 deploy "$NEW" $values
-kubectl delete pvc data-strongroom-3 >/dev/null
+kubectl delete pvc {data,state}-strongroom-3 >/dev/null
 run strongroom cluster remove strongroom-3 >/dev/null
 soon run strongroom cluster doctor
 

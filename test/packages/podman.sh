@@ -2,7 +2,8 @@
 . "$ROOT/test/packages/engine.sh"
 start() {
   podman run --detach --name db --read-only --cap-drop all -p 127.0.0.1:6380:6380 \
-    -v data:/var/lib/strongroom -v ./kek:/run/kek:ro -e STRONGROOM_KEK=file:/run/kek \
+    -v data:/var/lib/strongroom -v state:/var/lib/strongroom-state \
+    -v ./kek:/run/kek:ro -e STRONGROOM_KEK=file:/run/kek \
     -e STRONGROOM_REQUIREPASS=password "localhost/strongroom:$1" >/dev/null
   keeps_data
 }
@@ -12,6 +13,7 @@ start "$OLD"
 podman healthcheck run db
 prints '^10001$' podman exec db id -u
 prints 'native addon' podman exec db strongroom status
+prints audit.jsonl podman exec db ls /var/lib/strongroom-state/state
 
 step "kill, upgrade"
 podman kill db >/dev/null

@@ -219,3 +219,28 @@ test("acl: a client that deletes its own user gets the reply, and is then closed
   expect(await text(socket)).toBe("+OK\r\n:1\r\n");
   await server.stop();
 });
+
+test("acl: after a kill, a start without requirepass needs the newest password", async () => {
+  const environment: Record<string, string> = {};
+  const server = await new Server({ environment }).start();
+  await (await server.client()).call("ACL", "SETUSER", "default", "resetpass", ">leaked");
+  const accepted = async (): Promise<string[]> => {
+    await server.kill();
+    await server.start();
+    const client = await Client.open({ port: server.port });
+    const found = [];
+    for (const word of ["leaked", "started", "configured"])
+      if ((await client.send("AUTH", word)) === "OK") found.push(word);
+    await client.call("CONFIG", "SET", "requirepass", "configured");
+    client.close();
+    return found;
+  };
+  await server.stop();
+  environment.STRONGROOM_REQUIREPASS = "started";
+  await server.start();
+  await until(() => server.process?.output.includes("is ready") === true);
+  delete environment.STRONGROOM_REQUIREPASS;
+  expect(await accepted()).toEqual(["started"]);
+  expect(await accepted()).toEqual(["configured"]);
+  await server.stop();
+});

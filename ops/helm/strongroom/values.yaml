@@ -77,6 +77,14 @@ persistence:
   size: 8Gi
   storageClass: ""
 
+# The state directory: the admin token, the audit log, and the record of which database the data
+# volume holds. Leave it out of snapshots and copies of the data.
+statePersistence:
+  # false puts it on the volume of the data. An existing StatefulSet keeps its volumes.
+  enabled: true
+  size: 1Gi
+  storageClass: ""
+
 # The node sizes its cache by the limit of memory.
 resources:
   requests: { cpu: 250m, memory: 1Gi }

@@ -166,9 +166,11 @@ export const controlErrors = {
   },
   SIDECAR_NEWER: {
     retryable: false,
-    what: "encryption/keys.json contains key changes that are missing from the log and the store",
+    what: "encryption/keys.json is newer than the log and the store, so writes or keys are missing",
     kept: "nothing was changed",
-    todo: "restore the log, the store and encryption/keys.json from the same backup",
+    todo:
+      "restore the log, the store and encryption/keys.json from the same backup; to accept the " +
+      "older data of a single node, move encryption/keys.json to a safe place",
   },
   SIDECAR_OLDER: {
     retryable: false,

@@ -29,6 +29,7 @@ function renderGroup(status: ErasureStatus): string[] {
     ["next cycle", renderTime(status.nextCycleMs)],
     ["last certificate", status.certificate === 0 ? "none yet" : String(status.certificate)],
     ["public key", status.publicKey || "none: the database is not encrypted"],
+    ...status.formerPublicKeys.map((key) => ["former public key", key]),
     ...(problem === "" ? [] : [["BLOCKED", problem]]),
   ];
   const rows = erasures.map(({ id, requestedMs, prefixes, keys, state, cycle, expectedMs }) => {

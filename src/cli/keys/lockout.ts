@@ -1,6 +1,7 @@
 /**
  * `keys lockout` ends the access of somebody who has a leaked KEK, and an old copy of the data with
- * the keys that it wraps. It replaces the peer, log and storage keys of all groups.
+ * the keys that it wraps. It replaces the peer, log and storage keys of all groups, and deletes the
+ * SQS access keys, whose secrets are in that copy.
  *
  * The order matters. The first new peer keys end the connections of the thief. Then the old log
  * keys are fenced. The join tokens name a second set of new peer keys, so every keyring document
@@ -164,12 +165,31 @@ class Lockout {
     });
   }
 
-  async result(): Promise<Result> {
+  /** Deletes the access keys, unless the operator replaces them by hand. */
+  async revokeAccessKeys(): Promise<Result["accessKeys"]> {
+    const { client } = this.groups[0];
+    const { keys } = await patiently(() => client.listAccessKeys());
+    const deleted = this.options.keepAccessKeys !== true;
+    for (const { id, user } of deleted ? keys : []) {
+      await this.change((requestId) => client.deleteAccessKey({ id, requestId })).catch((error) => {
+        // An attempt whose answer was lost may have deleted it.
+        if (!isStrongroomError(error, "ACCESS_KEY_REFUSED")) throw error;
+      });
+      this.context.err(`deleted the access key ${id} of the user ${user}`);
+    }
+    const left = new Set((await patiently(() => client.listAccessKeys())).keys.map(({ id }) => id));
+    const kept = keys.find(({ id }) => left.has(id));
+    if (deleted && kept !== undefined)
+      throw new StrongroomError("LOCKOUT_INCOMPLETE", `the access key ${kept.id} still exists`);
+    return keys.map(({ id, user }) => ({ id, user, deleted }));
+  }
+
+  async result(accessKeys: Result["accessKeys"]): Promise<Result> {
     const tokens = [];
     for (const { group, client } of this.inCluster ? this.groups : [])
       tokens.push({ group, token: await patiently(() => tokenOf(client)) });
     const away = (await this.members()).filter(({ alive }) => !alive).map(({ nodeId }) => nodeId);
-    return { tokens, away };
+    return { tokens, away, accessKeys };
   }
 }
 
@@ -177,9 +197,10 @@ interface Result {
   readonly tokens: readonly { readonly group: number; readonly token: string }[];
   /** Ids of the nodes that did not run. */
   readonly away: readonly string[];
+  readonly accessKeys: readonly { id: string; user: string; deleted: boolean }[];
 }
 
-function render({ tokens, away }: Result): string[] {
+function render({ tokens, away, accessKeys }: Result): string[] {
   const lines = ["The leaked KEK opens none of the active peer, log and storage keys."];
   if (tokens.length > 0)
     lines.push(
@@ -189,9 +210,18 @@ function render({ tokens, away }: Result): string[] {
       ...tokens.map(({ group, token }) => `  group ${group}: ${token}`),
       ...away.map((nodeId) => `  node ${nodeId} did not run`),
     );
+  if (accessKeys.length > 0)
+    lines.push(
+      "",
+      "The secrets of these SQS access keys have leaked. Replace them with `access-keys create`.",
+      ...accessKeys.map(
+        ({ id, user, deleted }) => `  ${id} of ${user}: ${deleted ? "deleted" : "STILL VALID"}`,
+      ),
+    );
   return [
     ...lines,
     "",
+    "Erasure certificates have a new public key, which `erase status` shows.",
     "Next, run `keys rewrite` and `keys retire` for the old storage keys, and destroy the leaked",
     "KEK. Check the ACL users and functions, and change the passwords.",
   ];
@@ -209,18 +239,21 @@ async function lockOut(context: CliContext, options: Options): Promise<void> {
   await lockout.fence(({ purpose }) => purpose === "log");
   await lockout.rotate("storage");
   await lockout.rotatePeerKeys();
-  print(context, options, await lockout.result(), render);
+  // Until now, the thief could have created more of them.
+  const accessKeys = await lockout.revokeAccessKeys();
+  print(context, options, await lockout.result(accessKeys), render);
 }
 
 export function addKeysLockout(keys: Command, context: CliContext): void {
   addTarget(keys.command("lockout"))
     .summary("replace all keys that a leaked KEK has opened")
     .description(
-      "Rotates the peer, log and storage keys of all groups, fences the old log keys, and prints " +
-        "new join tokens. Refused while the leaked KEK wraps a key or is configured at a node: " +
-        "run `keys rewrap --remove` first. It is safe to repeat.",
+      "Rotates the peer, log and storage keys of all groups, fences the old log keys, deletes " +
+        "all SQS access keys, and prints new join tokens. Refused while the leaked KEK wraps a " +
+        "key or is configured at a node: run `keys rewrap --remove` first. It can be repeated.",
     )
     .requiredOption("--leaked <kek>", "id of the KEK, as `keys status` showed it, or its spec")
+    .option("--keep-access-keys", "only list the SQS access keys; you must replace them yourself")
     // The other commands that fence a key ask for it.
     .addOption(new Option("--yes").hideHelp())
     .addHelpText(

@@ -19,7 +19,10 @@ export function addKeysRotate(keys: Command, context: CliContext): void {
         "without interruption. Existing data stays readable. Every KEK that wraps the old key " +
         "must also wrap the new one; --without leaves one out, which then cannot open new data.",
     )
-    .argument("<purpose>", "storage, log, or peer for the key between the nodes of a cluster")
+    .argument(
+      "<purpose>",
+      "storage, log, or peer: the key between nodes, which also signs erasure certificates",
+    )
     .option("--if-active <id>", "only rotate if this key is the active one")
     .option("--without <id...>", "KEK that will not wrap the new key, by its id in `keys status`")
     .option("--request-id <hex>", "get the result of an earlier attempt")

@@ -1,7 +1,8 @@
 /**
  * Issues the certificates of a group, in the order of their cycles. Each statement has the hash of
- * the one before it. The signing key is derived from the index key, which never changes, so a
- * certificate stays valid after later cycles.
+ * the one before it. The signing key is derived from the active peer key, which no cycle changes.
+ * So `keys rotate peer` and `keys lockout` replace it, and the hashes link the certificates under
+ * the new key to those under the old one.
  * @module
  */
 import { Signer } from "../../crypto/signature.ts";
@@ -23,8 +24,14 @@ const timeOf = (ms: number): string => new Date(ms).toISOString();
 
 /** Null for a database without encryption. */
 export function signerOf({ control, node }: Replica): Signer | null {
-  const key = control.active("index");
+  const key = control.active("peer");
   return key === null ? null : new Signer(node.keystore.macKey(key.id, "certificate"));
+}
+
+/** The public keys of the stored certificates, newest first. */
+export function usedPublicKeys({ erasures }: Replica): string[] {
+  const rows = erasures.list("certificate").sort((one, other) => other.number - one.number);
+  return [...new Set(rows.map(({ text }) => (JSON.parse(text) as Statement).publicKey))];
 }
 
 export function lastCertificate({ erasures }: Replica) {

@@ -82,6 +82,21 @@ test("cycle: it removes the scripts of EVAL, and keeps loaded ones", async () =>
   await node.node.close();
 });
 
+test("certificate: a rotation of the peer key replaces the signing key", async () => {
+  const node = await openTestNode(new MemoryDisk());
+  const before = await certified(node, await erase(node, "a"));
+  const oldKey = (await node.node.erasure.status("")).publicKey;
+  await node.node.keys.rotate("ab".repeat(16), "peer", 0);
+  const after = await certified(node, await erase(node, "b"));
+  const { publicKey, formerPublicKeys } = await node.node.erasure.status("");
+  await node.node.close();
+  expect(formerPublicKeys).toEqual([oldKey]);
+  expect(() => checkCertificate(after, [oldKey])).toThrow(code("ERASE_CERTIFICATE_INVALID"));
+  checkChain(checkCertificate(before, [oldKey]), checkCertificate(after, [publicKey]), (data) =>
+    nodePrimitives.sha256(data),
+  );
+});
+
 test("certificate: it verifies after three more cycles, and no changed one does", async () => {
   const node = await openTestNode(new MemoryDisk());
   const id = await erase(node, "a");

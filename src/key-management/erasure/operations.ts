@@ -14,7 +14,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
 import { requestBytesOf } from "../requests.ts";
 import { expiryMs } from "./backups.ts";
-import { lastCertificate, signerOf } from "./certify.ts";
+import { lastCertificate, signerOf, usedPublicKeys } from "./certify.ts";
 import { eraseCall, readyCall, shareCall } from "./deletion.ts";
 import { marksOf } from "./marks.ts";
 import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
@@ -62,10 +62,12 @@ const statusCall = defineCall(
     const rows = erasures.list("erasure").filter((row) => id === "" || row.id === id);
     const newest = rows.sort((one, other) => one.requestedMs - other.requestedMs).slice(-listedMax);
     const search = erasures.get("search");
+    const publicKey = signerOf(replica)?.publicKey ?? "";
     return {
       ...summary,
       group: ownGroup(replica),
-      publicKey: signerOf(replica)?.publicKey ?? "",
+      publicKey,
+      formerPublicKeys: usedPublicKeys(replica).filter((key) => key !== publicKey),
       searched: search === null ? 0 : searchedShare(replica, search),
       bytesLeft: summary.step === "rewrite" ? erasures.bytesLeft : 0,
       erasures: newest.map((row) => infoOf(replica, row)),

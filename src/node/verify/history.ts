@@ -22,7 +22,7 @@ import {
 } from "../../control/deks.ts";
 import { verifierOf } from "../../control/macs.ts";
 import type { ControlEntry } from "../../control/outcome.ts";
-import { confirmReplayed, reconcile } from "../../control/reconcile.ts";
+import { checkLogLength, confirmReplayed, reconcile } from "../../control/reconcile.ts";
 import { fromRecords } from "../../control/restore.ts";
 import { controlRows } from "../../control/row-text.ts";
 import type { ControlState } from "../../control/state.ts";
@@ -91,6 +91,7 @@ class HistoryCheck {
     const last = survey.last as LogIndex;
     const log = { first, last, follow: (from: number, to: number) => this.read(from, to) };
     await checkLogMatchesStore(log, recovered.durable, sha256);
+    checkLogLength(document, last);
     state.logDigest = recovered.durable.logDigest;
     await this.replay(recovered.durable.appliedIndex + 1);
     confirmReplayed(document, state, encryption);

@@ -80,6 +80,8 @@ export interface ErasureStatus extends ErasureSummary {
   readonly group: number;
   /** Verifies the certificates of this group: 64 hex digits. Empty without encryption. */
   readonly publicKey: string;
+  /** Verify the stored certificates from before a rotation of the signing key. Newest first. */
+  readonly formerPublicKeys: readonly string[];
   /** The part of the key names that the present search has read, from 0 to 1. */
   readonly searched: number;
   /** Bytes that the slowest node still has to copy in the step `rewrite`. */

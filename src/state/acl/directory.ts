@@ -1,7 +1,7 @@
 /**
- * The ACL users of this node. Their rules are replicated. Only `requirepass` belongs to the node:
- * it replaces the passwords of the user "default" until a rule changes that user. Rows whose names
- * have a space are no users. They keep settings that must change together with users.
+ * The ACL users of this node. Their rules are replicated. The `requirepass` of a start replaces the
+ * passwords of the user "default" at once, and `storeRequired` then makes that durable. Rows whose
+ * names have a space are no users. They keep settings that must change together with users.
  * @module
  */
 
@@ -25,8 +25,8 @@ export const parameterRows = "config ";
 /** Precedes the id of an access key. The text of such a row is "user secret created". */
 const accessKeyRows = "access key ";
 /**
- * The row that counts new access keys and deleted users. Two such changes at the same time conflict
- * in it, so no key outlives its user.
+ * The row that counts new access keys, and users who were deleted or reset. Two such changes at the
+ * same time conflict in it, so no key escapes a revocation.
  */
 const accessKeyGuard = "access keys";
 /** Precedes a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
@@ -70,6 +70,20 @@ function isEqual(one: string, other: string): boolean {
   let difference = one.length ^ other.length;
   for (let n = 0; n < one.length; n++) difference |= one.charCodeAt(n) ^ other.charCodeAt(n);
   return difference === 0;
+}
+
+/** True for a rule of ACL SETUSER that revokes all credentials, including access keys. */
+const isReset = (rule: string): boolean => /^reset(pass)?$/i.test(rule);
+
+/**
+ * True if the line of an ACL file amounts to such a rule: it replaces all passwords, or leaves a
+ * user who is off and has none. The password of "default" may come from `requirepass` instead.
+ */
+function isResetByFile(before: User, after: User): boolean {
+  if (before.toString() === after.toString()) return false;
+  if (!after.enabled && !after.nopass && after.passwords.length === 0) return true;
+  if (before.name === defaultName || before.passwords.length === 0) return false;
+  return !before.passwords.some((digest) => after.passwords.includes(digest));
 }
 
 export class UserDirectory {
@@ -137,10 +151,15 @@ export class UserDirectory {
     else this.users.set(name, user);
   }
 
-  private readDefault(): void {
+  /** The user "default" without the effect of `require`. */
+  private storedDefault(): User {
     const rules = this.shared.all.get(defaultName) ?? defaultRules;
     // Rules of a later version may be unknown here. Then nobody may log in as this user.
-    const user = User.parse(defaultName, rules) ?? new User(defaultName);
+    return User.parse(defaultName, rules) ?? new User(defaultName);
+  }
+
+  private readDefault(): void {
+    const user = this.storedDefault();
     if (this.required !== null) user.change(this.required === "" ? "nopass" : "resetpass");
     if (this.required !== null && this.required !== "") user.change(`#${this.required}`);
     this.users.set(defaultName, user);
@@ -177,6 +196,31 @@ export class UserDirectory {
   requireAtStart(digest: Buffer): void {
     this.started = digest.toString("hex");
     if (!this.replaced.includes(this.started)) this.require(digest);
+  }
+
+  /** True if the group has replaced the password of `requireAtStart`, which is refused now. */
+  get ignoresStartPassword(): boolean {
+    const { started } = this;
+    if (started === null || !this.replaced.includes(started)) return false;
+    return !this.default.passwords.includes(started);
+  }
+
+  /**
+   * Stores the password of `require` or `requireAtStart` as the only one of the user "default".
+   * Otherwise a start without it would accept the former passwords again.
+   * @param write - Default: a write of this node.
+   * @throws CommandError if the node does not accept writes.
+   */
+  storeRequired(write?: SharedUsers["change"]): Promise<void> {
+    return this.commit(write, () => {
+      const { started } = this;
+      // A follower that catches up may apply older changes of the user after its start.
+      const digest = started === null || this.replaced.includes(started) ? this.required : started;
+      if (digest === null || digest === "") return [];
+      if (this.storedDefault().passwords.join() === digest) return [];
+      const user = this.changed(defaultName, ["resetpass", `#${digest}`]);
+      return [this.row(defaultName, user.toString()), ...this.endPasswords(digest)];
+    });
   }
 
   private get replaced(): string[] {
@@ -227,6 +271,7 @@ export class UserDirectory {
 
   /**
    * Creates or changes a user. An invalid rule changes nothing. Errors never quote passwords.
+   * `reset` and `resetpass` also delete the user's access keys.
    * @param words - Rules of ACL SETUSER.
    * @throws CommandError
    */
@@ -236,7 +281,10 @@ export class UserDirectory {
     const { merged, open } = mergeSelectors(words);
     if (open !== null)
       throw new CommandError(`ERR Unmatched parenthesis in acl selector starting at '${open}'.`);
-    await this.change(() => new Map([[name, this.changed(name, merged)]]));
+    const reset = merged.some(isReset) ? [name] : [];
+    await this.commit(undefined, () =>
+      this.rowsOf(new Map([[name, this.changed(name, merged)]]), reset),
+    );
   }
 
   private changed(name: string, rules: readonly string[]): User {
@@ -258,9 +306,9 @@ export class UserDirectory {
     if (names.includes(defaultName))
       throw new CommandError("ERR The 'default' user cannot be removed");
     let found: string[] = [];
-    await this.change(() => {
+    await this.commit(undefined, () => {
       found = [...new Set(names)].filter((name) => this.users.has(name));
-      return new Map(found.map((name) => [name, null]));
+      return this.rowsOf(new Map(found.map((name) => [name, null])));
     });
     return found.length;
   }
@@ -358,7 +406,10 @@ export class UserDirectory {
     return this.commit(write, () => {
       const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
       const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
-      return [...this.rowsOf(new Map([...deleted, ...found])), ...this.fileChanges(text)];
+      const reset = this.all
+        .filter((user) => isResetByFile(user, found.get(user.name) ?? user))
+        .map(({ name }) => name);
+      return [...this.rowsOf(new Map([...deleted, ...found]), reset), ...this.fileChanges(text)];
     });
   }
 
@@ -368,31 +419,37 @@ export class UserDirectory {
   }
 
   /**
-   * Changes users. `edit` returns the new users by name, null for a deleted one. It runs again if
-   * others changed these users at the same time.
-   * @throws CommandError of `edit`, or if the node does not accept writes.
+   * @param users - The new users by name, null for a deleted one.
+   * @param reset - Names of the users who stay, but lose their access keys.
    */
-  private change(edit: () => ReadonlyMap<string, User | null>): Promise<void> {
-    return this.commit(undefined, () => this.rowsOf(edit()));
+  private rowsOf(users: ReadonlyMap<string, User | null>, reset: string[] = []): RowChange[] {
+    const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
+    const revoked = new Set(reset);
+    for (const [name, user] of users) if (user === null) revoked.add(name);
+    if (revoked.size > 0) {
+      const keys = this.accessKeys.filter(({ user }) => revoked.has(user));
+      rows.push(...keys.map(({ id }) => this.row(accessKeyRows + id, "")), this.nextGuard);
+    }
+    // The ACL file of a start does not replace `requirepass`, which is applied after it.
+    if (users.has(defaultName) && !this.isLocked) rows.push(...this.endPasswords());
+    return rows;
   }
 
-  private rowsOf(users: ReadonlyMap<string, User | null>): RowChange[] {
-    const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
-    if ([...users.values()].includes(null)) {
-      const orphans = this.accessKeys.filter(({ user }) => users.get(user) === null);
-      rows.push(...orphans.map(({ id }) => this.row(accessKeyRows + id, "")), this.nextGuard);
-    }
-    if (this.started === null || !users.has(defaultName)) return rows;
-    // Other nodes may have been started with the present password.
-    const ended = new Set([this.started, ...this.default.passwords, ...this.replaced]);
-    const replaced = [...ended].slice(0, replacedMax);
-    return [...rows, this.row(replacedRow, replaced.join(" "))];
+  /** Records the present passwords of "default", which other nodes may have in their settings. */
+  private endPasswords(except = ""): RowChange[] {
+    const present = [...this.default.passwords, ...this.storedDefault().passwords];
+    if (this.started !== null) present.unshift(this.started);
+    const ended = new Set([...present, ...this.replaced]);
+    ended.delete(except);
+    const row = this.row(replacedRow, [...ended].slice(0, replacedMax).join(" "));
+    return row.from === row.to ? [] : [row];
   }
 
   private row(name: string, to: string): RowChange {
     return { name, from: this.shared.all.get(name) ?? "", to };
   }
 
+  /** `rows` runs again if others have changed the same rows at the same time. */
   private async commit(write: SharedUsers["change"] | undefined, rows: () => RowChange[]) {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const changes = rows();

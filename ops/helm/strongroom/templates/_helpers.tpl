@@ -76,14 +76,28 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end }}
 
-{{/* Takes a value `persistence`. Kubernetes keeps the claims when the release is deleted. */}}
+{{/* Takes `persistence` values by claim name. Kubernetes keeps the claims of a deleted release. */}}
 {{- define "strongroom.claims" -}}
 volumeClaimTemplates:
-  - metadata: { name: data }
+  {{- range $claim, $persistence := . }}
+  - metadata: { name: {{ $claim }} }
     spec:
       accessModes: [ReadWriteOnce]
-      resources: { requests: { storage: {{ .size }} } }
-      {{- with .storageClass }}
+      resources: { requests: { storage: {{ $persistence.size }} } }
+      {{- with $persistence.storageClass }}
       storageClassName: {{ . }}
       {{- end }}
+  {{- end }}
+{{- end }}
+
+{{/*
+Not empty if the state directory has its own volume. Kubernetes cannot add a claim to an existing
+StatefulSet, so one without that claim keeps the state directory on the volume of the data.
+*/}}
+{{- define "strongroom.hasStateVolume" -}}
+{{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "strongroom.name" .) }}
+{{- if $existing }}
+{{- range $existing.spec.volumeClaimTemplates }}{{ if eq .metadata.name "state" }}yes{{ end }}{{ end }}
+{{- else if .Values.statePersistence.enabled }}yes
+{{- end }}
 {{- end }}

@@ -77,7 +77,7 @@ spec:
       volumes:
         - name: tls
           secret: { secretName: {{ include "strongroom.etcdSecret" . }}, defaultMode: 256 }
-  {{- include "strongroom.claims" .Values.etcd.persistence | nindent 2 }}
+  {{- include "strongroom.claims" (dict "data" .Values.etcd.persistence) | nindent 2 }}
 ---
 {{ include "strongroom.budget" (list . "etcd") }}
 {{- if .Values.networkPolicy.enabled }}

@@ -10,6 +10,10 @@
 {{- if and .Values.tls.verifyClients (not .Values.tls.existingSecret) }}
 {{- fail "tls.verifyClients needs certificates; nothing was changed. Set tls.existingSecret, too" }}
 {{- end }}
+{{- $claims := dict "data" .Values.persistence }}
+{{- if include "strongroom.hasStateVolume" . }}
+{{- $_ := set $claims "state" .Values.statePersistence }}
+{{- end }}
 {{- $clustered := toString .Values.cluster.enabled }}
 {{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "strongroom/cluster" $clustered }}
 {{- if and (ne $before $clustered) (not .Values.maintenance) }}
@@ -49,6 +53,7 @@ spec:
           # The settings are variables, so that commands in the pod have them, too.
           env:
             - { name: STRONGROOM_CONFIG, value: /etc/strongroom/config/strongroom.conf }
+            - { name: STRONGROOM_STATE_DIR, value: /var/lib/strongroom{{ if $claims.state }}-state{{ end }}/state }
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             # With a random id, a lost volume would leave a node that blocks the retirement of keys.
             - { name: STRONGROOM_NODE_ID, value: "$(POD)" }
@@ -130,6 +135,9 @@ spec:
           {{- $secrets := dict "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "etcd" $etcdSecret }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/strongroom }
+            {{- if $claims.state }}
+            - { name: state, mountPath: /var/lib/strongroom-state }
+            {{- end }}
             - { name: config, mountPath: /etc/strongroom/config, readOnly: true }
             {{- range $volume, $secret := $secrets }}
             {{- if $secret }}
@@ -156,7 +164,7 @@ spec:
         {{- with .Values.backup.existingClaim }}
         - { name: backup, persistentVolumeClaim: { claimName: {{ . }} } }
         {{- end }}
-  {{- include "strongroom.claims" .Values.persistence | nindent 2 }}
+  {{- include "strongroom.claims" $claims | nindent 2 }}
 {{- if .Values.cluster.enabled }}
 ---
 {{ include "strongroom.budget" $node }}

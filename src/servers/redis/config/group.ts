@@ -21,15 +21,17 @@ const groupNames = new Set([
   "notify-keyspace-events",
   "protected-mode",
   "proto-max-bulk-len",
-  "requirepass",
 ]);
 
 /** A follower that takes longer applies the change before it runs any later write. */
 const followersMsMax = 1000;
 
-/** @param name - In lower case. */
+/**
+ * A single node stores its password, too, or a restart would bring back the former one.
+ * @param name - In lower case.
+ */
 export function isOfGroup({ cluster }: Pick<ServerContext, "cluster">, name: string): boolean {
-  return cluster !== null && groupNames.has(canonical(name));
+  return name === "requirepass" || (cluster !== null && groupNames.has(canonical(name)));
 }
 
 /**

@@ -65,9 +65,6 @@ export class ConfigRewriter {
 
   private async write(file: ConfigFile): Promise<void> {
     const { users, cluster } = this.server;
-    // The data may still have an older password, which would count again after a restart.
-    if (cluster === null && this.touched.has(digestName) && users.default.nopass)
-      await users.set("default", []).catch(() => {});
     const values = this.values();
     const touched = new Set(this.touched);
     const isChanged = ([name, value]: [string, string]): boolean =>

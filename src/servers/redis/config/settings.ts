@@ -70,8 +70,8 @@ class Parameters implements ConfigParameters {
   get(name: string): string | null {
     const { settings } = this.server.engine;
     if (this.isOfNode(name)) return settings.get(name);
-    // Another node may have set it.
-    if (name === "requirepass" && this.server.cluster !== null)
+    // Another node, or an earlier start, may have set it.
+    if (name === "requirepass")
       return this.server.users.default.nopass ? "" : shownValue(name, "set");
     if (sharedKind(name) !== undefined)
       return this.server.engine.sharedSettings.get(canonical(name));

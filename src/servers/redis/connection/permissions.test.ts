@@ -96,6 +96,7 @@ test("permissions: error texts do not quote passwords", async () => {
 test("requirepass: it is the password of the default user until a rule changes it", async () => {
   const { server, admin } = await serverWith();
   admin.call("config set requirepass one");
+  await settled();
   const client = server.connect();
   expect(client.call("get a")).toContain("-NOAUTH");
   expect(client.call("auth two")).toContain("-WRONGPASS");
@@ -104,7 +105,9 @@ test("requirepass: it is the password of the default user until a rule changes i
   await settled();
   expect(client.call("auth one", "auth two")).toBe(ok + ok);
   admin.call("config set requirepass three");
+  await settled();
   expect(client.call("auth one", "auth three")).toMatch(/^-WRONGPASS.*\r\n\+OK/);
   admin.call("config set requirepass ''");
+  await settled();
   expect(server.connect().call("get a")).toBe("$-1\r\n");
 });

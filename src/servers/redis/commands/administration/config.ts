@@ -104,7 +104,7 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   const own = all.find((change) => !shared.includes(change) && !ofGroup.includes(change));
   if (own !== undefined && call.client.relayed)
     throw failed(own.name, "it belongs to one node, so set it with a command of its own");
-  // Set the password last: setting it cannot fail, and the old password could not be restored.
+  // The password changes only when it is stored, because the old one could not be restored.
   const changes = all.filter(({ name }) => name !== "requirepass" && !isShared(name));
   const before = changes.map(({ name }) => settings.get(name) ?? "");
   const restore = (count: number): void => {
@@ -122,13 +122,9 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   const why = settings.apply(names);
   if (why !== null)
     refuse(names.find((name) => name.startsWith("tls-")) ?? "", why, changes.length);
-  const setPassword = (): void => {
-    for (const { name, value } of all) if (name === "requirepass") settings.set(name, value);
-  };
   const store = async (): Promise<void> => {
     await settings.share(shared);
     if (ofGroup.length > 0) await setForGroup(call.server, ofGroup);
-    else setPassword();
   };
   if (shared.length + ofGroup.length > 0)
     return store().then(
@@ -138,7 +134,6 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
         throw error;
       },
     );
-  setPassword();
   return null;
 }
 

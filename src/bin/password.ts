@@ -1,0 +1,43 @@
+/**
+ * Stores the `requirepass` of a start with the data, so that the passwords that it has replaced
+ * never work again. Hazard: the node may be unable to write now. The new password then holds at
+ * this node only, while the attempts continue in the background.
+ * @module
+ */
+import { type Logger, loggableFields } from "../cli/serve/logger.ts";
+import type { StrongroomNode } from "../node/open.ts";
+import { systemScheduler } from "../platform/process/scheduler.ts";
+
+const retryMs = 200;
+const waitMsMax = 3000;
+
+/** Resolves when the password is stored, or after `waitMsMax` with a warning. */
+export async function storePassword(node: StrongroomNode, logger: Logger): Promise<void> {
+  const { cluster } = node;
+  const { users } = node.engine;
+  let failure: unknown = null;
+  const store = async (): Promise<boolean> => {
+    for (;;) {
+      const atLeader = cluster?.leads === false ? cluster.changeUsers.bind(cluster) : undefined;
+      try {
+        await users.storeRequired(atLeader);
+        return true;
+      } catch (error) {
+        failure = error;
+      }
+      await systemScheduler.delay(retryMs);
+    }
+  };
+  const isStored = await Promise.race([store(), systemScheduler.delay(waitMsMax)]);
+  if (isStored !== true)
+    logger.warn(
+      failure === null ? {} : loggableFields(failure),
+      "the node cannot store `requirepass` yet, and keeps trying; do not remove the setting",
+    );
+  if (users.ignoresStartPassword)
+    logger.warn(
+      {},
+      "`requirepass` has no effect, because the group has replaced that password; " +
+        "update the setting, or use CONFIG SET requirepass",
+    );
+}
