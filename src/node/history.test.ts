@@ -117,7 +117,8 @@ test("integrity: a log that begins with copied wraps is refused", async () => {
   const tag = first.subarray(-36);
   const forged = Buffer.concat([head, Buffer.from([controlOpcodes.bootstrap]), body, tag]);
   for (const keepsKeyringFile of [true, false]) {
-    const changed = await withLog(disk, [forged]);
+    // The keyring file knows the length of the log.
+    const changed = await withLog(disk, [forged, ...(keepsKeyringFile ? entries.slice(1) : [])]);
     for (const name of changed.list("/data/store")) changed.unlink(`/data/store/${name}`);
     if (!keepsKeyringFile) changed.unlink("/data/encryption/keys.json");
     expect(await valueIn(changed)).toMatch(/^(LOG_ENTRY_FORGED|STORE_\w+)$/);

@@ -1,5 +1,6 @@
 // Goal: server commands reply like Redis.
 // Method: replies recorded from redis-server.
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { FakeServer } from "../testing/fake.ts";
 
@@ -130,7 +131,7 @@ test("commands: a watched key that another client changes makes EXEC nil", () =>
   expect(one.call("exec")).toBe("*1\r\n+PONG\r\n");
 });
 
-test("commands: only AUTH and HELLO work before login, and no reply shows the password", () => {
+test("commands: only AUTH and HELLO work before login; no reply has the password", async () => {
   const server = new FakeServer({ requirepass: "s3cret-word" });
   const monitor = server.connect();
   expect(monitor.call("get a")).toBe("-NOAUTH Authentication required.\r\n");
@@ -142,6 +143,7 @@ test("commands: only AUTH and HELLO work before login, and no reply shows the pa
   const client = server.connect();
   expect(client.call("hello 3 auth default s3cret-word", "get a")).toContain("%7");
   client.call("config set requirepass other-secret", "config get *", "slowlog get 100");
+  await setImmediate();
   const seen = monitor.transport.sent() + client.call("slowlog get 100", "acl list", "info all");
   expect(seen).not.toMatch(/s3cret-word|other-secret/);
   expect(server.connect().call("auth other-secret")).toBe("+OK\r\n");
@@ -262,13 +264,14 @@ test("commands: slow commands are logged, and INFO and COMMAND have the fields f
   expect(client.call("command docs get")).toContain("summary");
 });
 
-test("commands: a password is UTF-8 text at start, and raw bytes in CONFIG SET", () => {
+test("commands: a password is UTF-8 text at start, and raw bytes in CONFIG SET", async () => {
   const server = new FakeServer({ requirepass: "p\u00e4ss\u20ac" });
   const bytes = Buffer.from("p\u00e4ss\u20ac", "utf8").toString("latin1");
   const client = server.connect();
   expect(client.call("auth p\u00e4ss")).toContain("-WRONGPASS");
   expect(client.call(`auth ${bytes}`)).toBe("+OK\r\n");
   client.call("config set requirepass \u00e4\u00f6");
+  await setImmediate();
   expect(server.connect().call("auth \u00e4\u00f6")).toBe("+OK\r\n");
 });
 
