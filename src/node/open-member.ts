@@ -123,6 +123,8 @@ export class MemberOpening {
   private async entrance(replica: Replica, copyFrom: number): Promise<Entrance> {
     const { cluster: log, node } = replica;
     assert(log !== null);
+    // Other nodes may still take this one for the leader, and ask it to propose.
+    replica.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
     const waiting = new Waiting(replica, new SharedDocument(node), () =>
       needNoNewerBackup(replica),
     );
