@@ -85,7 +85,9 @@ export class Poison {
   private restart(machine: Machine, variant: CrashVariant): void {
     const { world } = this.cluster;
     machine.kill(variant);
-    world.after(world.pick([200, 1500, 5000]), () => machine.start());
+    // The machine has another disk object if somebody has started and stopped it meanwhile.
+    const { disk } = machine;
+    world.after(world.pick([200, 1500, 5000]), () => machine.disk === disk && machine.start());
   }
 
   strike(machine: Machine, token: string): void {
