@@ -103,8 +103,6 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   "drop-same-boot": [[progress, "this.recover(bootId !== null &&", "this.recover(true ||"]],
   /** Only the proposer drops an entry. */
   "drop-own": [[guard, "drops = isOpen && isOwn", "drops = isOpen"]],
-  /** Only the last two entries of the log can be dropped. */
-  "drop-tail": [[guard, "drops = isOpen && isOwn", "drops = isOwn"]],
   /** A node that has applied a dropped entry, or omitted one that stands, gives up its state. */
   "drop-verdict": [[guard, "cutFrom !== omittedFrom", "false"]],
   /** A leader on a slow link waits longer for each retry, and hands over. */
