@@ -18,7 +18,8 @@ import type { Machine, NodeProcess } from "./machine.ts";
 import type { Action } from "./operator.ts";
 import { Finding } from "./world.ts";
 
-const progressPath = `${stateFolderOf(smallOptions.stateDir as string, smallOptions.dataDir)}/progress`;
+const { stateDir = "", dataDir } = smallOptions;
+const progressPath = `${stateFolderOf(stateDir, dataDir)}/progress`;
 const effects = ["throws", "overruns", "hangs", "crashes"] as const;
 type Effect = (typeof effects)[number];
 const kept: CrashVariant = { kind: "kept" };
