@@ -152,6 +152,8 @@ test("membership: a leader that refuses all writes lets a better node lead", asy
   await until(() => nodes[1]?.node.cluster?.leads === true);
   clearInterval(skipping);
   expect(await nodes[1]?.run("set", "k", "v")).toBe("+OK\r\n");
+  // As a follower, it lets the others go first in the next election.
+  expect([...cluster.group.members].map((log) => log.isUnfit())).toEqual([true, false]);
   await closeAll(nodes);
 });
 

@@ -33,6 +33,8 @@ const pollMs = 10;
 const stuckMsMax = 5000;
 /** While the leadership cannot be renewed, clients wait this many failure timeouts for a write. */
 const answerTimeouts = 1.5;
+/** After a long request, a renewal gets this part of the failure timeout to arrive. */
+const renewalShare = 0.1;
 /** Pause between two attempts to register. */
 const retryMs = 200;
 /** A node that is farther behind would need too long to take over. */
@@ -72,6 +74,10 @@ export class Membership {
   private attempting = false;
   /** True while the log does not answer. */
   private cutOff = false;
+  /** When this leader noticed that its renewal had expired; null while it is valid. */
+  private expiredMs: number | null = null;
+  /** True while no further renewal arrives. */
+  private isExpired = false;
   private retryAtMs = 0;
   /** Since when a leader has lacked something: a KEK, disk space, a correct clock; 0: nothing. */
   private stuckSinceMs = 0;
@@ -96,6 +102,7 @@ export class Membership {
       if (!(await this.registration.attempt(true))) throw new StrongroomError("CLUSTER_NO_LEADER");
     };
     this.leadership = new Leadership(replica, log, encryption);
+    log.deferElections(() => replica.executor.waiting || this.refusesWrites);
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
     this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });
     this.repair = new EntryRepair(replica, log);
@@ -206,11 +213,16 @@ export class Membership {
     });
   }
 
+  /** True if this node refuses writes for a reason of its own, such as its disk or its clock. */
+  private get refusesWrites(): boolean {
+    const { writeRefusal } = this.replica;
+    return writeRefusal !== null && !isShortage(writeRefusal);
+  }
+
   private checkLeader(): void {
     const { applier, executor, node } = this.replica;
     const now = node.clock.monotonicMs();
-    const { writeRefusal } = this.replica;
-    const refuses = this.leadership.serves && writeRefusal !== null && !isShortage(writeRefusal);
+    const refuses = this.leadership.serves && this.refusesWrites;
     if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
     else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
     const stuck = this.stuckSinceMs !== 0 && now - this.stuckSinceMs > stuckMsMax;
@@ -262,12 +274,29 @@ export class Membership {
     const answerMsMax = answerTimeouts * log.failureTimeoutMs;
     const waits = leadership.waitedMs > answerMsMax;
     const silent = leadership.isLate || (waits && !log.isRenewed && leadership.serves);
-    if (silent) replica.proposer.abandon();
     // A full log still confirms reads, and new writes wait before they enter a batch.
     const cutOff = silent && !log.space.isFull;
-    if (cutOff === this.cutOff) return;
+    const isExpired = this.checkRenewal();
+    const hasChanged = cutOff !== this.cutOff || isExpired !== this.isExpired;
     this.cutOff = cutOff;
-    this.changed();
+    this.isExpired = isExpired;
+    // First, because a client that gets an error continues with its next command.
+    if (hasChanged) this.changed();
+    if (cutOff)
+      replica.proposer.abandon(new StrongroomError("CLUSTER_NO_LEADER", "etcd is silent"));
+    else if (silent) replica.proposer.abandon();
+  }
+
+  /** @returns true if this node leads, and etcd has not renewed its leadership in time. */
+  private checkRenewal(): boolean {
+    const { log, replica } = this;
+    if (!log.leads || log.isRenewed || log.space.isFull) {
+      this.expiredMs = null;
+      return false;
+    }
+    const nowMs = replica.node.clock.monotonicMs();
+    this.expiredMs ??= nowMs;
+    return nowMs - this.expiredMs >= renewalShare * log.failureTimeoutMs;
   }
 
   /** Registers the store through the leader, if necessary. */
@@ -290,6 +319,11 @@ export class Membership {
   /** True while this node accepts writes. */
   get leads(): boolean {
     return this.log.leads && this.replica.role.refusal === null && !this.cutOff;
+  }
+
+  /** See `ClusterView.isStalled`. */
+  get isStalled(): boolean {
+    return this.log.leads && this.replica.role.refusal === null && (this.cutOff || this.isExpired);
   }
 
   /** True while this node applies the entries of the log. */

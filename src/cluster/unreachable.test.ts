@@ -5,6 +5,7 @@
 import { expect, test } from "vitest";
 import { testClient } from "../node/testing/harness.ts";
 import { pause, until } from "../platform/testing/wait.ts";
+import { call, errorIn } from "../replica/api/call.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
@@ -21,7 +22,8 @@ test("unreachable: a write without an outcome ends its client; the node can stop
     sinceBootMs: () => performance.now(),
   };
   const { node } = await leaderOf([await cluster.open("a", {}, { clock })]);
-  const silent = { append: () => {}, resign: () => new Promise(() => {}) };
+  let appended = 0;
+  const silent = { append: () => appended++, resign: () => new Promise(() => {}) };
   Object.assign(cluster.group.leader as SharedLog, silent);
   const reply = new RespWriter();
   const client = testClient(reply, () => {});
@@ -31,10 +33,22 @@ test("unreachable: a write without an outcome ends its client; the node can stop
     },
   });
   node.engine.write(client, set as CommandSpec, 0, Args.of("k", "v"));
-  await pause(300);
+  // Only a few batches are appended at a time. The later ones stay in the node.
+  const later = [];
+  for (let n = 0; n < 8; n++) {
+    await pause(10);
+    const late = () => new Error("unknown outcome");
+    const result = call(node.engine, set as CommandSpec, 0, Args.of("k", "w"), late);
+    later.push(result.then(errorIn, (error: Error) => error.message));
+  }
+  await pause(220);
   expect(client.closed).toBe(false);
   aheadMs = 5000;
   await until(() => client.closed);
+  const outcomes = await Promise.all(later);
+  const unknown = outcomes.filter((text) => text === "unknown outcome");
+  expect(unknown).toHaveLength(appended - 1);
+  expect(outcomes.at(-1)).toMatch(/^CLUSTERDOWN .*not executed/);
   // It could still serve reads. But it would close the client of each new write in the same way.
   expect([cluster.group.leader?.mayRead, node.cluster?.leads]).toEqual([true, false]);
   await node.close();

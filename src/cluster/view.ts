@@ -92,6 +92,9 @@ export class MemberView implements ClusterMembership {
   get leads(): boolean {
     return this.membership?.leads === true;
   }
+  get isStalled(): boolean {
+    return this.membership?.isStalled === true;
+  }
   get isMaster(): boolean {
     return this.membership?.contact.isLeader === true;
   }

@@ -565,7 +565,7 @@ export class GroupEngine implements Engine {
     log.barrier().then(
       () => client.readReady(),
       // The log is closed, or another node leads: this node cannot answer.
-      () => client.abandon?.(),
+      () => (client.readRefused === undefined ? client.abandon?.() : client.readRefused()),
     );
     return false;
   }

@@ -2,21 +2,17 @@
  * `strongroom cluster slots`, `move` and `balance`: the groups of a cluster and their hash slots.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
-import { parseError, StrongroomError } from "../../base/errors.ts";
-import { difference, formatSlots, parseSlots, slotCount } from "../../base/slots.ts";
-import type { AdminClient, SlotGroup, SlotMove } from "../../servers/admin/client.ts";
-import { change } from "../admin/call.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import { formatSlots, parseSlots, slotCount } from "../../base/slots.ts";
+import type { SlotGroup, SlotMove } from "../../servers/admin/client.ts";
+import { retryOutages } from "../admin/outage.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderTable } from "../table.ts";
 import { lastSlots, type PlannedMove, planBalance, sizeOf } from "./balance.ts";
-
-const pollMs = 300;
-/** A move is tried again if the leader of a group has changed. */
-const attemptsMax = 5;
+import { migrate } from "./migration.ts";
 
 const forceHelp = "move although the groups have different users, functions or settings";
 
@@ -38,42 +34,9 @@ function describe(move: SlotMove | undefined): string {
   return `${slots} to group ${target}${state === "ended" ? "" : `: ${state}`}`;
 }
 
-/** Waits for the end of a move. @throws the reason of its failure. */
-async function ended(client: AdminClient, source: number, number: number): Promise<void> {
-  for (;;) {
-    const move = (await client.getSlots()).groups.find(({ group }) => group === source)?.move;
-    if (move !== undefined && move.number > number) return;
-    if (move !== undefined && move.problem !== "")
-      throw parseError(move.problem) ?? new StrongroomError("SLOTS_MOVE_FAILED", move.problem);
-    if (move?.state === "ended") return;
-    await delay(pollMs);
-  }
-}
-
-/** True if the target owns the slots, because an earlier attempt succeeded without a reply. */
-async function isDone(client: AdminClient, { target, slots }: PlannedMove): Promise<boolean> {
-  const found = (await client.getSlots()).groups.find(({ group }) => group === target);
-  const owned = parseSlots(found?.slots ?? "none");
-  return !difference(parseSlots(slots), owned).includes(1);
-}
-
-async function carryOut(context: CliContext, options: Options, move: PlannedMove): Promise<void> {
-  const client = await clientOf(context, options);
-  for (let attempt = 1; ; attempt++) {
-    try {
-      const { number } = await change(context, {}, (requestId) =>
-        client.moveSlots({ ...move, force: options.force === true, requestId }),
-      );
-      await ended(client, move.source, number);
-      return;
-    } catch (error) {
-      const retryable = error instanceof StrongroomError && error.retryable;
-      if (!retryable || attempt === attemptsMax) throw error;
-      if (await isDone(client, move)) return;
-      context.err(`${error.message}: trying again`);
-      await delay(pollMs * attempt);
-    }
-  }
+function carryOut(context: CliContext, options: Options, move: PlannedMove): Promise<void> {
+  const force = options.force === true;
+  return migrate(context, () => clientOf(context, options), { ...move, force });
 }
 
 function numberOf(options: Options, name: string): number {
@@ -114,15 +77,16 @@ function addRemoveGroup(cluster: Command, context: CliContext): void {
       const group = numberOf({ group: given }, "group");
       const { groups } = await (await clientOf(context, options)).getStatus();
       const other = groups.find((one) => one !== group);
-      const client = await clientOf(context, { ...options, group: other });
       const force = options.force === true;
       const to = { "give-slots-to": options.giveSlotsTo };
       const heir = options.giveSlotsTo === undefined ? {} : { heir: numberOf(to, "give-slots-to") };
       if ("heir" in heir && !force)
         throw new StrongroomError("CONFIG_INVALID", "--give-slots-to loses keys, so add --force");
-      await change(context, options, (requestId) =>
-        client.removeGroup({ group, force, ...heir, requestId }),
-      );
+      const requestId = context.random.bytes(16).toString("hex");
+      await retryOutages(context, async () => {
+        const client = await clientOf(context, { ...options, group: other });
+        await client.removeGroup({ group, force, ...heir, requestId });
+      });
       print(context, options, { group }, () => [
         `group ${group} is removed: stop its nodes, and delete their data directories`,
       ]);

@@ -4,9 +4,10 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { StrongroomError } from "../../base/errors.ts";
 import type { ErasureInfo, ErasureState, ErasureStatus } from "../../replica/api/erasure-api.ts";
 import { change, confirmed } from "../admin/call.ts";
+import { retryOutages } from "../admin/outage.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { Progress } from "../admin/progress.ts";
 import { clientOf, type Options } from "../admin/target.ts";
@@ -28,8 +29,6 @@ const states: readonly ErasureState[] = [
 const prefixBytesMax = 60_000;
 const pollMsMin = 50;
 const pollMsMax = 1000;
-/** A node may be restarted, or a group may be without a leader, for this long. */
-const silenceMsMax = 60_000;
 /** `--wait` does not wait longer for old backups to expire. */
 const expiryMsMax = 3_600_000;
 
@@ -140,9 +139,7 @@ async function follow(
   id: string,
   stop: StopRequest,
 ): Promise<Seen> {
-  const { clock } = context;
   const report = new Report(context);
-  let heardMs = clock.monotonicMs();
   try {
     for (
       let pauseMs = pollMsMin;
@@ -150,15 +147,10 @@ async function follow(
       pauseMs = Math.min(pauseMs * 1.1, pollMsMax)
     ) {
       await delay(pauseMs);
-      const groups = await askGroups(context, options, (client) => statusOf(client, id)).catch(
-        (error) => {
-          if (!isStrongroomError(error) || clock.monotonicMs() - heardMs > silenceMsMax)
-            throw error;
-          return null;
-        },
+      const groups = await retryOutages(context, async () =>
+        stop.reason === null ? askGroups(context, options, (client) => statusOf(client, id)) : null,
       );
-      if (groups === null) continue;
-      heardMs = clock.monotonicMs();
+      if (groups === null) break;
       const seen = seenIn(groups);
       report.show(seen);
       if (isEnough(context, options, seen)) return seen;

@@ -9,38 +9,25 @@
  * docs/operations/keks.md.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { KeyInfo } from "../../replica/api/key-api.ts";
 import type { AdminClient, ClusterMember } from "../../servers/admin/client.ts";
+import { retryOutages } from "../admin/outage.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import { allMembers } from "../cluster/members.ts";
 import { tokenOf } from "../cluster/token.ts";
 import type { CliContext } from "../context.ts";
 
-const pauseMs = 200;
-/** Each step is tried for about 30 seconds. */
-const attemptsMax = 150;
-
 interface Group {
   readonly group: number;
   readonly client: AdminClient;
 }
 
-/** Repeats a step while the nodes connect again under a new peer key. */
-async function patiently<T>(step: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await step();
-    } catch (error) {
-      const passing = ["PEER_UNREACHABLE", "CLUSTER_NO_LEADER", "ADMIN_OUTCOME_UNKNOWN"] as const;
-      const again = isStrongroomError(error, "LOCKOUT_INCOMPLETE", ...passing);
-      if (!again || attempt === attemptsMax) throw error;
-      await delay(pauseMs);
-    }
-  }
+/** Repeats a step while the nodes connect again under a new peer key, or elect a leader. */
+function patiently<T>(context: CliContext, step: () => Promise<T>): Promise<T> {
+  return retryOutages(context, step, ["LOCKOUT_INCOMPLETE"]);
 }
 
 /** @param given - The id of a KEK, or a spec as for `--kek`. @throws KEK_* for a local spec. */
@@ -81,7 +68,7 @@ class Lockout {
 
   private members(): Promise<ClusterMember[]> {
     if (!this.inCluster) return Promise.resolve([]);
-    return patiently(() => allMembers(this.context, this.options));
+    return patiently(this.context, () => allMembers(this.context, this.options));
   }
 
   private say(group: number, text: string): void {
@@ -122,13 +109,13 @@ class Lockout {
   /** Sends one change, with the same request id in each attempt. */
   private change<T>(call: (requestId: string) => Promise<T>): Promise<T> {
     const requestId = this.context.random.bytes(16).toString("hex");
-    return patiently(() => call(requestId));
+    return patiently(this.context, () => call(requestId));
   }
 
   /** Fences the keys that `which` selects among those that are neither active nor fenced. */
   async fence(which: (key: KeyInfo) => boolean): Promise<void> {
     for (const { group, client } of this.groups) {
-      const { keyring } = await patiently(() => client.status());
+      const { keyring } = await patiently(this.context, () => client.status());
       for (const key of keyring.keys) {
         if (key.state !== "decrypt-only" || !which(key)) continue;
         await this.change((requestId) => client.fenceKey({ keyId: key.id, requestId }));
@@ -152,7 +139,7 @@ class Lockout {
   async rotatePeerKeys(): Promise<void> {
     const floors = [...(await this.rotate("peer"))];
     if (!this.inCluster) return;
-    await patiently(async () => {
+    await patiently(this.context, async () => {
       const running = (await this.members()).filter(({ alive }) => alive);
       for (const [group, keyId] of floors) {
         if (!running.some((member) => member.group === group && member.leads))
@@ -168,7 +155,7 @@ class Lockout {
   /** Deletes the access keys, unless the operator replaces them by hand. */
   async revokeAccessKeys(): Promise<Result["accessKeys"]> {
     const { client } = this.groups[0];
-    const { keys } = await patiently(() => client.listAccessKeys());
+    const { keys } = await patiently(this.context, () => client.listAccessKeys());
     const deleted = this.options.keepAccessKeys !== true;
     for (const { id, user } of deleted ? keys : []) {
       await this.change((requestId) => client.deleteAccessKey({ id, requestId })).catch((error) => {
@@ -177,7 +164,9 @@ class Lockout {
       });
       this.context.err(`deleted the access key ${id} of the user ${user}`);
     }
-    const left = new Set((await patiently(() => client.listAccessKeys())).keys.map(({ id }) => id));
+    const left = new Set(
+      (await patiently(this.context, () => client.listAccessKeys())).keys.map(({ id }) => id),
+    );
     const kept = keys.find(({ id }) => left.has(id));
     if (deleted && kept !== undefined)
       throw new StrongroomError("LOCKOUT_INCOMPLETE", `the access key ${kept.id} still exists`);
@@ -187,7 +176,7 @@ class Lockout {
   async result(accessKeys: Result["accessKeys"]): Promise<Result> {
     const tokens = [];
     for (const { group, client } of this.inCluster ? this.groups : [])
-      tokens.push({ group, token: await patiently(() => tokenOf(client)) });
+      tokens.push({ group, token: await patiently(this.context, () => tokenOf(client)) });
     const away = (await this.members()).filter(({ alive }) => !alive).map(({ nodeId }) => nodeId);
     return { tokens, away, accessKeys };
   }

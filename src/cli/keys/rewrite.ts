@@ -11,6 +11,7 @@ import type { AdminClient, RewriteDone } from "../../servers/admin/client.ts";
 import { keyIdOf, rateOf } from "../admin/arguments.ts";
 import { change } from "../admin/call.ts";
 import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
+import { retryOutages } from "../admin/outage.ts";
 import { print } from "../admin/print.ts";
 import { Progress } from "../admin/progress.ts";
 import { clientOf, type Options } from "../admin/target.ts";
@@ -65,25 +66,27 @@ function perform(
   }
 }
 
-async function watch(
-  context: CliContext,
-  client: AdminClient,
-  keyId: number,
-): Promise<RewriteInfo> {
+async function watch(context: CliContext, options: Options, keyId: number): Promise<RewriteInfo> {
   const progress = new Progress(context);
-  let last: RewriteInfo | undefined;
-  try {
-    for await (const { rewrite: info } of client.watchRewrite({ keyId })) {
-      last = info;
-      progress.show(partDone(info), progressNote(info));
-      // A damaged segment pauses a rewrite, and nobody resumes it by waiting.
-      if (info.state === "paused") break;
+  return retryOutages(context, async (progressed) => {
+    const client = await clientOf(context, options);
+    let last: RewriteInfo | undefined;
+    try {
+      for await (const { rewrite: info } of client.watchRewrite({ keyId })) {
+        progressed();
+        last = info;
+        progress.show(partDone(info), progressNote(info));
+        // A damaged segment pauses a rewrite, and nobody resumes it by waiting.
+        if (info.state === "paused") break;
+      }
+    } finally {
+      progress.end();
     }
-  } finally {
-    progress.end();
-  }
-  if (last === undefined) throw new StrongroomError("ADMIN_STREAM_BROKEN", "rewrite");
-  return last;
+    // A node that stops ends the stream early.
+    if (last === undefined || last.state === "running")
+      throw new StrongroomError("ADMIN_STREAM_BROKEN", "rewrite");
+    return last;
+  });
 }
 
 async function run(context: CliContext, given: string, options: Options): Promise<boolean> {
@@ -94,7 +97,7 @@ async function run(context: CliContext, given: string, options: Options): Promis
     const verb = verbOf(options, rate !== undefined && (await runningNow(client, keyId)));
     return perform(client, verb, requestId, keyId, rate);
   });
-  const waited = options.wait === true ? await watch(context, client, keyId) : asked.rewrite;
+  const waited = options.wait === true ? await watch(context, options, keyId) : asked.rewrite;
   print(context, options, waited, (view) => [rewriteLine(view)]);
   return options.wait !== true || waited.state === "done";
 }

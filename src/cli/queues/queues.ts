@@ -7,6 +7,7 @@ import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { AdminClient } from "../../servers/admin/client.ts";
 import { change, confirmed } from "../admin/call.ts";
+import { retryOutages } from "../admin/outage.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
@@ -107,7 +108,8 @@ async function redrive(context: CliContext, options: Options, queue: string): Pr
     return print(context, options, answer, () => [text]);
   }
   for (let shown = 0; ; await delay(pollMs)) {
-    const [task] = (await find(client, queue)).tasks;
+    const look = async () => find(await clientOf(context, options), queue);
+    const [task] = (await retryOutages(context, look)).tasks;
     const text = `moved ${task.moved} of ${task.toMove} messages`;
     if (task.status === "FAILED")
       throw new StrongroomError("QUEUE_REDRIVE_FAILED", `${text}: ${task.failure}`);

@@ -31,6 +31,8 @@ class Group {
   readonly cluster = new TestCluster();
   readonly names = ["a", "b"];
   members: Member[] = [];
+  /** Resolves when this group knows the new owner of moved slots. */
+  known = Promise.resolve();
   private readonly number: number;
   private readonly call: (group: number, request: Buffer) => Promise<Buffer>;
 
@@ -45,7 +47,7 @@ class Group {
     const moves = new SlotMoves(replica, {
       own: this.number,
       call: this.call,
-      isKnown: async () => {},
+      isKnown: () => this.known,
     });
     const member: Member = { ...opened, moves, held: false };
     const hold = () => {
@@ -180,3 +182,27 @@ for (const seed of sized([1], [1, 2]))
     expect(moved).toBeGreaterThan(3);
     await closeAll(groups.flatMap(({ members }) => members));
   });
+
+test("slots: the source deletes no key before it has redirected its blocked clients", async () => {
+  const target = new Group(1, () => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
+  const source = new Group(0, (_, request) => (target.leader as Member).moves.answer(request));
+  for (const [group, to] of [[source, allSlots] as const, [target, "none"] as const]) {
+    await group.start();
+    const { node } = await leaderOf(group.members);
+    await node.engine.slots.change([{ name: "owned", from: "", to }]);
+  }
+  const leader = source.leader as Member;
+  await leader.run("xgroup", "create", "b", "g", "$", "mkstream");
+  const known = Promise.withResolvers<void>();
+  source.known = known.promise;
+  await leader.moves.begin(1, parseSlots("3300"));
+  await until(() => leader.node.engine.slots.rows.has("leftover"));
+  source.tick();
+  await pause(100);
+  expect([leader.held, await leader.run("dbsize")]).toEqual([true, ":1\r\n"]);
+  known.resolve();
+  await leader.moves.running;
+  source.tick();
+  await until(async () => (await leader.run("dbsize")) === ":0\r\n");
+  await closeAll([...source.members, ...target.members]);
+});

@@ -39,6 +39,8 @@ export class SlotMoves {
   private readonly source: CopiesDeps;
   private isMoving = false;
   private isDeleting = false;
+  /** True during the handover of a move. Blocked clients are redirected at its end. */
+  private isHolding = false;
 
   constructor(replica: Replica, groups: GroupCalls) {
     const { engine, node, databases } = replica;
@@ -63,7 +65,7 @@ export class SlotMoves {
         replica.move = null;
         copies.values.end();
       },
-      hold: () => node.observers.hold(),
+      hold: () => this.holdClients(),
       isErasing: () => replica.erasures.isDeleting,
       isKnown: (move) => groups.isKnown(move),
       scheduler,
@@ -106,6 +108,15 @@ export class SlotMoves {
     }
   }
 
+  private holdClients(): () => void {
+    const release = this.replica.node.observers.hold();
+    this.isHolding = true;
+    return () => {
+      release();
+      this.isHolding = false;
+    };
+  }
+
   private run(work: () => Promise<void>): void {
     this.isMoving = true;
     this.running = work()
@@ -120,7 +131,8 @@ export class SlotMoves {
     const { rows } = this.replica.engine.slots;
     const state = rows.get("out")?.split(" ")[1] ?? "ended";
     if (state !== "ended" && !this.isMoving) this.run(() => finishMove(this.deps));
-    if (!rows.has(leftoverRow) || this.isDeleting) return;
+    // The deletion of a stream would answer a blocked XREADGROUP with NOGROUP instead of MOVED.
+    if (!rows.has(leftoverRow) || this.isDeleting || this.isHolding) return;
     this.isDeleting = true;
     this.deleteLeftover()
       .catch(later)

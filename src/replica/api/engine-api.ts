@@ -56,6 +56,8 @@ export interface Client {
   completed(count: number): void;
   /** Reports that the reads for which `mayRead` returned false may run now. */
   readReady(): void;
+  /** Reports that these reads cannot run, because this node may not lead. Default: `abandon`. */
+  readRefused?(): void;
   /**
    * Closes the connection without further replies. The node calls it if it cannot tell in time
    * whether a write was executed.

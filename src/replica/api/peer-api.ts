@@ -152,6 +152,11 @@ export interface ClusterView
   readonly groups: ClusterGroups | null;
   /** As `leads`, but also false without a valid renewal: another node may lead by then. */
   readonly isMaster: boolean;
+  /**
+   * True while this node is the leader as far as it knows, but etcd does not confirm that. A write
+   * that it proposed now would have an unknown outcome. `leads` is true until a write is overdue.
+   */
+  readonly isStalled: boolean;
   /** False if this node has not been such a leader, or reached one, for 5 s. */
   readonly reachesLeader: boolean;
   /**

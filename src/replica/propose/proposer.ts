@@ -421,20 +421,43 @@ export class Proposer {
     return this.sent[0]?.sentMs ?? Infinity;
   }
 
-  /** Closes the connections that wait for a write. It may still be executed. */
-  abandon(): void {
+  /**
+   * Closes the connections that wait for a write. It may still be executed.
+   * @param refusal - If given, writes that were not appended yet are dropped and get this error.
+   */
+  abandon(refusal?: Error): void {
+    const unsent = refusal === undefined ? [] : this.takeUnsent();
     for (const { clients } of [...this.sent, ...this.queue, this.open])
       for (const client of clients) if (client?.closed === false) client.abandon?.();
+    if (refusal !== undefined) this.fail(unsent, refusal);
+  }
+
+  /** Keeps the node's own writes in the queue: the end of a wait must precede later pushes. */
+  private takeUnsent(): PendingBatch[] {
+    // An error must not overtake the reply to an earlier write of its client.
+    if (this.held !== this.sent.length || this.toRetry.length > 0) return [];
+    this.close();
+    const unsent: PendingBatch[] = [];
+    for (const batch of this.queue.splice(0)) {
+      const isOwn = batch.clients.some((client) => client !== null && client.abandon === undefined);
+      if (isOwn || batch.control !== null) this.queue.push(batch);
+      else unsent.push(batch);
+    }
+    return unsent;
   }
 
   private failAll(error: Error): void {
     this.close();
-    for (const batch of this.queue.splice(0)) {
+    this.fail(this.queue.splice(0), error);
+    if (this.quiet) this.idle();
+  }
+
+  private fail(unsent: readonly PendingBatch[], error: Error): void {
+    for (const batch of unsent) {
       this.bytes -= batch.counted;
       this.deps.applier.failed(batch, error);
       this.recycle(batch);
     }
-    if (this.quiet) this.idle();
   }
 
   private recycle(batch: PendingBatch): void {

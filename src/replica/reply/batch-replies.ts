@@ -301,11 +301,11 @@ export class BatchReplies implements BatchSink {
 }
 
 /**
- * The error reply for a write that was not executed. If another node leads, it begins with a word
- * after which cluster clients look for the new leader and try again.
+ * The error reply for a write that was not executed. If this node cannot lead, it begins with a
+ * word after which cluster clients look for the new leader and try again.
  */
 export function refusalText(error: unknown): string {
-  if (isStrongroomError(error, "NODE_NOT_LEADER"))
+  if (isStrongroomError(error, "NODE_NOT_LEADER", "CLUSTER_NO_LEADER"))
     return `CLUSTERDOWN ${error.message}; the command was not executed, try again`;
   const text = error instanceof StrongroomError ? error.message : "[NODE_HALTED] a bug";
   return `ERR ${text}`;

@@ -29,6 +29,7 @@ const cluster: ClusterMembership = {
   members,
   leader: members[1],
   leads: false,
+  isStalled: false,
   groups: null,
   changeUsers: async () => false,
   stepAside: async () => {},

@@ -29,7 +29,7 @@ interface Prefix {
   changed: Map<string, Client | null>;
 }
 
-type Server = Pick<ServerContext, "clients" | "host" | "engine" | "relays" | "entryOf">;
+type Server = Pick<ServerContext, "clients" | "host" | "engine" | "cluster" | "entryOf">;
 
 const channel = "__redis__:invalidate";
 
@@ -268,7 +268,7 @@ export class ClientTracking implements TrackingTable {
       for (const client of prefix.clients) {
         const { tracking, user, localReads } = client.session;
         // The leader tells the others, because it runs their reads.
-        if (this.server.relays && !localReads) continue;
+        if (this.server.cluster?.view.leads === false && !localReads) continue;
         const keys = [...changed]
           .filter(([, by]) => tracking?.ignoresOwn !== true || !isSame(client, by))
           .map(([key]) => key)

@@ -97,6 +97,11 @@ export interface ClusterLog extends ReplicatedLog {
    *   next leader need not begin ahead of the wall clock. Default: the present ceiling.
    */
   resign(successor?: string, usedMs?: number): Promise<void>;
+  /**
+   * Lowers this node's priority in elections while `isUnfit` returns true. It then leads only if no
+   * other node takes over in time, or if the last leader has named it as its successor.
+   */
+  deferElections(isUnfit: () => boolean): void;
   readonly space: LogSpace;
   /** The longest time for which a renewal of any member is valid, in milliseconds. */
   readonly failureTimeoutMs: number;

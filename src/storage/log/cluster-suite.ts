@@ -164,6 +164,22 @@ export function clusterSuite(name: string, harness: ClusterHarness): void {
       await close([b, c]);
     });
 
+    test("a node that would refuse writes leads only if no other one can", async () => {
+      const nodes = await openNodes("A", "B", "C");
+      const [a, b, c] = nodes as [ListNode, ListNode, ListNode];
+      for (const { log } of [b, c]) log.deferElections(() => true);
+      await a.appendMany(1, 5);
+      await until(() => nodes.every(({ log }) => log.members.length === 3));
+      // A node that has resigned rests first, so it would lose against any healthy one.
+      const resigned = a.log.resign();
+      await a.log.deposed();
+      await resigned;
+      await a.follow();
+      await harness.kill(a.log);
+      await until(() => b.log.leads || c.log.leads);
+      await close([b, c]);
+    });
+
     test("resign finishes the appends, then another node leads", async () => {
       const nodes = await openNodes("A", "B");
       const [a, b] = nodes as [ListNode, ListNode];

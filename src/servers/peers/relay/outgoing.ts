@@ -70,7 +70,8 @@ export class OutgoingRelay implements Relay, StreamEvents {
     while (!this.ended && this.stream === null) {
       const { leader, self } = view;
       const isOther = leader !== null && leader.incarnation !== self.incarnation;
-      if (view.leads) this.end(new StrongroomError("PEER_UNREACHABLE", "this node leads now"));
+      if (view.leads && !view.isStalled)
+        this.end(new StrongroomError("PEER_UNREACHABLE", "this node leads now"));
       else if (this.attempts++ > 0 && performance.now() > this.endMs) this.fail();
       // A node with data of another history must not hide that from its clients.
       else if (isOther && self.waits !== true && (await this.open(leader))) return;

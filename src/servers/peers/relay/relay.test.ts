@@ -272,6 +272,61 @@ test("relay: a transaction that began without a leader never runs in parts", asy
   expect(replies).toMatch(/^(-CLUSTERDOWN .*\r\n){2}\$-1\r\n\+OK\r\n\+OK\r\n$/);
 });
 
+test("relay: without a quorum, clients of both nodes get CLUSTERDOWN and stay", async () => {
+  const pair = new RelayPair();
+  const direct = pair.leader.connect();
+  const relayed = pair.follower.connect();
+  const inTransaction = pair.leader.connect();
+  relayed.send("set a 1");
+  inTransaction.send("multi", "incr a");
+  await pair.settle();
+  const clients = [direct, relayed, inTransaction];
+  for (const client of clients) client.transport.sent();
+  const passTime = stopClock();
+  pair.views[0].stall(true);
+  direct.send("set a 2");
+  relayed.send("get a");
+  inTransaction.send("exec");
+  await passTime(pair, 5001);
+  for (const { transport } of clients) {
+    let sent = "";
+    for (; sent === "" && !transport.destroyed; sent += transport.sent()) await pair.settle();
+    expect(sent).toMatch(/^-CLUSTERDOWN/);
+  }
+  pair.views[0].stall(false);
+  for (const client of clients) client.send("get a");
+  await pair.settle();
+  for (const { transport } of clients) expect(transport.sent()).toBe("$1\r\n1\r\n");
+});
+
+test("relay: a transaction survives a short stall, but not the next leader", async () => {
+  const pair = new RelayPair();
+  const client = pair.leader.connect();
+  client.send("multi");
+  pair.views[0].stall(true);
+  client.send("incr a", "exec", "watch a");
+  await pair.settle();
+  pair.views[0].stall(false);
+  let sent = "";
+  for (; !/OK.*OK/s.test(sent); sent += client.transport.sent()) await pair.settle();
+  expect(sent).toBe("+OK\r\n+QUEUED\r\n*1\r\n:1\r\n+OK\r\n");
+  pair.views[0].stall(true);
+  pair.views[0].lead(1);
+  expect(client.transport.destroyed).toBe(true);
+});
+
+test("relay: a read that the leader cannot confirm gets CLUSTERDOWN", async () => {
+  const pair = new RelayPair();
+  const client = pair.follower.connect();
+  pair.leader.engine.barrier = true;
+  client.send("get a", "ping");
+  await pair.settle();
+  for (const connection of pair.leader.redis.clients.values()) connection.readRefused();
+  pair.leader.host.settle();
+  await pair.settle();
+  expect(client.transport.sent()).toMatch(/^-CLUSTERDOWN .*\r\n\+PONG\r\n$/);
+});
+
 test("sentinel: a node names the last leader during an election, and later none", () => {
   const pair = new RelayPair();
   const client = pair.follower.connect();

@@ -26,6 +26,7 @@ export class FakeView implements ClusterView {
   readonly self: Member;
   leader: Member | null = this.members[0] ?? null;
   mayReadLocally = true;
+  isStalled = false;
   readonly reachesLeader = true;
   private readonly listeners: (() => void)[] = [];
 
@@ -44,7 +45,12 @@ export class FakeView implements ClusterView {
   async resign(): Promise<void> {
     this.lead(null);
   }
+  stall(isStalled: boolean): void {
+    this.isStalled = isStalled;
+    for (const run of this.listeners) run();
+  }
   lead(by: number | null): void {
+    this.isStalled = false;
     this.leader = by === null ? null : (this.members[by] ?? null);
     for (const run of this.listeners) run();
   }

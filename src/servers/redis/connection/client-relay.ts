@@ -35,7 +35,7 @@ const leaderCommands = new Set([
   "watch",
 ]);
 
-const noLeader =
+export const noLeader =
   "CLUSTERDOWN no node leads the cluster at the moment; the command was not executed, try again";
 
 /** The connection of the client to this node. */
@@ -108,10 +108,12 @@ export class ClientRelay implements RelayEvents {
   /**
    * Error for the command if no leader was found in time; else null. MULTI succeeds on this node
    * all the same. Every command of that transaction is refused, also if there is a leader again:
-   * otherwise the rest of a pipeline would run without a transaction.
+   * otherwise the rest of a pipeline would run without a transaction. At a stalled leader the
+   * transaction can still run, so its commands wait like others.
    */
   refusal(): string | null {
-    const refused = this.refused || this.client.session.transaction !== null;
+    const isLocal = this.client.session.transaction !== null;
+    const refused = this.refused || (isLocal && !this.server.cluster!.view.isStalled);
     this.refused = false;
     return refused ? noLeader : null;
   }

@@ -29,7 +29,7 @@ import type { ClientMemory, Session, TableEntry, Transaction } from "../context.
 import type { Client, DiskWait, QueuedCommand, WaitEnd, WatchToken } from "../engine-api.ts";
 import { outputBytesHigh, UnreadOutput } from "../output-limits.ts";
 import { endCaching, notes } from "../tracking.ts";
-import { ClientRelay, type RelayedConnection } from "./client-relay.ts";
+import { ClientRelay, noLeader, type RelayedConnection } from "./client-relay.ts";
 import {
   execRefusal,
   isCopyingExec,
@@ -218,12 +218,11 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
    * replies take less memory than the waiting commands.
    */
   private hold(chunk: Buffer, start: number, end: number): void {
-    const { input, parser } = this;
     const { waitingBytesMax, queryBytesMax } = this.server.limits;
-    input.add(chunk, start, end);
-    if (input.bytes + parser.pendingBytes > Math.min(waitingBytesMax, queryBytesMax))
+    this.input.add(chunk, start, end);
+    if (this.input.bytes + this.parser.pendingBytes > Math.min(waitingBytesMax, queryBytesMax))
       this.disconnect("it sent too many commands without reading the replies");
-    else if (this.transport.unsentBytes <= input.bytes) this.resume(output);
+    else if (this.transport.unsentBytes <= this.input.bytes) this.resume(output);
   }
 
   /** Closes the connection because of a limit, and reports the reason. */
@@ -320,8 +319,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   failed(spec: CommandSpec | null, text: string): void {
-    const { entryOf, table } = this.server;
-    const entry = spec === null ? table.byName("exec") : entryOf.get(spec);
+    const entry = spec === null ? this.server.table.byName("exec") : this.server.entryOf.get(spec);
     this.server.countError(entry ?? null, text);
   }
 
@@ -386,11 +384,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
    * `sinceMs`. A client that waits for a reply, or slowly reads a long one, is not idle.
    */
   endIfIdle(sinceMs: number): void {
-    const { sentMark } = this.transport;
-    const { pausedBy } = this;
+    const { pausedBy, transport } = this;
     const waits = !this.idle || (pausedBy !== running && pausedBy !== output && pausedBy !== ended);
-    if (sentMark !== this.sentMark) {
-      this.sentMark = sentMark;
+    if (transport.sentMark !== this.sentMark) {
+      this.sentMark = transport.sentMark;
       this.activeMs = this.server.nowMs;
     }
     if (!waits && !this.listens && this.activeMs < sinceMs) this.kill();
@@ -465,8 +462,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   private awaitOutput(): void {
     this.send();
-    if (this.transport.unsentBytes > this.input.bytes && this.pausedBy === running)
-      this.pausedBy = output;
+    if (this.transport.unsentBytes > this.input.bytes) this.pause(output);
   }
 
   private endBroken(text: string): void {
@@ -504,7 +500,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private awaitOrder(): void {
-    if (!this.idle && this.pausedBy === running) this.pausedBy = order;
+    if (!this.idle) this.pause(order);
   }
 
   parked(): void {
@@ -526,6 +522,17 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   readReady(): void {
     this.passed = true;
     this.server.resumeAtTickEnd(this);
+  }
+
+  readRefused(): void {
+    const { waiting, server } = this;
+    if (this.pausedBy !== barrier || waiting === null) return;
+    // After a change of the leader, the command runs again and goes there.
+    if (!server.relays || server.cluster?.view.isStalled === true) {
+      this.waiting = null;
+      this.refuse(waiting.entry, noLeader);
+    }
+    this.resume(barrier);
   }
 
   private perform(): void {
@@ -587,9 +594,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   async synchronize(): Promise<void> {
-    const { server } = this;
-    if (!server.relays || this.session.localReads) return;
-    this.relay ??= new ClientRelay(this, server);
+    if (!this.server.relays || this.session.localReads) return;
+    this.relay ??= new ClientRelay(this, this.server);
     await this.relay.synchronize();
   }
 
@@ -670,7 +676,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       if (this.diskWait.isWaiting) this.order.submitted--;
     } catch (error) {
       this.order.submitted--;
-      this.fail(entry, error);
+      const text = this.server.errorText(error);
+      this.server.countError(entry, text);
+      this.answer((reply) => reply.error(text));
     }
     if (isNoted && this.order.isAnswered) this.server.tracking.noteAnswered(this);
     if (isNoted) this.awaitOrder();
@@ -718,12 +726,6 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     else this.answer((reply) => reply.error(text));
   }
 
-  private fail(entry: TableEntry, error: unknown): void {
-    const text = this.server.errorText(error);
-    this.server.countError(entry, text);
-    this.answer((reply) => reply.error(text));
-  }
-
   private answer(write: (reply: Reply) => void): void {
     if (this.idle) {
       write(this.writer);
@@ -766,7 +768,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private awaitPromise(pending: Promise<void>): void {
-    if (this.pausedBy === running) this.pausedBy = promised;
+    this.pause(promised);
     const done = () => {
       this.readReady();
       this.wake();
@@ -788,7 +790,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
 
   private endSkip(): void {
     if (!this.skipping) return;
-    if (this.pausedBy === running && !this.idle) this.pausedBy = order;
+    this.awaitOrder();
     if (this.pausedBy !== running) return;
     this.skipping = false;
     this.mute(this.session.replies !== "on");

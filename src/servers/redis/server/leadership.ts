@@ -22,10 +22,22 @@ interface LedServer {
 export function followLeadership(server: LedServer): void {
   const { cluster } = server;
   if (cluster === null) return;
+  let led = false;
+  let hadTerm = false;
+  const close = (isAffected: (client: Connection) => boolean): void => {
+    for (const client of [...server.clients.values()]) if (isAffected(client)) client.kill();
+  };
   const update = (): void => {
-    const led = !server.relays;
-    server.relays = !cluster.view.leads;
-    if (led && server.relays) for (const client of [...server.clients.values()]) depose(client);
+    const { leads, isStalled } = cluster.view;
+    const hasTerm = leads || isStalled;
+    const isCutOff = led && !leads;
+    const isDeposed = hadTerm && !hasTerm;
+    led = leads;
+    hadTerm = hasTerm;
+    // At a stalled leader, new commands wait for a leader as they do at a follower.
+    server.relays = !leads || isStalled;
+    if (isCutOff || isDeposed) close(awaitsChanges);
+    if (isDeposed) close(holdsState);
   };
   cluster.view.onChange(update);
   update();
@@ -37,11 +49,14 @@ export function lacksReplicas({ cluster, replicas }: LedServer): boolean {
   return countMin > 0 && lagMax > 0 && countFollowers(cluster) < countMin;
 }
 
-/** Closes a connection that needs the state it has at this node. All others go on. */
-function depose(client: Connection): void {
-  const { transaction, watches, tracking } = client.session;
-  const holdsState = transaction !== null || watches.length > 0 || tracking !== null;
-  if (client.relayed || client.blocked || holdsState) client.kill();
+/** True if the client would miss the writes of another leader. */
+function awaitsChanges(client: Connection): boolean {
+  return client.blocked || client.session.tracking !== null;
+}
+
+/** True if the client needs state that is valid only while this node is the leader. */
+function holdsState({ relayed, session }: Connection): boolean {
+  return relayed || session.transaction !== null || session.watches.length > 0;
 }
 
 /** The parts of the server that keep the state of clients. */

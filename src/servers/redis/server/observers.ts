@@ -116,7 +116,7 @@ function publish(server: ConnectionServer, { channel, message, isShard }: Script
   if (isShard) server.pubsub.publishShard(name, message);
   else {
     server.pubsub.publish(name, message);
-    if (!server.relays) server.cluster?.publishBeyond(name, message);
+    if (server.cluster?.view.leads === true) server.cluster.publishBeyond(name, message);
   }
 }
 

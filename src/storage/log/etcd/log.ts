@@ -336,6 +336,10 @@ export class EtcdLog implements ClusterLog {
     return this.leadership.resign(this.appender.finished(), successor, usedMs);
   }
 
+  deferElections(isUnfit: () => boolean): void {
+    this.leadership.defers = () => liveOthers(this).length > 0 && isUnfit();
+  }
+
   onChange(run: () => void): void {
     this.listeners.push(run);
   }

@@ -244,6 +244,7 @@ export class SharedLog implements ClusterLog {
     shortage: () => new StrongroomError("LOG_ETCD_SPACE"),
   };
   isRenewed = true;
+  isUnfit = (): boolean => false;
   keptFrom = Number.POSITIVE_INFINITY;
   clockFloorMs = 0;
   private readonly group: SharedGroup;
@@ -419,6 +420,11 @@ export class SharedLog implements ClusterLog {
 
   refresh(): Promise<void> {
     return this.scheduler.yieldNow();
+  }
+
+  /** Only notes the function, because the tests choose the leader. */
+  deferElections(isUnfit: () => boolean): void {
+    this.isUnfit = isUnfit;
   }
 
   wait(waits: boolean): void {

@@ -28,7 +28,7 @@ export async function discardFrom(
   index: number,
 ): Promise<boolean> {
   const { held } = tail;
-  if (leadership.waitMs > 0 || held.index < index) return false;
+  if (leadership.vacantInMs > 0 || held.index < index) return false;
   const { incarnation, revision } = view.leader;
   const compare: Comparison[] = [
     writtenAt(keys.lost, 0),

@@ -66,3 +66,27 @@ test("lead: a candidate that loses does not take the winner's limit for its cloc
   expect(await leadership.takeOver({ index: 0, revision: 0 })).toBe(false);
   expect(floors).toEqual([1000]);
 });
+
+test("lead: a node that would refuse writes lets the others go first, but not for ever", () => {
+  let nowMs = 10_000;
+  const lives = new Map([["old", { seenMs: nowMs, validMs: 2000 }]]);
+  const view = { leader: { incarnation: "old", revision: 7 }, lives };
+  const heartbeat = { incarnation: "own", createRevision: 3, graceMs: 0 };
+  const clock = { monotonicMs: () => nowMs };
+  const deps = { view, heartbeat, clock, validMs: 2000 } as unknown as LeadershipDeps;
+  const healthy = new EtcdLeader(deps);
+  const unfit = new EtcdLeader(deps);
+  unfit.defers = () => true;
+  nowMs += Math.ceil(healthy.waitMs);
+  expect([healthy.waitMs, unfit.waitMs]).toEqual([0, 3000]);
+  nowMs += 3000;
+  expect(unfit.waitMs).toBe(0);
+  // A leader resigns. Each election has its own delay.
+  view.leader = { incarnation: "", revision: 9 };
+  expect([healthy.waitMs, unfit.waitMs]).toEqual([0, 3000]);
+  // An operator has chosen this node, or it has won without an answer.
+  for (const incarnation of [">own", "own"]) {
+    view.leader = { incarnation, revision: view.leader.revision + 1 };
+    expect(unfit.waitMs).toBe(0);
+  }
+});

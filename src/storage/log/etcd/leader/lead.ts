@@ -43,6 +43,11 @@ const jitterShareMax = 0.03;
  */
 const successorMark = ">";
 const successorShare = 0.25;
+/**
+ * A node that would refuse writes waits this multiple of `validMs` longer than the others. That is
+ * more than the rest of a leader that has resigned.
+ */
+const deferralShare = 1.5;
 
 export class EtcdLeader {
   /** Revision of the `leader` key from a complete takeover until the node is deposed; else 0. */
@@ -53,7 +58,11 @@ export class EtcdLeader {
   resigning = false;
   /** Called when a term of this node ends, for whatever reason. */
   onDeposed: () => void = () => {};
+  /** True while this node should let the others take over first. */
+  defers: () => boolean = () => false;
   private readonly deps: LeadershipDeps;
+  /** Since when this node could replace the leader of a revision; null: it cannot. */
+  private vacancy: { readonly revision: number; readonly sinceMs: number } | null = null;
   private endedTerm = 0;
   private restsUntilMs = Number.NEGATIVE_INFINITY;
   private jitterMs = 0;
@@ -78,6 +87,21 @@ export class EtcdLeader {
 
   /** Milliseconds until this node may try to take over. */
   get waitMs(): number {
+    const { view, heartbeat, clock, validMs } = this.deps;
+    const { incarnation, revision } = view.leader;
+    const { vacantInMs } = this;
+    const isNamed = [incarnation, incarnation.slice(1)].includes(heartbeat.incarnation);
+    if (vacantInMs > 0 || isNamed) {
+      this.vacancy = null;
+      return vacantInMs;
+    }
+    const nowMs = clock.monotonicMs();
+    if (this.vacancy?.revision !== revision) this.vacancy = { revision, sinceMs: nowMs };
+    return this.defers() ? Math.max(0, this.vacancy.sinceMs + deferralShare * validMs - nowMs) : 0;
+  }
+
+  /** Milliseconds until a healthy node in the place of this one could try to take over. */
+  get vacantInMs(): number {
     const { view, heartbeat, clock } = this.deps;
     const { incarnation } = view.leader;
     if (view.lost || heartbeat.createRevision === 0) return Number.POSITIVE_INFINITY;

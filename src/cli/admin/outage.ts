@@ -1,0 +1,68 @@
+/**
+ * Lets a long command survive a failover, a restart of the asked node, or a short outage of etcd.
+ * A command makes its first call without this, so that a wrong address fails at once.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { type ErrorCode, isStrongroomError } from "../../base/errors.ts";
+import type { CliContext } from "../context.ts";
+import { renderDuration } from "./progress.ts";
+
+const outageMsMax = 300_000;
+const pauseMsMin = 100;
+const pauseMsMax = 1000;
+/** A shorter outage gets no message. */
+const quietMs = 1000;
+/** Time between two messages about the same outage. */
+const noticeMs = 15_000;
+
+const outageCodes: readonly ErrorCode[] = [
+  "ADMIN_BUSY",
+  "ADMIN_NOT_RUNNING",
+  "ADMIN_OUTCOME_UNKNOWN",
+  "ADMIN_STREAM_BROKEN",
+  "CLUSTER_CUT_OFF",
+  "CLUSTER_NO_LEADER",
+  "CLUSTER_NOT_JOINED",
+  "LOG_CLOSED",
+  "LOG_UNREACHABLE",
+  "NODE_NOT_LEADER",
+  "NODE_STARTING",
+  "NODE_STOPPING",
+  "PEER_BEHIND",
+  "PEER_UNREACHABLE",
+];
+
+/**
+ * Repeats a step until it succeeds, for up to five minutes after its first failure.
+ * @param step - Must be safe to repeat. It should call `clientOf` itself, because a restarted node
+ *   may have another port. A long step calls `progressed`, after which a failure is a new outage.
+ * @param further - Other errors after which the step is repeated.
+ * @throws the last error of the step.
+ */
+export async function retryOutages<T>(
+  context: Pick<CliContext, "clock" | "err">,
+  step: (progressed: () => void) => Promise<T>,
+  further: readonly ErrorCode[] = [],
+): Promise<T> {
+  let outage: { endMs: number; noticeAtMs: number; pauseMs: number } | null = null;
+  const progressed = (): void => {
+    outage = null;
+  };
+  for (;;) {
+    try {
+      return await step(progressed);
+    } catch (error) {
+      if (!isStrongroomError(error, ...outageCodes, ...further)) throw error;
+      const nowMs = context.clock.monotonicMs();
+      outage ??= { endMs: nowMs + outageMsMax, noticeAtMs: nowMs + quietMs, pauseMs: pauseMsMin };
+      if (nowMs >= outage.endMs) throw error;
+      if (nowMs >= outage.noticeAtMs) {
+        context.err(`${error.message}: trying again for ${renderDuration(outage.endMs - nowMs)}`);
+        outage.noticeAtMs = nowMs + noticeMs;
+      }
+      await delay(outage.pauseMs);
+      outage.pauseMs = Math.min(2 * outage.pauseMs, pauseMsMax);
+    }
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Carries out one slot migration for `cluster move` and `cluster balance`. The nodes undo a
+ * migration if a leader changes, so it is started again. Hazard: a request without a response may
+ * have started it. So each attempt first looks at the state of both groups.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { parseError, StrongroomError } from "../../base/errors.ts";
+import { difference, parseSlots } from "../../base/slots.ts";
+import type { AdminClient, SlotGroup } from "../../servers/admin/client.ts";
+import { retryOutages } from "../admin/outage.ts";
+import type { CliContext } from "../context.ts";
+import type { PlannedMove } from "./balance.ts";
+
+const pollMs = 300;
+/** Limits the migrations that began and were undone. Waiting for a leader does not count. */
+const attemptsMax = 5;
+
+export interface Migration extends PlannedMove {
+  readonly force: boolean;
+}
+
+type Outcome = "running" | "done" | StrongroomError;
+type Context = Pick<CliContext, "clock" | "err">;
+type Connect = () => Promise<Pick<AdminClient, "getSlots" | "moveSlots">>;
+
+function isDone(groups: readonly SlotGroup[], { target, slots }: Migration): boolean {
+  const owned = parseSlots(groups.find(({ group }) => group === target)?.slots ?? "none");
+  return !difference(parseSlots(slots), owned).includes(1);
+}
+
+/**
+ * Starts the migration, or finds it running, for example after the command was interrupted.
+ * @returns its number; null if an earlier attempt has completed it.
+ */
+function begin(context: Context, connect: Connect, wanted: Migration, isRepeated: boolean) {
+  let wasSent = isRepeated;
+  const step = async (): Promise<number | null> => {
+    const client = await connect();
+    const { groups } = await client.getSlots();
+    const last = groups.find(({ group }) => group === wanted.source)?.move;
+    const isRunning = last !== undefined && last.state !== "ended" && last.problem === "";
+    if (isRunning && last.target === wanted.target && last.slots === wanted.slots)
+      return last.number;
+    if (wasSent && isDone(groups, wanted)) return null;
+    wasSent = true;
+    return (await client.moveSlots(wanted)).number;
+  };
+  return retryOutages(context, step, ["SLOTS_MOVE_RUNNING"]);
+}
+
+/**
+ * @returns the reason if the migration was undone.
+ * @throws CLUSTER_NO_LEADER while it cannot continue.
+ */
+function outcomeIn(groups: readonly SlotGroup[], wanted: Migration, number: number): Outcome {
+  const move = groups.find(({ group }) => group === wanted.source)?.move;
+  if (move === undefined || move.number < number)
+    throw new StrongroomError("CLUSTER_NO_LEADER", `group ${wanted.source}`);
+  if (move.number > number) {
+    if (isDone(groups, wanted)) return "done";
+    return new StrongroomError("SLOTS_MOVE_FAILED", "another move has followed");
+  }
+  if (move.problem !== "")
+    return parseError(move.problem) ?? new StrongroomError("SLOTS_MOVE_FAILED", move.problem);
+  if (move.state === "ended") return "done";
+  if (groups.find(({ group }) => group === wanted.target)?.leader === "")
+    throw new StrongroomError("CLUSTER_NO_LEADER", `group ${wanted.target}`);
+  return "running";
+}
+
+/** Resolves when the target owns the slots. @throws the reason of the last failure. */
+export async function migrate(context: Context, connect: Connect, wanted: Migration) {
+  for (let attempt = 1; ; attempt++) {
+    const number = await begin(context, connect, wanted, attempt > 1);
+    if (number === null) return;
+    const look = async () => outcomeIn((await (await connect()).getSlots()).groups, wanted, number);
+    let outcome = await retryOutages(context, look);
+    while (outcome === "running") {
+      await delay(pollMs);
+      outcome = await retryOutages(context, look);
+    }
+    if (outcome === "done") return;
+    if (!outcome.retryable || attempt === attemptsMax) throw outcome;
+    context.err(`${outcome.message}: the move was undone, trying again`);
+    await delay(pollMs * attempt);
+  }
+}
