@@ -3,14 +3,21 @@
  * lane of its own, which has its own connection and its own record.
  * @module
  */
-import { StrongroomError } from "../base/errors.ts";
+import { setTimeout as delay } from "node:timers/promises";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { slotCount } from "../base/slots.ts";
 import { ReplyError } from "../resp/values.ts";
 import { databasesMax } from "../state/keyspace/encoding-limits.ts";
 import { RedisClient, replyText, sideError } from "./client.ts";
 import { recordKey } from "./record.ts";
-import type { ImportRequest } from "./report.ts";
+import { checkStop, type ImportRequest, type Report } from "./report.ts";
 import { clusterShards, locate, owns, type Shard, wholeShard, withClient } from "./shards.ts";
+
+/** The target may be away for this long, for example for a restart or a failover. */
+export const lostMsMax = 300_000;
+const retryMs = 1000;
+/** After an attempt that has lasted this long, a failure counts as a new outage. */
+const steadyMs = 30_000;
 
 export interface Lane {
   readonly group: Shard;
@@ -85,6 +92,48 @@ export class Target {
     );
   }
 
+  /**
+   * Runs `work` with a connection to the leader of a group, and again if that connection is lost.
+   * @param work - Must be safe to repeat after an interruption at any point.
+   */
+  async resuming(
+    group: Shard,
+    report: Report,
+    work: (client: RedisClient, isRepeated: boolean) => Promise<unknown>,
+  ): Promise<void> {
+    let lostMs: number | null = null;
+    for (;;) {
+      const beganMs = Date.now();
+      let client: RedisClient | undefined;
+      try {
+        client = await this.connect(group);
+        await work(client, lostMs !== null);
+        return;
+      } catch (error) {
+        if (!isStrongroomError(error, "IMPORT_TARGET_FAILED") || client?.isLost === false)
+          throw error;
+        if (lostMs === null || (client !== undefined && Date.now() - beganMs > steadyMs)) {
+          lostMs = Date.now();
+          report.note(`${error.message}: trying again for ${lostMsMax / 60_000} minutes`);
+        }
+        if (Date.now() - lostMs > lostMsMax) throw error;
+      } finally {
+        client?.close();
+      }
+      await delay(retryMs);
+      checkStop(report);
+    }
+  }
+
+  /** As `resuming`, for all groups at once. */
+  async resumingEach(
+    report: Report,
+    work: (client: RedisClient, group: Shard) => Promise<unknown>,
+  ): Promise<void> {
+    const run = (group: Shard) => this.resuming(group, report, (client) => work(client, group));
+    await together(this.groups.map(run), () => {});
+  }
+
   /** One lane for each group. @param nth - The position of the source among all of them. */
   lanesOf(source: Lane["source"], nth = 0): Lane[] {
     const name = nth === 0 ? recordKey : `${recordKey}:${nth}`;
@@ -101,8 +150,8 @@ export class Target {
     });
   }
 
-  async deleteRecords(lanes: readonly Lane[]): Promise<void> {
-    await this.each(async (client, group) => {
+  async deleteRecords(lanes: readonly Lane[], report: Report): Promise<void> {
+    await this.resumingEach(report, async (client, group) => {
       for (const lane of lanes) if (lane.group === group) await client.call("DEL", lane.recordKey);
     });
   }

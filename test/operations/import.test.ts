@@ -4,7 +4,8 @@
 // returns the same on both sides.
 // @module-tag redis8
 
-import { readFileSync, statSync, truncateSync } from "node:fs";
+import { readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { pause } from "../../src/platform/testing/wait.ts";
@@ -14,7 +15,7 @@ import { Choices } from "../differential/random.ts";
 import { readTree } from "../differential/wire.ts";
 import { type Running, startPeer } from "../support/peers.ts";
 import { program } from "../support/program.ts";
-import { type Ended, Process, Server } from "../support/server.ts";
+import { type Ended, Process, Server, temporaryFolder } from "../support/server.ts";
 
 const equalMsMax = 20_000;
 
@@ -163,6 +164,33 @@ test("import: an RDB file arrives, and a truncated one changes nothing", async (
   expect(damaged).toMatchObject({ status: 1 });
   expect(damaged.output).toContain("IMPORT_DATA_DAMAGED");
   expect(String(await target.call("DEBUG", "DIGEST"))).toBe(before);
+});
+
+test("import: a file resumes after a lost connection, and no command runs twice", async () => {
+  const file = join(temporaryFolder(), "appendonly.aof");
+  writeFileSync(file, "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n".repeat(20_000));
+  let bytesLeft = 200_000;
+  const proxy = createServer((near) => {
+    const far = connect(node.port, "127.0.0.1");
+    near.on("error", () => far.destroy());
+    far.on("error", () => near.destroy());
+    near.pipe(far).pipe(near);
+    near.on("data", ({ length }) => {
+      bytesLeft -= length;
+      if (bytesLeft > 0) return;
+      bytesLeft = Infinity;
+      near.destroy();
+      far.end();
+    });
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  const to = `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const words = [process.execPath, program, "import", file, "--flush", "--to", to];
+  const { status, output } = await new Process(words).ended;
+  proxy.close();
+  expect([status, output]).toEqual([0, expect.stringContaining("trying again")]);
+  await target.call("SELECT", "0");
+  expect(String(await target.call("GET", "n"))).toBe("$5\r\n20000\r\n");
 });
 
 test("import: a password in an address is soon hidden, and in no output", async () => {

@@ -37,13 +37,13 @@ const outageCodes: readonly ErrorCode[] = [
  * Repeats a step until it succeeds, for up to five minutes after its first failure.
  * @param step - Must be safe to repeat. It should call `clientOf` itself, because a restarted node
  *   may have another port. A long step calls `progressed`, after which a failure is a new outage.
- * @param further - Other errors after which the step is repeated.
+ * @param further - Other coded errors after which the step is repeated.
  * @throws the last error of the step.
  */
 export async function retryOutages<T>(
   context: Pick<CliContext, "clock" | "err">,
   step: (progressed: () => void) => Promise<T>,
-  further: readonly ErrorCode[] = [],
+  further: readonly ErrorCode[] | "all" = [],
 ): Promise<T> {
   let outage: { endMs: number; noticeAtMs: number; pauseMs: number } | null = null;
   const progressed = (): void => {
@@ -53,7 +53,8 @@ export async function retryOutages<T>(
     try {
       return await step(progressed);
     } catch (error) {
-      if (!isStrongroomError(error, ...outageCodes, ...further)) throw error;
+      if (!isStrongroomError(error)) throw error;
+      if (further !== "all" && ![...outageCodes, ...further].includes(error.code)) throw error;
       const nowMs = context.clock.monotonicMs();
       outage ??= { endMs: nowMs + outageMsMax, noticeAtMs: nowMs + quietMs, pauseMs: pauseMsMin };
       if (nowMs >= outage.endMs) throw error;

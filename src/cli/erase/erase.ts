@@ -140,6 +140,8 @@ async function follow(
   stop: StopRequest,
 ): Promise<Seen> {
   const report = new Report(context);
+  const ask = async () =>
+    stop.reason === null ? askGroups(context, options, (client) => statusOf(client, id)) : null;
   try {
     for (
       let pauseMs = pollMsMin;
@@ -147,9 +149,8 @@ async function follow(
       pauseMs = Math.min(pauseMs * 1.1, pollMsMax)
     ) {
       await delay(pauseMs);
-      const groups = await retryOutages(context, async () =>
-        stop.reason === null ? askGroups(context, options, (client) => statusOf(client, id)) : null,
-      );
+      // The erasure replaces keys, so the nodes may also refuse each other for a moment.
+      const groups = await retryOutages(context, ask, "all");
       if (groups === null) break;
       const seen = seenIn(groups);
       report.show(seen);

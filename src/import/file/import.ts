@@ -15,11 +15,11 @@ import { restoreExpiries } from "../live/restore-expiries.ts";
 import { loadKeys } from "../load.ts";
 import { checkImport, findingsOf, type Plan, prepareTarget } from "../prepare.ts";
 import { RdbInput } from "../rdb/input.ts";
-import { type ImportRecord, recordText } from "../record.ts";
+import { type ImportRecord, readRecord, recordText } from "../record.ts";
 import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
-import { layoutOf, withClient } from "../shards.ts";
+import { layoutOf } from "../shards.ts";
 import { Survey } from "../survey.ts";
-import { type Lane, Target, together } from "../target.ts";
+import { type Lane, Target, takenOver, together } from "../target.ts";
 import { beginsWithRdb, type Contents, type Log, logsOf, readContents } from "./contents.ts";
 import { partsOf, type SourceFile, withFiles } from "./files.ts";
 
@@ -37,6 +37,8 @@ class FileImport {
   private readonly contents: Contents;
   private readonly report: SharedReport;
   private keys = 0;
+  /** Keys may have been sent twice, so `keys` is too high. */
+  private hasResumed = false;
 
   constructor(plan: Plan, file: SourceFile, contents: Contents) {
     this.plan = plan;
@@ -51,15 +53,32 @@ class FileImport {
     const records = await prepareTarget(plan);
     if (!records.some((record) => record?.phase === "finishing")) {
       const tasks = lanes.map((lane, n) =>
-        withClient(target.connect(lane.group), (client) => this.runLane(client, lane, records[n])),
+        target.resuming(lane.group, report, async (client, isRepeated) => {
+          const record = isRepeated
+            ? await this.recordAfterOutage(client, lane, records[n])
+            : records[n];
+          await this.runLane(client, lane, record);
+        }),
       );
       await together(tasks, () => report.stop());
-      await beginFinishing(target, lanes, plan.request.owner);
+      await beginFinishing(target, lanes, plan.request);
     }
     if (this.contents.logs.length > 0)
-      await target.each((client) => restoreExpiries(client, report));
-    await target.deleteRecords(lanes);
-    return this.contents.logs.length > 0 ? 0 : this.keys;
+      await target.resumingEach(report, (client) => restoreExpiries(client, report));
+    await target.deleteRecords(lanes, report);
+    return this.contents.logs.length > 0 || this.hasResumed ? 0 : this.keys;
+  }
+
+  /**
+   * @param first - The record with which this process began.
+   * @throws IMPORT_TAKEN_OVER if another process has changed or deleted the record meanwhile.
+   */
+  private async recordAfterOutage(client: RedisClient, lane: Lane, first: ImportRecord | null) {
+    this.hasResumed = true;
+    const record = await readRecord(client, lane.recordKey);
+    const isOwn = record?.owner === this.plan.request.owner;
+    if (!isOwn && record?.owner !== first?.owner) throw takenOver();
+    return record;
   }
 
   private async runLane(client: RedisClient, lane: Lane, found: ImportRecord | null) {

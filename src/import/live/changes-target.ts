@@ -11,7 +11,8 @@ import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { type RedisClient, replyText, sideError } from "../client.ts";
 import { type ImportRecord, parseRecord, recordKey, recordText } from "../record.ts";
-import { owns, withClient } from "../shards.ts";
+import type { ImportRequest } from "../report.ts";
+import { owns } from "../shards.ts";
 import { keyCounts, type Lane, needDatabase, type Target } from "../target.ts";
 import { type Changes, databasesIn, nameOf } from "./changes.ts";
 import { type Doubts, doubtsAfter, mayDiffer, mayFail, placeOf, usesDoubt } from "./doubts.ts";
@@ -339,9 +340,13 @@ export class ChangesTarget {
 }
 
 /** Records that the source is not needed any more. All lanes must have all their changes. */
-export async function beginFinishing(target: Target, lanes: readonly Lane[], owner: string) {
+export async function beginFinishing(
+  target: Target,
+  lanes: readonly Lane[],
+  { owner, report }: ImportRequest,
+) {
   for (const lane of lanes)
-    await withClient(target.connect(lane.group), (client) =>
+    await target.resuming(lane.group, report, (client) =>
       ChangesTarget.claim(client, lane, (present) => ({ ...present, owner, phase: "finishing" })),
     );
 }

@@ -14,15 +14,13 @@ import { type ImportRecord, readRecord, recordText } from "../record.ts";
 import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
 import { layoutOf, locate, mastersOf, type Shard, slotsMoved, withClient } from "../shards.ts";
 import { Survey } from "../survey.ts";
-import { type Lane, Target, takenOver, together } from "../target.ts";
+import { type Lane, lostMsMax, Target, takenOver, together } from "../target.ts";
 import { beginFinishing, ChangesTarget } from "./changes-target.ts";
 import { SourceFollower } from "./follower.ts";
 import { restoreExpiries } from "./restore-expiries.ts";
 import { ReplicationSource } from "./source.ts";
 
 const retryMs = 1000;
-/** The target may be away for this time while the import follows the source. */
-const lostMsMax = 300_000;
 /** No process applies changes if a record stays the same for this time. */
 const stillMsMax = 10_000;
 
@@ -110,11 +108,11 @@ class LiveImport implements Plan {
       const tasks = flows.map((flow) => this.runLane(flow));
       await together(tasks, () => report.stop());
       await this.checkSlots();
-      await beginFinishing(target, this.lanes, request.owner);
+      await beginFinishing(target, this.lanes, request);
       report.note("the target has all changes of the source");
     }
-    await target.each((client) => restoreExpiries(client, report));
-    await target.deleteRecords(this.lanes);
+    await target.resumingEach(report, (client) => restoreExpiries(client, report));
+    await target.deleteRecords(this.lanes, report);
     return this.keys;
   }
 
@@ -217,6 +215,7 @@ class LiveImport implements Plan {
         lostMs = 0;
         return await this.followerOf(flow, target).run(next);
       } catch (error) {
+        if (client.isLost && lostMs === 0) this.report.note("the target is away: trying again");
         lostMs ||= Date.now();
         if (!client.isLost || Date.now() - lostMs > lostMsMax) throw error;
       } finally {
