@@ -10,6 +10,9 @@ if [ $$ -eq 1 ] || [ -n "${NOTIFY_SOCKET:-}" ]; then exec "$@"; fi
 # Where util-linux is installed, a SIGKILL to this script ends the node, too.
 if setpriv --pdeathsig KILL true 2>/dev/null; then set -- setpriv --pdeathsig KILL "$@"; fi
 
+# A daemon may have no standard input.
+{ true 9<&0; } 2>/dev/null || exec </dev/null
+
 child= stopping= signalled= crashes=0
 pass_on() {
   signalled=1
@@ -44,6 +47,7 @@ while [ -z "$stopping" ]; do
   crashes=$((crashes + 1))
   # One request may need two restarts. A node that keeps crashing waits longer.
   pause=$((crashes <= 4 ? 0 : crashes <= 8 ? 1 : 5))
-  echo "strongroom: the node ended with status $status; starting it again in $pause s" >&2
+  # If nobody reads the log any more, SIGPIPE ends only the subshell.
+  (echo "strongroom: the node ended with status $status; starting it again in $pause s") >&2
   sleep "$pause"
 done
