@@ -40,6 +40,10 @@ test.each(sized(someCases, allCases))("%s in a %s heals unattended", async (faul
     await until(async () => (await node.status()).state === "serving");
     expect(node.restarts).toBeLessThanOrEqual(restartsMax[fault]);
   }
+  const leader = await leaderOf(nodes);
+  const follower = await (nodes.find((node) => node !== leader) as TestBuild).client();
+  expect(await follower.call("ACL", "UNBLOCK")).toBe(1);
+  follower.close();
   const { output } = await first.run("cluster", "doctor", "--deep");
   expect(output).toMatch(/3 nodes have the same .*\nno problem was found/);
   await Promise.all(nodes.map((node) => node.stop()));

@@ -25,6 +25,7 @@ const leaderCommands = new Set([
   "acl|deluser",
   "acl|load",
   "acl|setuser",
+  "acl|unblock",
   "discard",
   "exec",
   "memory|usage",
