@@ -159,10 +159,9 @@ export class LibraryClient implements Client {
   call(user: string | null, db: number, words: readonly Argument[]): Promise<RawValue> {
     const command = this.prepared(words);
     if ("entry" in command) return this.alone(() => this.askServer(user, command));
-    return this.enqueue((call) => this.run(call, db, this.permitted(user, command)), {
-      ...command,
-      db,
-    });
+    const start = (call: Call): boolean =>
+      this.run(call, this.clientOf(user), db, this.permitted(user, command));
+    return this.enqueue(start, { ...command, db });
   }
 
   private async askServer(user: string | null, command: ServerCall): Promise<RawValue> {
@@ -216,8 +215,23 @@ export class LibraryClient implements Client {
     return this.enqueue((call) => {
       if ((writes && engine.busy) || ((!writes || copies) && !this.idle)) return false;
       const queued = all.map((each) => this.queued(user, db, each));
-      return this.submit(call, () => engine.exec(this, queued, watches, this.diskWait));
+      const client = this.clientOf(user);
+      return this.submit(call, () => engine.exec(client, queued, watches, this.diskWait));
     });
+  }
+
+  /** This client under the name of a user, who takes the blame if a write fails its log entry. */
+  private clientOf(user: string | null): Client {
+    if (user === null) return this;
+    return {
+      userName: latin1(user),
+      reply: this.reply,
+      closed: false,
+      hasDeferredReads: true,
+      completed: () => this.completed(),
+      readReady: () => this.readReady(),
+      audited: (record) => this.audited(record),
+    };
   }
 
   /** @throws ReplyError for a command that may not be part of this transaction. */
@@ -299,7 +313,8 @@ export class LibraryClient implements Client {
     this.pump();
   }
 
-  private run(call: Call, db: number, { spec: named, args, user }: Prepared): boolean {
+  private run(call: Call, client: Client, db: number, command: Prepared): boolean {
+    const { spec: named, args, user } = command;
     const { engine } = this.node;
     const { diskWait } = this;
     const spec = named.blocking?.isMeant(args) === true ? named.blocking.spec : named;
@@ -309,8 +324,8 @@ export class LibraryClient implements Client {
       (isWrite(spec) && !(this.idle && engine.changesNothing(spec, db, args, diskWait)))
     ) {
       if (engine.busy) return false;
-      if (blocks) return this.block(call, spec, db, args);
-      return this.submit(call, () => engine.write(this, spec, db, args, user, diskWait));
+      if (blocks) return this.block(call, client, spec, db, args);
+      return this.submit(call, () => engine.write(client, spec, db, args, user, diskWait));
     }
     if (!this.idle) return false;
     const reply = new ValueReply();
@@ -334,7 +349,13 @@ export class LibraryClient implements Client {
   }
 
   /** A blocking command has a client of its own, because its reply may follow later replies. */
-  private block(call: Call, spec: CommandSpec, db: number, args: Args): boolean {
+  private block(
+    call: Call,
+    { userName }: Client,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+  ): boolean {
     const reply = new ValueReply();
     const parked = (): void => {
       // The engine is inside a command, so no read may run now.
@@ -344,7 +365,7 @@ export class LibraryClient implements Client {
       settle(call, reply.take());
       parked();
     };
-    const client = { reply, closed: false, hasDeferredReads: true, completed, parked };
+    const client = { userName, reply, closed: false, hasDeferredReads: true, completed, parked };
     this.node.engine.write({ ...client, readReady() {} }, spec, db, args, null, this.diskWait);
     if (!this.diskWait.isWaiting) this.blocking.add(call);
     return !this.diskWait.isWaiting;
