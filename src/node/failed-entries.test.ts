@@ -11,7 +11,8 @@ import { systemClock } from "../platform/process/clock.ts";
 import { throwBug } from "../platform/testing/bug.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
-import { replyOf } from "../replica/api/call.ts";
+import { callTransaction, replyOf } from "../replica/api/call.ts";
+import type { Reply } from "../resp/reply.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { commandNamed } from "../state/commands/table.ts";
@@ -195,7 +196,11 @@ class TestWatchdog implements Watchdog {
   readonly limits: number[] = [];
   mark: WatchdogMark | null = null;
   kill: () => void = () => {};
+  progress = 0;
   limitTurns(): void {}
+  noteProgress(): void {
+    this.progress++;
+  }
   endEntry(): void {}
   beginEntry(_index: number, cpuMsMax: number, mark: WatchdogMark): void {
     this.limits.push(cpuMsMax);
@@ -216,6 +221,18 @@ test("the watchdog's mark drops the entry; an acknowledged entry has no limit", 
   const next = new TestWatchdog();
   expect((await outcome(boot(killed, "second"), { watchdog: next })).keys).toEqual(["kept"]);
   expect(next.limits[0]).toBe(Number.POSITIVE_INFINITY);
+});
+
+test("the watchdog times each command that runs inside an entry, but is not part of it", async () => {
+  const watchdog = new TestWatchdog();
+  const node = await open(boot(new MemoryDisk()), { watchdog });
+  const seen: number[] = [];
+  const local = (reply: Reply): void => reply.integer(seen.push(watchdog.progress));
+  const slow = { spec: null, db: 0, args: Args.of(), local };
+  const write = { spec: commandNamed("incr") ?? null, db: 0, args: Args.of("n"), local: null };
+  await callTransaction(node.node.engine, [write, slow, slow, slow]);
+  expect(seen).toEqual([0, 1, 2]);
+  await close(node);
 });
 
 test("with everysec, the process ends only when the acknowledged writes are durable", async () => {

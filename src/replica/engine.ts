@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Clock } from "../base/ports.ts";
+import type { Clock, Watchdog } from "../base/ports.ts";
 import { absentOrdinal, transactionCode, type Watch } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
 import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
@@ -106,6 +106,7 @@ interface EngineDeps extends AdmissionDeps {
   readonly expiry: ExpiryCycle;
   readonly memory: MemoryLimit;
   readonly clock: Clock;
+  readonly watchdog: Watchdog | null;
   /** Runs a function at the end of this tick of the event loop. */
   readonly defer: (run: () => void) => void;
   readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };
@@ -335,6 +336,10 @@ export class GroupEngine implements Engine {
 
   nextTurn(): Promise<void> {
     return new Promise((resolve) => setImmediate(resolve));
+  }
+
+  noteProgress(): void {
+    this.deps.watchdog?.noteProgress();
   }
 
   /**

@@ -354,6 +354,7 @@ export class Replica implements ApplyObserver {
       expiry: this.expiry,
       memory: this.memory,
       clock: this.guard.steady,
+      watchdog: this.node.watchdog,
       defer: afterTick,
       settings,
       firstSlots: this.node.cluster?.groups?.firstSlots ?? null,

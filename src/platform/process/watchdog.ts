@@ -52,11 +52,15 @@ export class ThreadWatchdog implements Watchdog {
     const resourceLimits = { maxOldGenerationSizeMb: 32, maxYoungGenerationSizeMb: 1 };
     const worker = new Worker(file, { execArgv: [], argv: [], resourceLimits, workerData });
     worker.on("error", failed).unref();
-    setInterval(() => this.advance(2), heartbeatMs).unref();
+    setInterval(() => this.noteProgress(), heartbeatMs).unref();
   }
 
   limitTurns(cpuMsMax: number): void {
     this.fields[field.turnMsMax] = cpuMsMax;
+  }
+
+  noteProgress(): void {
+    this.advance(2);
   }
 
   beginEntry(index: number, cpuMsMax: number, mark: WatchdogMark): void {

@@ -386,6 +386,11 @@ export interface CommandEngine {
    */
   readonly isTurnLong: boolean;
   nextTurn(): Promise<void>;
+  /**
+   * Tells the watchdog that a command outside the log has ended. Many slow ones may follow each
+   * other in one turn of the event loop, or in one log entry, although none of them is stuck.
+   */
+  noteProgress(): void;
   /** Reports events to the observer, also those of later engines. @returns the way to detach it. */
   attach(observer: EngineObserver): () => void;
   /**

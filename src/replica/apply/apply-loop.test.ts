@@ -117,7 +117,7 @@ function member(shared: SharedLog, isShared = false) {
   applier.attach(
     proposer,
     new BatchReplies(
-      { read: () => {}, observers: probe.observers },
+      { read: () => {}, noteProgress: () => {}, observers: probe.observers },
       timer,
       events,
       blocked,

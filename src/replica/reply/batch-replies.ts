@@ -26,7 +26,7 @@ import type { CommandTimer } from "./command-timer.ts";
 import type { KeyEventQueue } from "./key-events.ts";
 
 /** Runs the reads of a transaction in their place. */
-export interface Reader extends Pick<Engine, "read"> {
+export interface Reader extends Pick<Engine, "read" | "noteProgress"> {
   readonly observers: Pick<Observers, "failed">;
 }
 
@@ -355,6 +355,7 @@ export function runUnreplicated(
     reply.error(text);
     client?.failed?.(command.spec, text);
   }
+  reader.noteProgress();
 }
 
 type Candidate = Pick<QueuedCommand, "spec" | "db">;

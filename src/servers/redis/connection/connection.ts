@@ -435,6 +435,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       if (writer.pending > outputBytesHigh && !this.unread.isOver) this.awaitOutput();
     }
     this.parsing = this.confirmed = false;
+    this.server.engine.noteProgress();
     this.relay?.flush();
     if (this.closed) {
       parser.close();

@@ -37,6 +37,7 @@ export class FakeEngine implements Engine {
   readonly memoryLimits = widestLimits;
   isTurnLong = false;
   readonly nextTurn = (): Promise<void> => Promise.resolve();
+  readonly noteProgress = (): void => {};
   busy = false;
   readonly observers = new Observers();
   readonly databaseCount = 16;
