@@ -38,7 +38,7 @@ export interface Watchdog {
   /** Sets the limit for one turn of the event loop outside of entries. Initially Infinity. */
   limitTurns(cpuMsMax: number): void;
   /** Starts the time of the present turn or entry again. */
-  noteProgress(): void;
+  noteProgress?(): void;
   /** @param mark - It is written and synced before the process is ended in this entry. */
   beginEntry(index: number, cpuMsMax: number, mark: WatchdogMark): void;
   /** Does not return if the watchdog has tripped. Afterwards it cannot trip for the entry. */

@@ -47,7 +47,6 @@ class Rig implements Disposable {
       beginEntry,
       endEntry: nothing,
       limitTurns: nothing,
-      noteProgress: nothing,
       kill: nothing,
     };
     return this.cluster.open(name, calm, { watchdog });

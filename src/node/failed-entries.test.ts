@@ -223,7 +223,7 @@ test("the watchdog's mark drops the entry; an acknowledged entry has no limit", 
   expect(next.limits[0]).toBe(Number.POSITIVE_INFINITY);
 });
 
-test("the watchdog times each command that runs inside an entry, but is not part of it", async () => {
+test("the watchdog times the server commands of a transaction one by one", async () => {
   const watchdog = new TestWatchdog();
   const node = await open(boot(new MemoryDisk()), { watchdog });
   const seen: number[] = [];

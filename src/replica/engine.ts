@@ -339,7 +339,7 @@ export class GroupEngine implements Engine {
   }
 
   noteProgress(): void {
-    this.deps.watchdog?.noteProgress();
+    this.deps.watchdog?.noteProgress?.();
   }
 
   /**

@@ -96,7 +96,12 @@ export class RespParser {
     return this.held.length;
   }
 
-  /** The part of it that holds no received bytes. */
+  /** Number of arguments for which offsets are kept. */
+  get offsetCount(): number {
+    return this.starts.length;
+  }
+
+  /** The part of `heldBytes` that holds no received bytes. */
   get spareBytes(): number {
     return this.held.length - this.heldEnd;
   }

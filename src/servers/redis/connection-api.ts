@@ -7,6 +7,7 @@ import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ClientAudit } from "./audit.ts";
+import type { ClientEviction } from "./client-eviction.ts";
 import type {
   ClientConnection,
   PauseState,
@@ -84,6 +85,7 @@ export interface ConnectionServer extends ServerContext {
   readonly isDivided: boolean;
   readonly prefetch: PipelinePrefetch;
   readonly totalOutput: TotalOutput;
+  readonly eviction: ClientEviction;
   readonly audit: ClientAudit;
   /** Updates `nowMs`, at most once per tick. */
   refreshClock(): void;

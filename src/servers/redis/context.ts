@@ -29,6 +29,8 @@ export interface Transaction {
   db: number;
   /** Size of the queued arguments in bytes. */
   bytes: number;
+  /** Memory of the queued commands in bytes. */
+  memoryBytes: number;
   /** A command could not be queued, so EXEC replies EXECABORT. */
   aborted: boolean;
   /** A queued command may change data. */
@@ -69,6 +71,8 @@ export interface Session {
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
   readonly shardChannels: Set<string>;
+  /** Memory of all these subscriptions. */
+  subscribedBytes: number;
 }
 
 /** What a connection holds in memory, in bytes. */
@@ -240,6 +244,7 @@ export interface ServerStats {
   inputBytes: number;
   outputBytes: number;
   rejected: number;
+  evictedClients: number;
   errors: number;
   reads: number;
   writes: number;

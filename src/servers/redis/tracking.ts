@@ -33,6 +33,13 @@ type Server = Pick<ServerContext, "clients" | "host" | "engine" | "cluster" | "e
 
 const channel = "__redis__:invalidate";
 
+/** The table of read keys may take this part of the memory for one request, up to a maximum. */
+const tableShare = 1 / 4;
+const tableBytesMax = 2 ** 29;
+/** Memory of a key in that table besides its name, and of each of its readers. */
+const keyOverheadBytes = 64;
+const readerBytes = 32;
+
 /** True if the reads of the next command are noted. */
 export function notesReads({ tracking }: Session): boolean {
   if (tracking === null || tracking.mode === "broadcast") return false;
@@ -65,6 +72,8 @@ export class ClientTracking implements TrackingTable {
   private readonly readers = new Map<string, number | Set<number>>();
   /** Sum of the numbers of readers. */
   private items = 0;
+  /** Sum of the lengths of the keys in `readers`. */
+  private nameBytes = 0;
   private readonly prefixes = new Map<string, Prefix>();
   /** Null after a change of `prefixes`. */
   private index: PrefixIndex | null = null;
@@ -187,7 +196,10 @@ export class ClientTracking implements TrackingTable {
   }
 
   private get isFull(): boolean {
-    return this.keysMax > 0 && this.readers.size > this.keysMax;
+    const { keysMax, readers } = this;
+    const bytes = this.nameBytes + readers.size * keyOverheadBytes + this.items * readerBytes;
+    const bytesMax = this.server.engine.memoryLimits.temporaryMax * tableShare;
+    return (keysMax > 0 && readers.size > keysMax) || bytes > Math.min(bytesMax, tableBytesMax);
   }
 
   private scheduleIfFull(): void {
@@ -207,6 +219,7 @@ export class ClientTracking implements TrackingTable {
   private addReader(key: string, id: number): void {
     const known = this.readers.get(key);
     const before = countOf(known);
+    if (known === undefined) this.nameBytes += key.length;
     if (known === undefined) this.readers.set(key, id);
     else if (typeof known !== "number") known.add(id);
     else if (known !== id) this.readers.set(key, new Set([known, id]));
@@ -216,6 +229,7 @@ export class ClientTracking implements TrackingTable {
   private clearReaders(): void {
     this.readers.clear();
     this.items = 0;
+    this.nameBytes = 0;
   }
 
   /**
@@ -249,6 +263,7 @@ export class ClientTracking implements TrackingTable {
     if (found === undefined) return;
     this.readers.delete(key);
     this.items -= countOf(found);
+    this.nameBytes -= key.length;
     for (const id of typeof found === "number" ? [found] : found) {
       const client = this.server.clients.get(id);
       const tracking = client?.session.tracking ?? null;

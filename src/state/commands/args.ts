@@ -69,6 +69,11 @@ export class Args {
   end(i: number): number {
     return this.ends[this.first + i];
   }
+  /** Bytes from the start of the first argument to the end of the last one. */
+  get totalBytes(): number {
+    return this.count === 0 ? 0 : this.end(this.count - 1) - this.start(0);
+  }
+
   length(i: number): number {
     return this.end(i) - this.start(i);
   }

@@ -46,10 +46,10 @@ import {
 } from "./command-checks.ts";
 import { copyArgs } from "./copy-args.ts";
 import { LookAhead } from "./look-ahead.ts";
-import { memoryOf } from "./memory.ts";
+import { ConnectionMemory } from "./memory.ts";
 import { checkedAgain, noteScriptDenial, recheckWait } from "./permissions.ts";
 import { RecordedReply } from "./recorded-reply.ts";
-import { deferredMax, ReplyQueue, type WaitingCommand, waitingCommand } from "./reply-queue.ts";
+import { ReplyQueue, type WaitingCommand, waitingCommand } from "./reply-queue.ts";
 import {
   dropTransaction,
   failTransaction,
@@ -70,6 +70,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   activeMs: number;
   lastCommand = "NULL";
   closed = false;
+  readonly memory: ConnectionMemory;
   session: Session;
   private readonly server: ConnectionServer;
   private readonly parser: RespParser;
@@ -112,6 +113,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     this.writer = new RespWriter(pool, this);
     this.parser = new RespParser(server.limits);
     this.ahead = new LookAhead(server, this.parser, this, () => this.resume(disk));
+    this.memory = new ConnectionMemory(this, this.parser, this.order, this.input, server);
     this.diskWait = this.ahead.diskWait;
     this.session = newSession(server.users);
     this.sinceMs = this.activeMs = server.nowMs;
@@ -178,8 +180,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     return this.transport.address;
   }
   get stats(): ClientMemory {
-    const { parser, writer, order, waiting } = this;
-    return memoryOf({ parser, writer, order, waiting }, this.transport, !this.readingPaused);
+    return this.memory.report(this.waiting, !this.readingPaused);
   }
 
   /**
@@ -221,14 +222,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const { waitingBytesMax, queryBytesMax } = this.server.limits;
     this.input.add(chunk, start, end);
     if (this.input.bytes + this.parser.pendingBytes > Math.min(waitingBytesMax, queryBytesMax))
-      this.disconnect("it sent too many commands without reading the replies");
+      this.memory.disconnect("it sent too many commands without reading the replies");
     else if (this.transport.unsentBytes <= this.input.bytes) this.resume(output);
-  }
-
-  /** Closes the connection because of a limit, and reports the reason. */
-  private disconnect(reason: string): void {
-    this.server.host.disconnected(this.address, reason);
-    this.kill();
+    this.memory.count(this.pausedBy, this.waiting);
   }
 
   /** Called by the server at the end of a tick. */
@@ -280,6 +276,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     dropTransaction(this.session);
     this.input.clear();
     if (!this.parsing) this.parser.close();
+    this.memory.release();
     this.server.forget(this);
   }
 
@@ -375,7 +372,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   /** Closes the connection if it has too much unread output. @returns whether it is closed. */
   enforceOutputLimit(): boolean {
     if (!this.closed && this.unread.exceeds(this.unreadBytes, this))
-      this.disconnect("its unread output exceeds client-output-buffer-limit");
+      this.memory.disconnect("its unread output exceeds client-output-buffer-limit");
     return this.closed;
   }
 
@@ -453,6 +450,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
       this.readingPaused = false;
       this.transport.resume();
     }
+    this.memory.count(this.pausedBy, this.waiting);
   }
 
   private pauseReading(): void {
@@ -673,6 +671,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const isNoted = this.tracked && notes(this.session, entry);
     if (isNoted) this.server.tracking.noteLater(this, entry, copyArgs(args));
     try {
+      if (spec.waits !== undefined) this.memory.needRoomToWait(args);
       this.server.engine.write(this, spec, db, args, this.scriptUser, this.diskWait);
       if (this.diskWait.isWaiting) this.order.submitted--;
     } catch (error) {
@@ -705,7 +704,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
   }
 
   private boundDeferred(): void {
-    if (this.order.waiting >= deferredMax || this.relay?.inFlight === true) this.awaitOrder();
+    if (this.order.isFull || this.relay?.inFlight === true) this.awaitOrder();
   }
 
   private answerDue(): void {
@@ -727,7 +726,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     else this.answer((reply) => reply.error(text));
   }
 
-  private answer(write: (reply: Reply) => void): void {
+  private answer(write: (reply: Reply) => void, argumentBytes = 0): void {
     if (this.idle) {
       write(this.writer);
       return;
@@ -735,7 +734,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const recorded = new RecordedReply(this.writer.resp3);
     write(recorded);
     if (recorded.empty) return;
-    this.order.deferReply(recorded);
+    this.order.deferReply(recorded, argumentBytes);
     this.boundDeferred();
   }
 
@@ -760,7 +759,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     if (reads) this.passed = false;
     entry.stats.calls++;
     if (command.when === "at-once")
-      this.answer((reply) => this.server.run(this, entry, args, reply));
+      this.answer((reply) => this.server.run(this, entry, args, reply), args.totalBytes);
     else if (this.ahead.prepareKeys(entry, args)) {
       const pending = this.server.run(this, entry, args, this.writer);
       if (pending !== null) this.awaitPromise(pending);

@@ -1,28 +1,136 @@
 /**
- * The sizes of a connection's buffers, for CLIENT LIST and INFO.
+ * The memory of a connection, for CLIENT LIST, INFO and the eviction of clients. Sizes are bytes.
  * @module
  */
+import { noteGarbage } from "../../../base/garbage.ts";
+import type { RespParser } from "../../../resp/parser.ts";
 import type { Args } from "../../../state/commands/args.ts";
-import type { Transport } from "../connection-api.ts";
-import type { ClientMemory } from "../context.ts";
+import { type Evictable, nameOverheadBytes } from "../client-eviction.ts";
+import {
+  type ConnectionServer,
+  type PauseReason,
+  pauseReasons,
+  type Transport,
+} from "../connection-api.ts";
+import type { ClientMemory, Session } from "../context.ts";
+import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
+import type { WaitingInput } from "./waiting-input.ts";
+import { watchedBy } from "./watched.ts";
 
-interface Buffers {
-  readonly parser: { readonly pendingBytes: number; readonly spareBytes: number };
+/** The objects of a copied command, and the offsets of one argument. */
+const copyOverheadBytes = 600;
+const offsetBytes = 24;
+/** The objects for one key on which a client waits, and the garbage of making them. */
+const awaitedKeyBytes = 2000;
+/** A blocking command is copied into its log entry, its stored row and the index of its keys. */
+const blockingCopies = 5;
+/** V8 collects less than this soon enough by itself. */
+const garbageBytesMin = 1 << 20;
+
+type Server = Pick<ConnectionServer, "eviction" | "host">;
+
+interface Owner {
+  readonly closed: boolean;
+  readonly session: Session;
+  readonly transport: Transport;
   readonly writer: { readonly pending: number };
-  readonly order: { readonly submitted: number; readonly completed: number };
-  /** The command that cannot run yet. */
-  readonly waiting: { readonly args: Args } | null;
+  kill(): void;
 }
 
-export function memoryOf(buffers: Buffers, transport: Transport, reading: boolean): ClientMemory {
-  const { parser, writer, order, waiting } = buffers;
-  return {
-    queryBytes: parser.pendingBytes,
-    queryRoomBytes: parser.spareBytes,
-    argumentBytes: waiting === null ? 0 : waiting.args.buffer.length,
-    outputBytes: writer.pending + transport.unsentBytes,
-    replyBytes: writer.pending,
-    inFlight: order.submitted - order.completed,
-    reading,
-  };
+export class ConnectionMemory implements Evictable {
+  countedBytes = 0;
+  /** Memory of the last blocking command. */
+  private blockingBytes = 0;
+  /** The part of `countedBytes` that only the garbage collector can free. */
+  private objectBytes = 0;
+  private readonly owner: Owner;
+  private readonly parser: RespParser;
+  private readonly order: ReplyQueue;
+  private readonly input: WaitingInput;
+  private readonly server: Server;
+
+  constructor(
+    owner: Owner,
+    parser: RespParser,
+    order: ReplyQueue,
+    input: WaitingInput,
+    server: Server,
+  ) {
+    this.owner = owner;
+    this.parser = parser;
+    this.order = order;
+    this.input = input;
+    this.server = server;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.parser.authenticated;
+  }
+
+  /** Closes the connection because of a limit, and reports the reason. */
+  disconnect(reason: string): void {
+    this.server.host.disconnected(this.owner.transport.address, reason);
+    this.owner.kill();
+  }
+
+  /** Call it before a blocking command is submitted. @throws OverBudget */
+  needRoomToWait({ totalBytes, count }: Args): void {
+    this.blockingBytes = blockingCopies * totalBytes + count * awaitedKeyBytes;
+    this.server.eviction.needRoom(this.blockingBytes);
+  }
+
+  /**
+   * Reports what the connection keeps until later commands. That may close it.
+   * @param waiting - The command that cannot run yet.
+   */
+  count(pausedBy: PauseReason, waiting: WaitingCommand | null): void {
+    const { owner, parser } = this;
+    if (owner.closed) return;
+    let bytes = parser.offsetCount * offsetBytes + keptBytesOf(owner.session);
+    if (waiting !== null) bytes += copyBytesOf(waiting.args);
+    if (pausedBy === pauseReasons.blocked) bytes += this.blockingBytes;
+    // A connection that runs on would not report the end of its deferred commands.
+    if (pausedBy !== pauseReasons.running) bytes += this.order.bytes;
+    this.update(bytes, parser.heldBytes + this.input.bytes);
+  }
+
+  /** Call it when the connection has closed. */
+  release(): void {
+    this.update(0, 0);
+  }
+
+  private update(objectBytes: number, bufferBytes: number): void {
+    const freed = this.objectBytes - objectBytes;
+    if (freed > garbageBytesMin) noteGarbage(freed);
+    this.objectBytes = objectBytes;
+    this.server.eviction.update(this, objectBytes + bufferBytes);
+  }
+
+  report(waiting: WaitingCommand | null, reading: boolean): ClientMemory {
+    const { parser, order } = this;
+    const { writer, transport } = this.owner;
+    return {
+      queryBytes: parser.pendingBytes,
+      queryRoomBytes: parser.spareBytes,
+      argumentBytes: waiting === null ? 0 : waiting.args.buffer.length,
+      outputBytes: writer.pending + transport.unsentBytes,
+      replyBytes: writer.pending,
+      inFlight: order.submitted - order.completed,
+      reading,
+    };
+  }
+}
+
+/** The memory of a result of `copyArgs`. */
+export function copyBytesOf({ buffer, count }: Args): number {
+  return buffer.length + copyOverheadBytes + count * offsetBytes;
+}
+
+/** The memory of the transaction, the watches, the subscriptions and the prefixes. */
+function keptBytesOf({ transaction, watches, subscribedBytes, tracking }: Session): number {
+  let bytes = (transaction?.memoryBytes ?? 0) + subscribedBytes;
+  if (watches.length > 0) bytes += watchedBy(watches).bytes;
+  if (tracking === null) return bytes;
+  for (const { length } of tracking.prefixes) bytes += length + nameOverheadBytes;
+  return bytes;
 }

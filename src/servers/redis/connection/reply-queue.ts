@@ -10,7 +10,9 @@ import { copyArgs } from "./copy-args.ts";
 import type { RecordedReply } from "./recorded-reply.ts";
 
 /** Maximum number of reads and replies that wait for pending writes. */
-export const deferredMax = 1024;
+const deferredMax = 1024;
+/** No further command runs once their arguments take so many bytes. */
+const deferredBytesMax = 64 * 1024;
 
 /** A command that waits until its connection may run it. */
 export interface WaitingCommand {
@@ -48,6 +50,8 @@ export class ReplyQueue {
   submitted = 0;
   /** Number of submissions that have replied. */
   completed = 0;
+  /** Size of the arguments of the deferred commands, since the queue was last empty. */
+  bytes = 0;
   private deferred: Deferred[] = [];
   private at = 0;
 
@@ -65,11 +69,18 @@ export class ReplyQueue {
     return this.deferred.length - this.at;
   }
 
-  deferReply(recorded: RecordedReply): void {
+  get isFull(): boolean {
+    return this.waiting >= deferredMax || this.bytes > deferredBytesMax;
+  }
+
+  /** @param argumentBytes - Of its command. A reply such as that of ECHO repeats them. */
+  deferReply(recorded: RecordedReply, argumentBytes: number): void {
+    this.bytes += argumentBytes;
     this.deferred.push({ after: this.submitted, recorded, entry: null, args: null, db: 0 });
   }
 
   deferRead(entry: TableEntry, args: Args, db: number): void {
+    this.bytes += args.totalBytes;
     this.deferred.push({ after: this.submitted, recorded: null, entry, args, db });
   }
 
@@ -79,15 +90,13 @@ export class ReplyQueue {
     const item = this.deferred[this.at];
     if (item.after > this.completed) return null;
     this.at++;
-    if (this.at === this.deferred.length) {
-      this.deferred = [];
-      this.at = 0;
-    }
+    if (this.at === this.deferred.length) this.clear();
     return item;
   }
 
   clear(): void {
     this.deferred = [];
     this.at = 0;
+    this.bytes = 0;
   }
 }

@@ -28,6 +28,7 @@ export function newSession(users: UserDirectory): Session {
     channels: new Set(),
     patterns: new Set(),
     shardChannels: new Set(),
+    subscribedBytes: 0,
   };
 }
 
@@ -68,6 +69,7 @@ export function newTransaction(db: number): Transaction {
     commands: [],
     db,
     bytes: 0,
+    memoryBytes: 0,
     aborted: false,
     writes: false,
     replicates: false,

@@ -7,11 +7,14 @@ import type { Args } from "../../../state/commands/args.ts";
 import { OverBudget } from "../../../state/keyspace/budget.ts";
 import type { ClientConnection, ServerContext, TableEntry, Transaction } from "../context.ts";
 import { mayReplicate } from "./command-checks.ts";
+import { copyBytesOf } from "./memory.ts";
 import { permissionError } from "./permissions.ts";
 
 /** Maximum size of the arguments of one transaction. */
 const transactionBytesMax = 512 * 1024 * 1024;
-/** Memory of a queued command beside its arguments. */
+/** On a small node, a log entry holds about this part of the memory for one request. */
+const entryShare = 0.6;
+/** Each queued command counts as so much more than its arguments. */
 const overheadBytes = 200;
 /** After this time, the further server commands of a transaction are refused. */
 const localMsMax = 5000;
@@ -36,9 +39,13 @@ export function queueCommand(
   args: Args,
 ): string | null {
   const bytes = transaction.bytes + args.buffer.length + overheadBytes;
-  const bytesMax = Math.min(transactionBytesMax, server.engine.memoryLimits.temporaryMax);
-  if (bytes > bytesMax) return "ERR Transaction is larger than this server takes";
+  const memoryBytes = transaction.memoryBytes + copyBytesOf(args);
+  const { temporaryMax } = server.engine.memoryLimits;
+  const bytesMax = Math.min(transactionBytesMax, temporaryMax * entryShare);
+  if (bytes > bytesMax || memoryBytes > temporaryMax)
+    return "ERR Transaction is larger than this server takes";
   transaction.bytes = bytes;
+  transaction.memoryBytes = memoryBytes;
   if (mayReplicate(entry)) transaction.replicates = true;
   const { spec } = entry;
   if (spec !== null) {

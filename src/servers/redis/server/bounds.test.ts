@@ -109,6 +109,14 @@ test("pipeline: after a slow server command, other clients get their turn", asyn
   expect(client.call()).toBe("+PONG\r\n");
 });
 
+test("watchdog: the slow reads of many clients in one turn do not add up", () => {
+  const server = new FakeServer();
+  const noted = vi.spyOn(server.engine, "noteProgress");
+  for (const { connection } of range(3).map(() => server.connect()))
+    connection.receive(Buffer.from("GET k\r\n"), 0, 7);
+  expect(noted).toHaveBeenCalledTimes(3);
+});
+
 test("texts: a client's name and a line of MONITOR are limited", () => {
   const server = new FakeServer();
   const [monitor, client] = [server.connect(), server.connect()];
@@ -145,4 +153,78 @@ test("input: long commands of several clients share a limit, and free it when th
   send(third, parts);
   expect(third.call("STRLEN k")).toContain(`:${bytes}`);
   expect(server.redis.limits.totalBytes).toBe(0);
+});
+
+const long = (n: number): string => `${n}`.padEnd(10_000, "x");
+
+test.each([
+  ["a transaction", ["MULTI", ...range(20).map((n) => `SET k ${long(n)}`)]],
+  ["short queued commands", ["MULTI", ...range(400).map(() => "GET k")]],
+  ["watches", range(10).map((n) => `WATCH ${long(n)}`)],
+  ["subscriptions", range(10).map((n) => `PSUBSCRIBE ${long(n)}`)],
+  ["prefixes", range(20).map((n) => `CLIENT TRACKING ON BCAST PREFIX ${long(n + 10)}`)],
+  ["many empty arguments", ["*100000", ...range(7000).map(() => "$0\r\n")]],
+  ["an incomplete command", ["*2", "$3", "GET", "$900000", "x".repeat(200_000)]],
+])("memory: the largest clients are evicted if many keep %s", (_, lines) => {
+  const server = new FakeServer();
+  const { eviction, clients } = server.redis;
+  eviction.bytesMax = 1 << 20;
+  const small = server.connect();
+  small.call("MULTI", "INCR n");
+  const greedy = range(12).map(() => server.connect());
+  for (const client of greedy) client.call(...lines);
+  const left = greedy.filter(({ transport }) => !transport.destroyed).length;
+  expect(left).toBeGreaterThan(0);
+  expect(left).toBeLessThan(6);
+  expect(small.call("EXEC")).toBe("*1\r\n:1\r\n");
+  expect(small.call("INFO stats")).toContain(`evicted_clients:${12 - left}\r`);
+  for (const client of [...clients.values()]) client.kill();
+  expect(eviction.bytes).toBe(0);
+});
+
+test("memory: a blocking command with too many keys does not reach the log", () => {
+  const server = new FakeServer();
+  server.redis.eviction.bytesMax = 1 << 20;
+  const write = vi.spyOn(server.engine, "write");
+  expect(server.connect().call(`BLPOP ${words(2000, String)} 0`)).toContain("REQUEST_TOO_LARGE");
+  expect(write).not.toHaveBeenCalled();
+});
+
+test("memory: clients without a password are evicted before a larger one", async () => {
+  const server = new FakeServer();
+  server.redis.eviction.bytesMax = 100_000;
+  const known = server.connect();
+  await server.engine.users.set("default", [">word"]);
+  known.call("AUTH word", "MULTI", ...range(5).map((n) => `SET k ${long(n)}`));
+  for (const _ of range(10)) server.connect().call("*3", "$4", "AUTH", "$10000", long(1));
+  expect(server.redis.stats.evictedClients).toBeGreaterThan(0);
+  expect(known.transport.destroyed).toBe(false);
+});
+
+test.each(["GET", "ECHO"])("memory: few long %ss wait behind a pending write", (name) => {
+  const server = new FakeServer();
+  const lines = ["INCR n", ...range(50).map((n) => `${name} ${long(n)}`)];
+  const bytes = Buffer.from(`${lines.join("\r\n")}\r\n`);
+  server.connect().connection.receive(bytes, 0, bytes.length);
+  expect(server.redis.stats.commands).toBeLessThan(10);
+});
+
+test("memory: a client that gives up what it has kept is not evicted", () => {
+  const server = new FakeServer();
+  const client = server.connect();
+  client.call(`WATCH ${long(1)}`, "MULTI", `SET k ${long(2)}`);
+  client.call("EXEC", `SUBSCRIBE ${long(3)}`);
+  client.call("UNSUBSCRIBE");
+  expect(server.redis.eviction.bytes).toBeLessThan(1000);
+});
+
+test("memory: on a small node, long names fill neither watches nor the tracking table", () => {
+  const server = new FakeServer();
+  Object.assign(server.engine, { memoryLimits: { temporaryMax: 400_000 } });
+  const client = server.connect();
+  expect(client.call(...range(30).map((n) => `WATCH ${long(n)}`))).toContain("too many watched");
+  client.call("HELLO 3", "CLIENT TRACKING ON");
+  expect(client.call(...range(30).map((n) => `GET ${long(n + 10)}`))).toContain("invalidate");
+  expect(server.redis.tracking.counts.keys).toBeLessThan(10);
+  expect(client.call(...range(30).map((n) => `SUBSCRIBE ${long(n)}`))).toContain("too many sub");
 });

@@ -11,6 +11,7 @@ import type { Reply } from "../../../resp/reply.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { globMatches, type StepMeter } from "../../../state/commands/glob.ts";
 import type { SubscribersByChannel } from "../../../state/commands/scripting/subscribers.ts";
+import { nameOverheadBytes } from "../client-eviction.ts";
 import type { ClientConnection, PubSub, SubscriptionKind } from "../context.ts";
 import type { Host } from "../host.ts";
 import { PatternIndex } from "./pattern-index.ts";
@@ -36,6 +37,9 @@ type Audience = (client: ClientConnection) => boolean;
 function latin1(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
+
+/** A pattern is kept as text and as bytes. */
+const subscriptionBytes = ({ length }: string): number => 2 * (length + nameOverheadBytes);
 
 /** Sends a message to all clients. @returns their number. */
 function sendTo(
@@ -170,6 +174,7 @@ export class PubSubChannels implements PubSub {
     client.session[kind].add(name);
     const clients = this.listeners[kind].get(name);
     if (clients?.has(client) === true) return;
+    client.session.subscribedBytes += subscriptionBytes(name);
     this.listeners[kind].set(name, (clients ?? new Set<ClientConnection>()).add(client));
     this.changed(kind, name, 1);
     if (clients !== undefined) return;
@@ -181,6 +186,7 @@ export class PubSubChannels implements PubSub {
     client.session[kind].delete(name);
     const clients = this.listeners[kind].get(name);
     if (clients?.delete(client) !== true) return;
+    client.session.subscribedBytes -= subscriptionBytes(name);
     this.changed(kind, name, -1);
     if (clients.size > 0) return;
     this.listeners[kind].delete(name);

@@ -17,6 +17,7 @@ import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { AclFile } from "../acl-file.ts";
 import { AclLog, noRefusals } from "../acl-log.ts";
 import { type AuditOutcome, ClientAudit } from "../audit.ts";
+import { ClientEviction } from "../client-eviction.ts";
 import type { ClusterAccess } from "../cluster-api.ts";
 import { serverCommands } from "../commands/index.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -78,6 +79,7 @@ export class RedisServer implements ConnectionServer {
   readonly limits = defaultRespLimits();
   readonly outputLimits = new OutputLimits();
   readonly totalOutput: TotalOutput;
+  readonly eviction: ClientEviction;
   readonly settings: ConfigParameters;
   readonly stats: ServerStats = {
     connections: 0,
@@ -85,6 +87,7 @@ export class RedisServer implements ConnectionServer {
     inputBytes: 0,
     outputBytes: 0,
     rejected: 0,
+    evictedClients: 0,
     errors: 0,
     reads: 0,
     writes: 0,
@@ -156,6 +159,7 @@ export class RedisServer implements ConnectionServer {
       totalMemoryBytes,
       temporaryMax,
     );
+    this.eviction = new ClientEviction(this.clients, this.stats, totalMemoryBytes, temporaryMax);
     this.limits.queryBytesMax = Math.min(this.limits.queryBytesMax, temporaryMax);
     this.limits.totalBytesMax = temporaryMax;
     this.aclFile = options.settings.aclFile ?? null;

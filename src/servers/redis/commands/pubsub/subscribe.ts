@@ -55,7 +55,9 @@ function join(word: string, kind: SubscriptionKind, syntax: string): ServerComma
     arguments: syntax,
     run: (call) => {
       const { server, client, args } = call;
-      if (count(call, kind) + args.count > subscriptionsMax)
+      const bytes = client.session.subscribedBytes + 4 * args.totalBytes;
+      const isTooLarge = bytes > server.engine.memoryLimits.temporaryMax;
+      if (isTooLarge || count(call, kind) + args.count > subscriptionsMax)
         throw new CommandError("ERR too many subscriptions");
       const names = Array.from({ length: args.count }, (_, i) => args.text(i));
       if (!server.pubsub.hasRoomFor(kind, names))

@@ -4,19 +4,12 @@
  */
 import { shortNameBytesMax } from "../../../../base/long-names.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import type { WatchToken } from "../../engine-api.ts";
+import { nameOverheadBytes } from "../../client-eviction.ts";
+import { watchedBy } from "../../connection/watched.ts";
 import { command } from "../define.ts";
 
 /** Maximum number of keys that one connection may watch. */
 const watchesMax = 100_000;
-/** Database and name of the watched keys. An entry is freed with its list of watches. */
-const names = new WeakMap<readonly WatchToken[], Set<string>>();
-
-function namesOf(watches: readonly WatchToken[]): Set<string> {
-  const found = names.get(watches) ?? new Set<string>();
-  if (found.size === 0) names.set(watches, found);
-  return found;
-}
 
 export const watch = command({
   name: "watch",
@@ -33,16 +26,18 @@ export const watch = command({
     const { session } = client;
     if (session.transaction !== null)
       throw new CommandError("ERR WATCH inside MULTI is not allowed");
-    if (session.watches.length + args.count > watchesMax)
+    const known = watchedBy(session.watches);
+    const isTooLarge = known.bytes + 4 * args.totalBytes > server.engine.memoryLimits.temporaryMax;
+    if (isTooLarge || session.watches.length + args.count > watchesMax)
       throw new CommandError("ERR too many watched keys");
-    const known = namesOf(session.watches);
     for (let i = 0; i < args.count; i++) {
       const key = args.bytes(i);
       // A second watch of a key is harmless, so long names are not compared.
       const name = key.length > shortNameBytesMax ? "" : `${session.db} ${key.toString("latin1")}`;
-      if (name !== "" && known.has(name)) continue;
+      if (name !== "" && known.names.has(name)) continue;
       session.watches.push(server.engine.watch(session.db, key));
-      known.add(name);
+      known.names.add(name);
+      known.bytes += key.length + name.length + nameOverheadBytes;
     }
     reply.ok();
   },

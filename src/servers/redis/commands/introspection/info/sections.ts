@@ -148,7 +148,7 @@ function statsSection({ stats, engine, pubsub, rates, tracking, aclLog }: Server
     ["expired_time_cap_reached_count", counters.expiryLimited],
     ["expire_cycle_cpu_milliseconds", Math.floor(stats.expiryMs)],
     ["evicted_keys", counters.evictedKeys],
-    ["evicted_clients", 0],
+    ["evicted_clients", stats.evictedClients],
     ["total_eviction_exceeded_time", 0],
     ["current_eviction_exceeded_time", 0],
     ["keyspace_hits", counters.keyspaceHits],
