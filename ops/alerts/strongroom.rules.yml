@@ -123,8 +123,8 @@ groups:
         annotations:
           summary: 'Data that was deleted longer ago than --erase-within may still be in a file'
           description: 'Remove the cause that `strongroom erase status` shows. See docs/operations/erasure.md'
+      # A node raises this alarm while it starts, so no scrape may have seen the counter at 0.
       - alert: StrongroomEntryDropped
-        # A node raises this alarm while it starts, so no scrape may have seen the counter at 0.
         expr: '(strongroom_alarms_total{event="entry-dropped"} > 0 and ignoring(event) strongroom_uptime_seconds < 600) or increase(strongroom_alarms_total{event="entry-dropped"}[10m]) > 0'
         for: 0m
         labels:

@@ -57,6 +57,8 @@ test("integrity: no entry behind a passed one can be removed", async () => {
   expect(await valueIn(await withLog(disk, passed))).toBe("8");
   for (let end = bad + 1; end < passed.length; end++) {
     const left = [...passed.slice(0, bad), ...passed.slice(end)];
+    // Repeated entries keep the length of the log, which the keyring file would notice first.
+    while (left.length < passed.length) left.push(passed[passed.length - 1]);
     expect([end, await valueIn(await withLog(disk, left))]).toEqual([end, "LOG_HISTORY_BROKEN"]);
   }
 });

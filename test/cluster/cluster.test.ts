@@ -122,6 +122,7 @@ test("cluster: a request that computes for seconds causes no failover", async ()
   const clients = await Promise.all(cluster.nodes.map(({ port }) => Client.open({ port })));
   const follower = clients[cluster.nodes.findIndex(({ name }) => name !== leader.name)];
   const count = "for i = 1, tonumber(ARGV[1]) do end";
+  await follower.call("CONFIG", "SET", "busy-reply-threshold", "60000");
   const writer = await Client.open({ port: leader.port });
   let isOver = false;
   const writing = (async () => {

@@ -18,8 +18,8 @@ import type { ResidentSet } from "../keyspace/resident/resident.ts";
 const spareShare = 1 / 8;
 /** After so many budgets, no request starts. Only clients that are served can get that far. */
 const budgetsMax = 3;
-/** The least budget of a client that is served. 10,000 clients then use half a default budget. */
-export const waiterUnitsMin = 100_000;
+/** The least budget of a client that is served. 10,000 clients then use about a default budget. */
+export const waiterUnitsMin = 200_000;
 
 /** A request overruns at two budgets, but not before it has exceeded its own by about 0.5 s. */
 const overrunUnitsMin = 100_000_000;
