@@ -64,6 +64,16 @@ export class Rotation {
     });
   }
 
+  /** True if `because` has made the active key for this reason. False once that is forgotten. */
+  wasBecause(reason: string, purpose: RotatedPurpose): boolean {
+    const { keys, history } = this.requests.replica.control;
+    const active = this.requests.replica.control.active(purpose);
+    return [...keys.keys()].some((former) => {
+      const event = history.find(this.requests.derived("rotate", reason, purpose, former));
+      return event !== null && event.keyId === active?.id;
+    });
+  }
+
   private activeId(purpose: RotatedPurpose): number {
     const active = this.requests.replica.control.active(purpose);
     if (active === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");

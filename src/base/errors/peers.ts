@@ -169,8 +169,9 @@ export const peerErrors = {
     what: "this node's data and the group in etcd are different copies of one database",
     kept: "the group in etcd was not disturbed, and this node keeps its data",
     todo:
-      "start a restored node with an --etcd-root that is not in use; empty the directory of " +
-      "a node whose group was replaced by a restore",
+      "to continue with this node's data, start the nodes that have it with an --etcd-root that " +
+      "is not in use, and run `strongroom cluster recover`; empty its directory only if you " +
+      "have replaced its group by a restore on purpose",
   },
   RECOVERY_BACKUP_AHEAD: {
     retryable: false,

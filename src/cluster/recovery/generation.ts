@@ -9,6 +9,8 @@ import { StrongroomError } from "../../base/errors.ts";
 import { activeKey, type KeyringFileDocument } from "../../control/document.ts";
 import { documentOf } from "../../control/keyring-file.ts";
 import { firstKeyIds } from "../../control/planning.ts";
+import { KeyRequests } from "../../key-management/requests.ts";
+import { Rotation } from "../../key-management/rotation.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
 import { claimedDocument, compareDocuments, encodeDocument } from "../document.ts";
@@ -78,6 +80,8 @@ export async function offerPeerKey(replica: Replica, root: ClusterRoot, seen: Bu
   const known = claimed === null ? firstKeyIds.peer : activeKey(claimed, "peer");
   // A key whose entry is lost must not become the floor of other nodes.
   if (activeKey(own, "peer") <= known || own.appliedIndex > control.keyringIndex) return;
+  // No node has missed the key of a restore, and its document would lock the original's nodes out.
+  if (new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer")) return;
   const bytes = encodeDocument(own, root.place, node);
   await (seen === null ? root.createKeyring(bytes) : root.replaceKeyring(seen, bytes));
 }

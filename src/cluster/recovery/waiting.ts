@@ -39,6 +39,8 @@ import {
 /** `reopen`: the keyring file or the log has changed. A list: copy from one of these nodes. */
 export type Entrance = "follow" | "reopen" | readonly Member[];
 
+const otherCopy =
+  "etcd has another copy of the database, so this data needs an --etcd-root that is not in use";
 const pauseMs = 250;
 const stopPollMs = 50;
 
@@ -131,7 +133,7 @@ export class Waiting {
       if (lineage === "foreign" && isApart) return this.forked("etcd has another database");
       // The operator may replace a closed group by its restored backup.
       if (lineage === "copy" && seen.closure === null && this.standing !== "continues")
-        return this.forked("etcd has another copy of the database");
+        return this.forked(otherCopy);
       // The document of a lost log may be that of a waiting node.
       if (this.standing === "continues" && (!isLost || lineage === "recovered")) {
         const outcome = await takeDocument(replica, this.shared);

@@ -2,7 +2,7 @@
 // Method: restores, snapshots and detached members run beside their original, with its settings.
 import { expect, onTestFinished, test } from "vitest";
 import { listTimelines } from "../../backup/read/summary.ts";
-import { closeAll, recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import { closeAll, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";
 import {
   erase,
   shiftedClock,
@@ -151,4 +151,20 @@ test("copies: a restored member replaces a closed group, but only on request", a
   await copy.node.joined;
   expect(await copy.run("incr", "k")).toBe(":2\r\n");
   await expect(cluster.start("live", rig.options, rig.deps)).rejects.toThrow("OTHER_COPY");
+});
+
+test("copies: a restored member that waits in an emptied etcd does not take the root", async () => {
+  const { rig, cluster: lost, live } = await liveCluster();
+  const emptied = new TestCluster();
+  emptied.disks.set("copy", await rig.restore({ cluster: true, nodeId: "copy" }));
+  await live.run("set", "k", "2");
+  await live.node.close();
+  emptied.disks.set("live", lost.disks.get("live") as MemoryDisk);
+  const copy = await emptied.start("copy", rig.options, rig.deps);
+  await untilWaiting([copy], "LOG_LOST");
+  await copy.node.close();
+  const real = closing(await emptied.start("live", rig.options, rig.deps));
+  await recover(real, {}, ({ phase }) => phase === "starting");
+  await real.node.joined;
+  expect(await real.run("get", "k")).toBe("$1\r\n2\r\n");
 });
