@@ -22,6 +22,8 @@ import { changeRows, write } from "./writes.ts";
 
 /** Shows the progress of a step, from 0 to 1. It throws to end the work. */
 type Progress = (step: string, part: number) => void;
+/** Repeats `work` while a KEK does not answer. */
+type Retry = (work: () => Promise<unknown>) => Promise<unknown>;
 
 const pollMs = 10;
 
@@ -64,7 +66,7 @@ async function rewrite(replica: Replica, keyId: number, progress: Progress): Pro
 }
 
 /** The work of a cycle on the files, for a node that is alone and does not serve. */
-async function eraseFiles(replica: Replica, progress: Progress): Promise<void> {
+async function eraseFiles(replica: Replica, progress: Progress, retry: Retry): Promise<void> {
   const { store, machine, node } = replica;
   const requests = new KeyRequests(replica);
   await replica.deleteExpired();
@@ -73,7 +75,7 @@ async function eraseFiles(replica: Replica, progress: Progress): Promise<void> {
   const commitTs = lastCommitTs(replica);
   const old = oldKeys(replica, machine.appliedIndex);
   for (const purpose of ["storage", "log"] as const)
-    await new Rotation(requests).because("erasure", purpose);
+    await retry(() => new Rotation(requests).because("erasure", purpose));
   for (const { id, purpose } of old)
     if (purpose === "storage") await rewrite(replica, id, progress);
   for (let left = 1, before = 0; left > 0; before = left) {
@@ -95,6 +97,7 @@ export async function repeatErasures(
   replica: Replica,
   listed: readonly Uint8Array[],
   progress: Progress,
+  retry: Retry,
 ): Promise<number> {
   const { erasures } = replica;
   const cycle = erasures.get("cycle");
@@ -110,6 +113,6 @@ export async function repeatErasures(
     const search = erasures.get("search");
     progress(`repeating ${count} erasure(s)`, search === null ? 1 : searchedShare(replica, search));
   });
-  await eraseFiles(replica, progress);
+  await eraseFiles(replica, progress, retry);
   return count;
 }

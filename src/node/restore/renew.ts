@@ -5,7 +5,7 @@
  * @module
  */
 import type { Cut } from "../../backup/read/plan.ts";
-import { checkSignal } from "../../backup/read/source.ts";
+import { checkSignal, patiently } from "../../backup/read/source.ts";
 import { writeTimelineRow } from "../../backup/timeline-row.ts";
 import { assert } from "../../base/assert.ts";
 import { requestBytes } from "../../formats/codec/stamp.ts";
@@ -40,23 +40,28 @@ async function dropUndoneMoves({ engine: { slots } }: Replica, { undone }: Cut):
 
 async function repeatLaterErasures(replica: Replica, { group, erasures, overview }: Cut) {
   const { source } = overview.reader;
-  const count = await repeatErasures(replica, erasures, (step, part) => {
+  const progress = (step: string, part: number): void => {
     checkSignal(source);
     source.progress(`group ${group}: ${step}`, part);
-  });
+  };
+  const count = await repeatErasures(replica, erasures, progress, (work) =>
+    patiently(source, work),
+  );
   if (count > 0) source.warn(`group ${group}: the keys of ${count} later erasure(s) are left out`);
 }
 
 async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   const requests = new KeyRequests(replica);
-  await new Rewrapping(requests).adopt(replica.node.random.bytes(requestBytes));
+  const { source } = cut.overview.reader;
+  const { random } = replica.node;
+  await patiently(source, () => new Rewrapping(requests).adopt(random.bytes(requestBytes)));
   await repeatLaterErasures(replica, cut);
   // A rotation does this, too, but within a time limit.
   await replica.deleteExpired();
   // The first rotation may only complete one that was under way in the backup.
   for (const purpose of ["storage", "log", "peer"] as const)
     while ((replica.control.active(purpose)?.created ?? 0) <= cut.index)
-      await new Rotation(requests).because("restore", purpose);
+      await patiently(source, () => new Rotation(requests).because("restore", purpose));
 }
 
 /** Afterwards the store has everything. @throws KEK_*, STORE_*, LOG_*. */
