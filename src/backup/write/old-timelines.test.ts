@@ -44,11 +44,11 @@ test("the timeline of an idle node stays, and that of a stopped one can be chang
     ...{ scheduler: { ...systemScheduler, delay }, progress: () => {}, warn: () => {} },
   });
   const reader = timelines.of({ group: 0, timeline: statusOf(node).timeline });
-  const remove = () => rewrapTimeline(reader, [keks[0].id], systemRandom);
+  const remove = () => rewrapTimeline(reader, [keks[0].id, "mistyped"], systemRandom);
   await expect(deleteTimeline(reader)).rejects.toThrow("BACKUP_TIMELINE_IN_USE");
   await expect(remove()).rejects.toThrow("BACKUP_TIMELINE_IN_USE");
   await node.node.close();
-  expect((await remove()).kekIds).toEqual([keks[1].id]);
+  expect(await remove()).toMatchObject({ kekIds: [keks[1].id], unknown: ["mistyped"] });
   await examineOnly(objects.objects, "test:b");
   await deleteTimeline(reader);
   expect(objects.objects.size).toBe(0);

@@ -83,6 +83,7 @@ export async function deleteTimeline(reader: TimelineReader) {
 /**
  * Lets each KEK of the source open the timeline, and removes the wraps of others.
  * @param going - Ids of the KEKs that must no longer open it.
+ * @returns also `unknown`: those of `going` that no wrap has had, which may be mistyped.
  * @throws KEY_LAST_WRAP, KEK_*, BACKUP_*, DESTINATION_*. Each claim still has a working wrap.
  */
 export async function rewrapTimeline(
@@ -96,7 +97,9 @@ export async function rewrapTimeline(
     throw new StrongroomError("KEY_LAST_WRAP", "give --kek for one that stays");
   if (going.length > 0) await needQuiet(reader);
   const wraps = async () => [...(await ask(source, () => keysOf(source, name))).values()].flat();
-  const before = new Set((await wraps()).map((key) => key.name));
+  const former = await wraps();
+  const before = new Set(former.map((key) => key.name));
+  const unknown = going.filter((id) => !former.some(({ wrap }) => wrap.kekId === id));
   const change = { keks, goes: (id: string) => going.includes(id), verifies: true };
   source.progress("wrapping the keys", 0);
   await ask(source, () => changeWraps(source, random, name, change));
@@ -104,5 +107,5 @@ export async function rewrapTimeline(
   const after = await wraps();
   const added = after.filter((key) => !before.has(key.name)).length;
   const kekIds = [...new Set(after.map(({ wrap }) => wrap.kekId))];
-  return { added, removed: before.size + added - after.length, kekIds };
+  return { added, removed: before.size + added - after.length, kekIds, unknown };
 }

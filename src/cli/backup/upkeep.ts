@@ -31,12 +31,11 @@ export async function rewrapCommand(session: Session, id: string): Promise<numbe
   if (broken !== undefined) throw broken.error;
   const name = timelineNamed(await timelinesAt(source), id);
   const going = listOf(options, "remove");
-  const done = await rewrapTimeline(timelines.of(name), going, context.random);
-  const isUnknown = going.length > 0 && done.removed === 0;
-  if (isUnknown) source.warn("no wrap has the id of --remove");
+  const { unknown, ...done } = await rewrapTimeline(timelines.of(name), going, context.random);
+  for (const id of unknown) source.warn(`--remove: no wrap has the id ${id}`);
   session.print({ ...name, ...done }, () => [
     `added ${done.added} wraps and removed ${done.removed}`,
     `these KEKs open timeline ${name.timeline}: ${done.kekIds.join(", ")}`,
   ]);
-  return isUnknown ? 1 : 0;
+  return unknown.length > 0 ? 1 : 0;
 }
