@@ -130,6 +130,15 @@ function ownerProblem(surveys: Surveys, partial: boolean): string | null {
   return none.includes(1) && !partial ? `no backup has the slots ${formatSlots(none)}` : null;
 }
 
+/** Group 0 has the queues even if it has no slots. @returns null unless a restore would lack it. */
+function queuesProblem(surveys: Surveys, partial: boolean): string | null {
+  const listed = [...surveys.values()].flatMap(
+    ({ steps }) => readGroupList(steps[steps.length - 1].state.rows).get(0) ?? [],
+  );
+  const isMember = listed.length > 0 && !listed.some(({ removed }) => removed);
+  return isMember && !partial && !surveys.has(0) ? "no backup has group 0 and its queues" : null;
+}
+
 /** A base shows only the last move of its group. The one before it may be the step too many. */
 async function fitWithEarlierMoves(surveys: Surveys, partial: boolean): Promise<void> {
   await cutBack(surveys);
@@ -201,7 +210,7 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
   keepMembers(surveys);
   const wanted = new Map(surveys);
   await fitWithEarlierMoves(surveys, partial);
-  const problem = ownerProblem(surveys, partial);
+  const problem = ownerProblem(surveys, partial) ?? queuesProblem(surveys, partial);
   if (problem !== null) throw missed[0] ?? incomplete(problem);
   for (const { detail } of missed) source.warn(`a group is left out: ${detail}`);
   const steps = stepsOf(surveys);

@@ -1,0 +1,54 @@
+// Goal: a restore that would lack acknowledged writes fails, unless the operator accepts that.
+import { expect, test } from "vitest";
+import { allSlots, parseSlots } from "../../base/slots.ts";
+import { OwnSide } from "../../cluster/slots/group-side.ts";
+import { TestCluster } from "../../cluster/testing/nodes.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
+import { until } from "../../platform/testing/wait.ts";
+import { listChanges } from "../../state/keyspace/slots/group-list.ts";
+import { BackupRig, replicaOf, shipped } from "./testing/rig.ts";
+
+test("the newest state of a backup that ends with a gap is refused", async () => {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const disk = new MemoryDisk();
+  const first = await rig.open(disk);
+  await first.run("set", "k", "1");
+  await shipped(first);
+  await first.node.close();
+  const alone = await rig.openAlone(disk);
+  // Enough to truncate the log.
+  for (let n = 0; n < 4; n++) await alone.run("set", "k", "2".repeat(64 << 10));
+  await alone.node.checkpoint();
+  await alone.node.close();
+  // The base that would end the gap cannot be uploaded.
+  objects.fault = (_, name) => (name.includes("/data/") ? "down" : null);
+  const again = await rig.open(disk);
+  await until(() => again.node.status().backup?.gaps === 1);
+  const ended = new BackupRig(new MemoryObjects(new Map(objects.objects)));
+  objects.fault = () => null;
+  await again.node.close();
+  await expect(ended.restore()).rejects.toThrow(/RESTORE_DIFFERS.*--accept older-state/);
+  ended.accepted = ["older-state"];
+  expect(await ended.restored({}, (one) => one.run("get", "k"))).toBe("$1\r\n1\r\n");
+});
+
+test.for([false, true])("group 0 is needed without slots, unless removed (%s)", async (removed) => {
+  const rig = new BackupRig(new MemoryObjects());
+  const cluster = new (class extends TestCluster {
+    protected override connect() {
+      return Object.assign(this.storage.connect(Date.now), { place: { root: "/test", group: 1 } });
+    }
+  })();
+  const node = await cluster.open("a", rig.options, rig.deps);
+  await shipped(node);
+  const side = new OwnSide(replicaOf(node));
+  const state = await side.state();
+  const others = new Map([[0, { cluster: "0".repeat(32), floor: 1, removed }]]);
+  await side.change([state.setOwned(parseSlots(allSlots)), ...listChanges(state.rows, others)]);
+  await node.node.close();
+  const groups = (partial: boolean) => rig.planned({ partial }, async (cuts) => cuts.length);
+  if (!removed) await expect(groups(false)).rejects.toThrow(/GROUPS_INCOMPLETE.*queues/);
+  expect(await groups(!removed)).toBe(1);
+});
