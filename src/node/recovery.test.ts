@@ -9,8 +9,10 @@ import { decodeKeyringFile, encodeKeyringFile } from "../control/keyring-file.ts
 import { macSource } from "../control/macs.ts";
 import { openKeks } from "../crypto/kek/kek-set.ts";
 import { Keystore } from "../crypto/keystore.ts";
+import { shiftedClock } from "../key-management/testing/erasing.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { until } from "../platform/testing/wait.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
@@ -174,6 +176,25 @@ test.each(["stop", "crash"])(
     await expectWhole(older);
   },
 );
+
+test("old store and log: refused after a crash of a node that was idle for a minute", async () => {
+  const disk = await filled();
+  const { shift, clock } = shiftedClock();
+  const node = await openTestNode(disk, {}, clock);
+  const older = copyOf(disk);
+  await node.run("del", "k0");
+  await node.node.checkpoint();
+  const { appliedIndex } = node.node.status();
+  await until(() => {
+    shift.ms += 10_000;
+    return decodeKeyringFile(disk.readFile(keyringFile)).document.durableIndex === appliedIndex;
+  });
+  const crashed = copyOf(disk);
+  await node.node.close();
+  rewriteFile(older, keyringFile, crashed.readFile(keyringFile));
+  expect(await refusal(older)).toBe("SIDECAR_NEWER");
+  await (await openTestNode(crashed)).node.close();
+});
 
 test("keyring file of another cluster or node: refused, and rebuilt on demand", async () => {
   const disk = await filled({ nodeId: "alpha" });

@@ -44,8 +44,6 @@ import type { NodeKeyCatalog } from "./read/key-catalog.ts";
 import { flushLimitsOf } from "./settings.ts";
 
 const empty = Buffer.alloc(0);
-/** The keyring file learns of a flush at most this often. */
-const noteIntervalMs = 60_000;
 
 /** The parts of a group that take part in a flush. */
 export interface FlushedGroup {
@@ -93,7 +91,6 @@ export class GroupFlush implements FlusherDeps {
   private carried = 0;
   /** Ids of dropped keyspaces whose drop the current run makes durable. */
   private dropped: number[] = [];
-  private notedMs: number;
 
   constructor(group: FlushedGroup) {
     const { clock, scheduler, options, disk } = group.node;
@@ -102,7 +99,6 @@ export class GroupFlush implements FlusherDeps {
     this.store = group.store;
     this.keys = group.keys;
     this.clock = clock;
-    this.notedMs = clock.monotonicMs();
     this.scheduler = scheduler;
     this.limits = flushLimitsOf(options, fileSizesOf(disk, options).segmentBytes);
   }
@@ -207,16 +203,6 @@ export class GroupFlush implements FlusherDeps {
     log.truncate((index + 1) as LogIndex).catch((error: Error) => {
       group.node.alarm("log-truncate", error);
     });
-    this.noteDurable(index);
-  }
-
-  /** Lets a start after a crash recognize an older copy of store and log. */
-  private noteDurable(index: number): void {
-    const { keeper, alarm } = this.group.node;
-    const nowMs = this.clock.monotonicMs();
-    if (nowMs - this.notedMs < noteIntervalMs || this.group.phase !== "serving") return;
-    this.notedMs = nowMs;
-    keeper.noteDurable(index).catch((error: Error) => alarm("flush-failed", error));
   }
 
   idle(): void {

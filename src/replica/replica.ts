@@ -67,6 +67,8 @@ import { type LeaderReach, notJoined, statusOf } from "./status.ts";
 
 /** Longest time without a commit. */
 const idleMsMax = 1_800_000;
+/** The keyring file learns of the store's progress at this interval. */
+const noteIntervalMs = 60_000;
 /**
  * While many keys expire, the next step follows after this pause, or after a longer one. Expiry
  * takes at most a quarter of the time, as in Redis.
@@ -117,6 +119,8 @@ export class Replica implements ApplyObserver {
   readonly erasures: ErasureRows;
   readonly queues: QueueUpkeep;
   private readonly pacing: ReplayPacing;
+  /** The monotonic time at which the keyring file last learned of the store's progress. */
+  private notedMs: number | null = null;
   /** True if the store has the row with the node id. */
   nodeKnown = false;
   readonly guard: ClockGuard;
@@ -553,10 +557,22 @@ export class Replica implements ApplyObserver {
       this.saveSpace();
       this.keepTime();
       this.queues.tick();
+      this.noteDurable();
     }
     this.sharedSpace.tick(this.node.clock.monotonicMs());
     // Clients that wait for room continue now, or get an error after a halt.
     this.engine.progressed();
+  }
+
+  /** Lets a start after a crash recognize an older copy of store and log. */
+  private noteDurable(): void {
+    const { keeper, alarm, clock } = this.node;
+    const nowMs = clock.monotonicMs();
+    this.notedMs ??= nowMs;
+    if (nowMs - this.notedMs < noteIntervalMs) return;
+    this.notedMs = nowMs;
+    const { appliedIndex } = this.store.durable;
+    keeper.noteDurable(appliedIndex).catch((error: Error) => alarm("flush-failed", error));
   }
 
   /** Frees the pages and the memory of deleted data. */
