@@ -103,6 +103,8 @@ export interface FileStatus {
   readonly mode: number;
   /** Number of hard links. */
   readonly links: number;
+  /** Set if its owner is neither this user nor root. */
+  readonly isForeign?: true;
 }
 
 /**

@@ -229,6 +229,8 @@ const serves = command === "serve" || (command === "cluster" && subcommand === "
 // Never ends a node, as in Redis: the terminal that started it may be closed. Node.js ignores the
 // protection of nohup, so this listener is needed from the beginning.
 if (serves) process.on("SIGHUP", () => reload());
+// When its terminal is closed, a drill or an export must still remove its files.
+if (command === "backup") process.on("SIGHUP", (name) => stop.request({ kind: "signal", name }));
 // A node needs no banner: its output may be a file on a full disk. Other commands are their output.
 process.stdout.on("error", (error) => {
   if (!serves) crash(error);

@@ -2,12 +2,16 @@
 // of a real node. Other programs can read the backup and its export.
 import { execFileSync } from "node:child_process";
 import {
+  chmodSync,
+  chownSync,
   cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
   rmSync,
   statSync,
+  symlinkSync,
+  watch,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -138,6 +142,39 @@ test("a drill changes nothing, leaves nothing, and its node reports it", async (
   await node.stop();
   for (const name of files()) if (name.includes("data/")) writeFileSync(join(copy, `${name}`), "x");
   expect((await drill("--work-dir", workDir)).status).toBe(1);
+  expect(readdirSync(workDir)).toEqual([]);
+});
+
+test("nothing is restored or exported to where others can read or redirect it", async () => {
+  const [shared, own] = [temporaryFolder(), temporaryFolder()];
+  symlinkSync(destination, join(shared, "mount"));
+  symlinkSync(own, join(shared, "linked.rdb.restoring"));
+  const refused = [
+    ["restore", "--data-dir", join(shared, "mount", "restored")],
+    ["export", "--rdb", join(destination, "dump.rdb")],
+    ["export", "--rdb", join(server.dataDir, "dump.rdb"), "--data-dir", server.dataDir],
+    ["export", "--rdb", join(shared, "linked.rdb")],
+  ];
+  // Only root can create the directory of another user.
+  if (process.geteuid?.() === 0) {
+    chmodSync(shared, 0o1777);
+    mkdirSync(join(shared, "planted"));
+    chownSync(join(shared, "planted"), 12345, 12345);
+    refused.push(["restore", "--data-dir", join(shared, "planted")]);
+  }
+  for (const { status, output } of await Promise.all(refused.map((args) => backup(...args))))
+    expect([status, output]).toEqual([1, expect.stringContaining("RESTORE_TARGET_UNSAFE")]);
+});
+
+test.for(["SIGINT", "SIGHUP"] as const)("a drill leaves nothing after %s", async (signal) => {
+  const workDir = temporaryFolder();
+  const args = ["--backup", destination, "--kek", server.spec, "--work-dir", workDir];
+  const run = new Process([process.execPath, program, "backup", "drill", ...args]);
+  const watcher = watch(workDir, () => {
+    watcher.close();
+    run.signal(signal);
+  });
+  expect((await run.ended).output).toContain("RESTORE_INTERRUPTED");
   expect(readdirSync(workDir)).toEqual([]);
 });
 

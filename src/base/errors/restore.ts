@@ -91,6 +91,12 @@ export const restoreErrors = {
     kept: "nothing was changed",
     todo: "name a path that does not exist, or an empty directory for a restore",
   },
+  RESTORE_TARGET_UNSAFE: {
+    retryable: false,
+    what: "somebody else could read or redirect the files that the command writes",
+    kept: "nothing was changed",
+    todo: "name a path in a directory of your own, outside the backup and the node's data",
+  },
   RESTORE_WRITE_FAILED: {
     retryable: false,
     what: "the restored data cannot be written",

@@ -4,33 +4,43 @@
  */
 import { tmpdir } from "node:os";
 import { noteDrill } from "../../backup/drills.ts";
+import type { Cut } from "../../backup/read/plan.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { drill } from "../../node/restore/drill.ts";
 import { whereStateUsable } from "../../node/state-directory.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
-import { cutLines, cutsOf, describe, partsOf } from "./restore.ts";
+import { cutLines, cutsOf, dataDirOf, describe, needOutside, partsOf } from "./restore.ts";
 import type { Session } from "./session.ts";
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
-/** @throws CONFIG_INVALID if the drill would write into the backup or into the node's data. */
+/** @throws CONFIG_INVALID, RESTORE_TARGET_UNSAFE. */
 function workDirOf({ context: { disk }, options, settings, source }: Session): string {
   const given = (options.workDir as string | undefined) ?? tmpdir();
   return whereUsable(given, () => {
     const workDir = disk.realPath(given);
     if (disk.status(workDir)?.kind !== "directory")
       throw new StrongroomError("CONFIG_INVALID", `--work-dir: ${given} is not a directory`);
-    for (const other of [source.objects.url, settings["data-dir"]])
-      if (`${workDir}/`.startsWith(`${disk.realPath(other)}/`))
-        throw new StrongroomError("CONFIG_INVALID", `--work-dir must be outside ${other}`);
+    needOutside(disk, workDir, [source.objects.url, ...dataDirOf(disk, settings)]);
     return workDir;
   });
 }
 
+function note({ context: { disk, clock }, settings, source }: Session, cuts: readonly Cut[]): void {
+  const stateDir = settings["state-dir"];
+  if (stateDir === "") source.warn("without --state-dir, `status` does not show this drill");
+  // The node could not read root's note, and its own drills could no longer write one.
+  else if (disk.status(disk.realPath(stateDir))?.isForeign)
+    source.warn(`\`status\` does not show this drill: run it as the owner of ${stateDir}`);
+  else
+    for (const { timeline } of cuts)
+      noteDrill(disk, { stateDir, destination: source.objects.url, timeline }, clock.nowMs());
+}
+
 /** @returns the exit status. */
 export async function drillCommand(session: Session): Promise<number> {
-  const { context, settings, source } = session;
-  const { disk, clock } = context;
+  const { context, settings } = session;
+  const { clock } = context;
   const workDir = workDirOf(session);
   const beganMs = clock.monotonicMs();
   // An erasure in a test copy must not fail the drills of the original.
@@ -39,13 +49,7 @@ export async function drillCommand(session: Session): Promise<number> {
   const { sizes, deps } = partsOf(session);
   const { keys, checkMs, ...drilled } = await drill({ ...sizes, cuts, workDir }, deps);
   const restoreMs = planMs + drilled.restoreMs;
-  const stateDir = settings["state-dir"];
-  if (stateDir === "") source.warn("without --state-dir, `status` does not show this drill");
-  else
-    for (const { timeline } of cuts) {
-      const place = { stateDir, destination: source.objects.url, timeline };
-      whereStateUsable(stateDir, () => noteDrill(disk, place, clock.nowMs()));
-    }
+  whereStateUsable(settings["state-dir"], () => note(session, cuts));
   session.print({ groups: cuts.map(describe), keys, restoreMs, checkMs }, () => [
     ...cutLines(cuts),
     `restored ${keys} keys in ${seconds(restoreMs)}, and verified them in ${seconds(checkMs)}`,

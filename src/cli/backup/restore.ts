@@ -8,13 +8,16 @@ import { renderMs, type Target } from "../../backup/read/overview.ts";
 import { type Cut, planRestore } from "../../backup/read/plan.ts";
 import { headOf } from "../../backup/read/summary.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
 import { formatSlots } from "../../base/slots.ts";
 import { checkFile, exportRdb } from "../../node/restore/export.ts";
 import { checkTarget, type RestoredGroup, restore } from "../../node/restore/restore.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
+import { folders } from "../../replica/api/data-directory.ts";
 import { clockStepMsMax } from "../../replica/propose/clock-guard.ts";
 import { type Dialect, timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Options } from "../admin/target.ts";
+import type { Settings } from "../settings/resolve.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { readPlanFile, writePlanFile } from "./plan-file.ts";
 import { listOf, type Session } from "./session.ts";
@@ -113,6 +116,23 @@ export function partsOf({ settings, context, source, kekSet }: Session) {
   return { sizes, deps: { disk, clock, random, source, kekSet } };
 }
 
+/** @param others - Directories, or URLs, which match no path. @throws RESTORE_TARGET_UNSAFE. */
+export function needOutside(disk: Disk, path: string, others: readonly string[]): void {
+  for (const other of others)
+    if (`${disk.realPath(path)}/`.startsWith(`${disk.realPath(other)}/`))
+      throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${other}`);
+}
+
+/** The node's data directory, if it is on this machine. */
+export function dataDirOf(disk: Disk, { "data-dir": dataDir }: Settings): string[] {
+  try {
+    return disk.status(`${dataDir}/${folders.store}`) === null ? [] : [dataDir];
+  } catch {
+    // A user who cannot reach it cannot write into it either.
+    return [];
+  }
+}
+
 /** The groups that this command writes. */
 function ownCuts({ options, settings }: Session, all: readonly Cut[]): readonly Cut[] {
   const cuts = all.filter(({ group }) => String(group) === (options.group ?? String(group)));
@@ -144,7 +164,11 @@ export async function restoreCommand(session: Session): Promise<number> {
   const dataDir = options.dataDir as string | undefined;
   if (dataDir === undefined && options.plan === undefined)
     throw invalid("name the new directory with --data-dir");
-  if (dataDir !== undefined) whereUsable(dataDir, () => checkTarget(context.disk, dataDir));
+  if (dataDir !== undefined)
+    whereUsable(dataDir, () => {
+      needOutside(context.disk, dataDir, [source.objects.url]);
+      checkTarget(context.disk, dataDir);
+    });
   const all = await cutsOf(session);
   if (dataDir === undefined) {
     const lines = () => [...cutLines(all), `Copy ${options.plan} to each machine that restores.`];
@@ -175,9 +199,12 @@ export async function restoreCommand(session: Session): Promise<number> {
 
 /** @returns the exit status. */
 export async function exportCommand(session: Session): Promise<number> {
-  const { context, options, source } = session;
+  const { context, options, settings, source } = session;
   const file = options.rdb as string;
-  whereUsable(file, () => checkFile(context.disk, file));
+  whereUsable(file, () => {
+    needOutside(context.disk, file, [source.objects.url, ...dataDirOf(context.disk, settings)]);
+    checkFile(context.disk, file);
+  });
   const cuts = await cutsOf(session);
   const { sizes, deps } = partsOf(session);
   const dialect = options.for as Dialect;

@@ -71,10 +71,13 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
     // Throws if the file's directory does not exist, which would be created otherwise.
     disk.syncDirectory(dirname(path));
     using held = new DisposableStack();
-    const wasKilled = disk.status(work) !== null;
+    const left = disk.status(work);
+    // The operator has not named this path, so only an export of this user can have made it.
+    if (left !== null && (left.kind !== "directory" || left.isForeign))
+      throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${work} is not from your own export`);
     held.defer(() => removeEmpty(disk, work));
     const outer = held.use(new NewDirectory(disk, work));
-    if (wasKilled) removeTree(disk, partial);
+    if (left !== null) removeTree(disk, partial);
     checkFile(disk, partial);
     const file = disk.open(partial, { mode: "create" });
     held.defer(() => removeTree(disk, partial));

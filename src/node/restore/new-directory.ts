@@ -5,6 +5,7 @@
  * directory, or that of a killed one.
  * @module
  */
+import { dirname, resolve } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { folders, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
@@ -22,10 +23,25 @@ export function removeTree(disk: Disk, path: string): void {
 }
 
 /**
+ * In a directory such as `/tmp`, another user can prepare the target, and later replace its folders
+ * with links to files of this user, which the restore would delete.
+ * @throws RESTORE_TARGET_UNSAFE.
+ */
+function needNotPlanted(disk: Disk, path: string): void {
+  for (const place of [resolve(path), disk.realPath(path)]) {
+    const parent = disk.status(disk.realPath(dirname(place)));
+    if (disk.status(place)?.isForeign && ((parent?.mode ?? 0) & 0o002) !== 0)
+      throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${place} belongs to another user`);
+  }
+}
+
+/**
  * @param isOwn - True for the name of a directory in it that is a target itself.
- * @throws RESTORE_TARGET_NOT_EMPTY unless the directory is missing, empty or a killed restore's.
+ * @throws RESTORE_TARGET_NOT_EMPTY unless the directory is missing, empty or a killed restore's;
+ *   RESTORE_TARGET_UNSAFE.
  */
 export function needVacant(disk: Disk, path: string, isOwn = (_name: string) => false): void {
+  needNotPlanted(disk, path);
   const kind = disk.status(disk.realPath(path))?.kind ?? "directory";
   if (kind !== "directory")
     throw new StrongroomError("RESTORE_TARGET_NOT_EMPTY", `${path} is a file`);
@@ -48,7 +64,7 @@ export class NewDirectory implements Disposable {
   private isKept = false;
   private keepsDownloads = false;
 
-  /** @throws RESTORE_TARGET_NOT_EMPTY, DATA_DIR_IN_USE, and the errors of the disk. */
+  /** @throws RESTORE_TARGET_*, DATA_DIR_IN_USE, and the errors of the disk. */
   constructor(disk: Disk, path: string) {
     this.disk = disk;
     this.path = path;

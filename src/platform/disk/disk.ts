@@ -95,7 +95,14 @@ export class NodeDisk implements Disk {
     const found = lstatSync(path, { throwIfNoEntry: false });
     if (found === undefined) return null;
     const kind = found.isFile() ? "file" : found.isDirectory() ? "directory" : "other";
-    return { kind, bytes: found.size, mode: found.mode & 0o7777, links: found.nlink };
+    const status = {
+      kind,
+      bytes: found.size,
+      mode: found.mode & 0o7777,
+      links: found.nlink,
+    } as const;
+    const isTrusted = found.uid === 0 || found.uid === process.geteuid?.();
+    return isTrusted ? status : { ...status, isForeign: true };
   }
 
   realPath(given: string): string {
