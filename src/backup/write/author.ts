@@ -3,12 +3,16 @@
  * take the timeline of the running original for its own, or for an old one.
  * @module
  */
+import { firstGeneration } from "../../control/document.ts";
 import type { Author } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { activityOf, describeTimeline } from "../read/authorship.ts";
+import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { readOrigin } from "../timeline-row.ts";
 import { isUnreadable, type Reader, type ReadRecord, readAuthor, readHead } from "./claims.ts";
+
+/** A running writer's newest record is younger than this, with room for clocks that differ. */
+const freshMsMax = idleMsMax + 5000;
 
 export function authorOf(replica: Replica): Author {
   const { identity, host, disk, options, keeper } = replica.node;
@@ -45,6 +49,27 @@ export async function otherWriter(
   if (isHere) return null;
   const about = `timeline ${head.header.timeline}: ${describeTimeline(head.content, author)}`;
   return { head, about };
+}
+
+/**
+ * A recovery waits 33 s after the last leader. So a fresh record from before it shows that the
+ * recovered node is a clone in another etcd, and that its original still runs.
+ * @returns a description of the timeline; null if it has no such head.
+ */
+export async function originalOfClone(replica: Replica, reader: Reader, head: ReadRecord) {
+  const { clock, keeper, options } = replica.node;
+  const { generation } = keeper.document;
+  const nowMs = clock.nowMs();
+  // A shortened wait proves nothing.
+  if (options.recoveryWaitMs !== undefined && options.recoveryWaitMs < 2 * freshMsMax) return null;
+  if (generation <= firstGeneration || activityOf(head.content, nowMs) !== "live") return null;
+  if (Math.abs(nowMs - head.content.timeMs) >= freshMsMax) return null;
+  const author = await readAuthor(reader, head).catch((error) => {
+    if (!isUnreadable(error)) throw error;
+    return null;
+  });
+  if (author === null || author.generation === 0 || author.generation >= generation) return null;
+  return `timeline ${head.header.timeline}: ${describeTimeline(head.content, author)}`;
 }
 
 /** `GroupBackup.describe`. */

@@ -10,7 +10,7 @@ import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
-import { otherWriter } from "./author.ts";
+import { originalOfClone, otherWriter } from "./author.ts";
 import { isUnreadable, type Reader, type ReadRecord, readHead } from "./claims.ts";
 
 export type Standing =
@@ -88,6 +88,8 @@ export async function standingOf(replica: Replica, reader: Reader, group: number
     const other = await otherWriter(replica, reader, head);
     if (other !== null) return ahead(other.about);
   }
+  const original = head === null ? null : await originalOfClone(replica, reader, head);
+  if (original !== null) return ahead(original);
   if (head !== null) return compare(replica, head);
   if (row !== "none" && row.claim === 0)
     return { kind: "begin", timeline: row.timeline } satisfies Standing;

@@ -9,6 +9,7 @@ import {
   untilBlocked,
   untilState,
 } from "../../key-management/testing/erasing.ts";
+import { systemClock } from "../../platform/process/clock.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { convertDirectory } from "../open.ts";
@@ -167,4 +168,26 @@ test("copies: a restored member that waits in an emptied etcd does not take the 
   await recover(real, {}, ({ phase }) => phase === "starting");
   await real.node.joined;
   expect(await real.run("get", "k")).toBe("$1\r\n2\r\n");
+});
+
+test("copies: a clone that recovers in another etcd begins its own timeline", async () => {
+  const { rig, cluster, live } = await liveCluster();
+  const own = timelineOf(live);
+  const elsewhere = new TestCluster();
+  elsewhere.disks.set("live", (cluster.disks.get("live") as MemoryDisk).fork({ kind: "kept" }));
+  let waitedMs = 0;
+  const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + waitedMs };
+  const options = { ...rig.options, recoveryWaitMs: 33_000 };
+  const clone = closing(await elsewhere.start("live", options, { ...rig.deps, clock }));
+  await recover(clone, { ignoresBackup: true }, ({ leftMs }) => {
+    waitedMs += leftMs;
+    return false;
+  });
+  await clone.node.joined;
+  await clone.run("set", "k", "test");
+  await shipped(clone);
+  expect(timelineOf(clone)).not.toBe(own);
+  await live.run("set", "k", "2");
+  await shipped(live);
+  expect([timelineOf(live), live.alarms]).toEqual([own, []]);
 });
