@@ -200,7 +200,9 @@ function addVerify<Node extends ServedNode>(
       const settings = settingsOf(on.context, options);
       const scan = (options.scan as string[] | undefined) ?? [];
       const followsLinks = options.followLinks === true;
-      const request = { settings, texts: scan, json: options.json === true, followsLinks };
+      const namedKeks = options.kek as string[] | undefined;
+      const json = options.json === true;
+      const request = { settings, texts: scan, json, followsLinks, namedKeks };
       end(await verify(on.context, on.parts, request));
     });
 }

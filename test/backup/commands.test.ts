@@ -139,6 +139,9 @@ test("a drill changes nothing, leaves nothing, and its node reports it", async (
   expect([files(), readdirSync(workDir)]).toEqual([before, []]);
   await node.start();
   expect((await node.run("status")).output).toMatch(/last drill +20\d\d-/);
+  const mistyped = await node.run("verify", "--kek", `file:${workDir}/missing`);
+  expect([mistyped.status, mistyped.output]).toEqual([1, expect.stringContaining("KEK_MISSING")]);
+  expect((await node.run("verify")).status).toBe(0);
   await node.stop();
   for (const name of files()) if (name.includes("data/")) writeFileSync(join(copy, `${name}`), "x");
   expect((await drill("--work-dir", workDir)).status).toBe(1);

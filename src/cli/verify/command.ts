@@ -30,6 +30,8 @@ export interface VerifyRequest {
   readonly json: boolean;
   /** The operator trusts the symbolic links in the directory. */
   readonly followsLinks: boolean;
+  /** The KEKs of the command line, without those of a node's configuration. */
+  readonly namedKeks?: readonly string[] | undefined;
 }
 
 /**
@@ -52,15 +54,26 @@ function isThere(disk: Disk, path: string): boolean {
   }
 }
 
+/** A running node uses its own KEKs, so a mistyped one would pass unnoticed. @throws KEK_*. */
+async function needLoadable(specs: readonly string[]): Promise<void> {
+  const { openKeks } = await import("../../crypto/kek/kek-set.ts");
+  const kekSet = await openKeks(specs);
+  kekSet.close();
+  if (kekSet.broken.length > 0) throw kekSet.broken[0].error;
+}
+
 async function opened(
   context: CliContext,
   parts: VerifyParts,
-  settings: Settings,
+  { settings, namedKeks }: VerifyRequest,
   disk: Disk,
 ): Promise<VerifyResult> {
   const dataDir = settings["data-dir"];
   const lock = parts.lockDirectory(dataDir, disk);
-  if (lock === null) return await verifyOnline(context, settings);
+  if (lock === null) {
+    if (namedKeks !== undefined) await needLoadable(namedKeks);
+    return await verifyOnline(context, settings);
+  }
   try {
     return await parts.verifyDirectory(settings, keksOf(context, settings), disk);
   } finally {
@@ -108,15 +121,16 @@ export async function verify(
 async function verifyExisting(
   context: CliContext,
   parts: VerifyParts,
-  { settings, texts, json, followsLinks }: VerifyRequest,
+  request: VerifyRequest,
 ): Promise<number> {
+  const { settings, texts, json, followsLinks } = request;
   const dataDir = settings["data-dir"];
   const patterns = patternsOf(texts);
   using untrusted = followsLinks ? null : parts.untrustedDisk(dataDir);
   const disk = untrusted ?? context.disk;
   const scan = texts.length === 0 ? null : scanDirectory(disk, dataDir, patterns);
   if (!json && scan !== null) printScan(context, scan);
-  const result = await opened(context, parts, settings, disk);
+  const result = await opened(context, parts, request, disk);
   if (json) context.out(JSON.stringify({ ...result, scan }, null, 2));
   else printOpened(context, result);
   const damaged = result.damage.length > 0;
