@@ -72,6 +72,7 @@ test("package: contains only product files, and leaves the clone unchanged", () 
     /^package\/(package\.json|README\.md|LICENSE)$/,
     /^package\/dist\/[\w/-]+(\.d\.ts|\.js|\.json)$/,
     /^package\/dist\/servers\/admin\/console\/web\/\w+\.(html|css|svg)$/,
+    /^package\/dist\/bin\/supervise\.sh$/,
     /^package\/native\/(build\.mjs|src\/[\w/]+\.[ch])$/,
   ];
   expect(list.filter((name) => !product.some((kind) => kind.test(name)))).toEqual([]);

@@ -41,7 +41,8 @@ async function start(port: number, ...more: string[]): Promise<Process> {
 }
 
 async function ready(process_: Process, port: number): Promise<Client> {
-  for (let wait = 0; wait < 1500 && process_.alive; wait++) {
+  // The first start compiles the sources, so only the test's own timeout limits the wait.
+  while (process_.alive) {
     const client = await Client.open({ port }).catch(() => null);
     if (client !== null) return client;
     await pause(20);

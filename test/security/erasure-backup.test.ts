@@ -75,17 +75,19 @@ test("erasure: no restore or export undoes it, and a later use of the prefix sta
   expect(again).toContain("tenant:again");
 });
 
-test("erasure: one in a later timeline also holds for a restore of the old timeline", async () => {
+test("erasure: one in a later timeline holds for the old timeline if the operator says so", async () => {
   const { rig, node } = await begin(5, 200);
   const { timeline = "" } = node.node.status().backup ?? {};
   expect(await node.run("keys", "tenant:*")).not.toBe(none);
   await node.node.close();
   const next = await rig.open(await rig.restore());
   await untilState(next, await erase(next, "tenant:"), "expiring");
+  const { timeline: later = "" } = next.node.status().backup ?? {};
   await next.node.close();
-  expect(await rig.restored({ timelines: [timeline] }, ({ run }) => run("keys", "tenant:*"))).toBe(
-    none,
-  );
+  const timelines = [timeline];
+  await expect(rig.restore({ timelines })).rejects.toThrow("RESTORE_FOREIGN_ERASURE");
+  const request = { timelines, foreignErasures: { apply: [later], ignore: [] } };
+  expect(await rig.restored(request, ({ run }) => run("keys", "tenant:*"))).toBe(none);
 });
 
 async function eraseFromBackup(objects: ObjectStore): Promise<void> {
