@@ -117,7 +117,8 @@ function sweepCosts(names: readonly string[]): number {
   if (unknown !== undefined) throw new Error(`there is no data command "${unknown}"`);
   let trials = 0;
   let findings = 0;
-  for (const name of names) {
+  for (const [done, name] of names.entries()) {
+    if (done > 0 && done % 25 === 0) console.log(`${done} of ${names.length} commands are swept`);
     for (const finding of sweep(name)) {
       trials++;
       if (finding === null) continue;
