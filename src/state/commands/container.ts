@@ -3,6 +3,7 @@
  * @module
  */
 import type { Reply } from "../../resp/reply.ts";
+import { price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { Args } from "./args.ts";
 import { type CommandSpec, defineCommand } from "./command.ts";
@@ -68,7 +69,11 @@ export function defineContainer(
     summary: helpSummary,
     complexity: "O(1)",
     parse: () => null,
-    run: (_context, _parsed, reply) => writeHelp(reply, name, subcommands),
+    run({ db }, _parsed, reply) {
+      // Two lines for each subcommand.
+      db.budget.pay(2 * subcommands.length * price.kept);
+      writeHelp(reply, name, subcommands);
+    },
   });
   const subcommands: readonly CommandSpec[] = [...others, help];
   const find = (args: Args): CommandSpec => {
