@@ -75,7 +75,7 @@ test("erasure: no restore or export undoes it, and a later use of the prefix sta
   expect(again).toContain("tenant:again");
 });
 
-test("erasure: one in a later timeline holds for the old timeline if the operator says so", async () => {
+test("erasure: one in a later timeline holds for the old timeline on request", async () => {
   const { rig, node } = await begin(5, 200);
   const { timeline = "" } = node.node.status().backup ?? {};
   expect(await node.run("keys", "tenant:*")).not.toBe(none);

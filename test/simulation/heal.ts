@@ -121,6 +121,13 @@ async function operate(group: Group): Promise<void> {
   for (const machine of machines) machine.start();
   const waiting = machines.filter((machine) => waitsFor(machine, "LOG_LOST"));
   if (waiting.length > 0 && mayNeedRecovery) await recoverGroup(group, cluster.world.pick(waiting));
+  // etcd was restored to another history and not closed, and no node has that history.
+  if (mayFork && machines.every((machine) => waitsFor(machine, "LOG_REPLACED"))) {
+    const [newest] = machines.toSorted((a, b) => b.applied.index - a.applied.index);
+    const endMs = cluster.world.nowMs + 15_000;
+    await recover(newest, { nodes: 1, from: newest.name }, () => cluster.world.nowMs < endMs);
+    return;
+  }
   if (!mayFork || leaders.length === 0 || waiting.length > 0) return;
   for (const machine of machines) {
     const isApart = !group.lineage.contains(leaders[0].applied, machine.stored);
