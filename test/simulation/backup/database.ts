@@ -5,6 +5,7 @@
  */
 import { nodePrimitives } from "../../../src/platform/crypto/node.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
+import { Catalog } from "../../../src/state/commands/queues/catalog.ts";
 import { keyState } from "../../../src/state/machine/key-state.ts";
 import { stateHash } from "../../../src/state/machine/testing/state-hash.ts";
 import { secret } from "../clients.ts";
@@ -50,8 +51,10 @@ export class Database {
 
   /** Call it between the events of the node that writes the backup. */
   record(replica: Replica): void {
-    const { machine, control, phase } = replica;
+    const { machine, control, databases, phase } = replica;
     if (phase !== "serving" || machine.midEntry) return;
+    // A restored node continues a message move task at once, so it does not stay in such a state.
+    if (new Catalog(databases.internal).running("", 1).length > 0) return;
     const point = pointOf(machine.appliedIndex, control.logDigest);
     if (!this.states.has(point.digest))
       this.states.set(point.digest, { ...point, ...stateOf(replica) });
