@@ -25,7 +25,7 @@ export interface Failure {
   readonly isUnacknowledged: boolean;
   /** Number of attempts. */
   readonly count: number;
-  /** Of the last attempt that a trigger has ended, if there is one. */
+  /** Why the node last aborted an attempt to apply the entry, if it did. */
   readonly cause: Cause;
   /** Code of the command that was running; 0: none. */
   readonly command: number;

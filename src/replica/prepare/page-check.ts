@@ -21,8 +21,9 @@ const savedMsMax = 250;
 /** A page can be damaged at any time, so a collection is checked again, in short steps. */
 const validMs = 60_000;
 const stepMsMax = 2;
-/** So many pages are fetched from the disk together, which counts as so much time. */
+/** The number of pages that one fetch reads from the disk. */
 const fetchedPages = 64;
+/** The time that is charged for one fetch, in milliseconds. */
 const fetchMs = 16;
 const pagesPerLook = 16;
 const collectionsMax = 10_000;

@@ -15,7 +15,7 @@ import { Finding } from "../world.ts";
 export const guests = [..."012345"].map((n) => `${secret}guest${n}`);
 
 export interface State {
-  /** Of all keys but the guests. */
+  /** The digest of all keys except those in `guests`. */
   readonly hash: string;
   readonly guests: readonly string[];
 }

@@ -72,8 +72,11 @@ export class BackupRig {
   async reading<T>(work: (timelines: Timelines, deps: RestoreDeps) => Promise<T>): Promise<T> {
     const kekSet = await openKeks(this.keks, this.openKek);
     const source = {
-      ...{ objects: this.objects, keks: kekSet.keks, signal: this.stop.signal },
-      ...{ primitives: loadPrimitives(), scheduler: this.scheduler },
+      objects: this.objects,
+      keks: kekSet.keks,
+      signal: this.stop.signal,
+      primitives: loadPrimitives(),
+      scheduler: this.scheduler,
       accepted: this.accepted,
       retryMs: this.retryMs,
       progress: () => {},
