@@ -87,7 +87,8 @@ async function measure(nodes: readonly Server[], folder: string, keys: number, r
   for (const load of loads.filter(({ name }) => name.startsWith("SET")))
     await compare(nodes, load, keys, rounds);
   const more = (bytesOf: (node: Server) => number) => size(bytesOf(backed) - bytesOf(plain));
-  const [peak, last] = [more((node) => node.peakBytes()), more((node) => node.rssBytes())];
+  const peak = more((node) => node.peakBytes());
+  const last = more((node) => node.rssBytes());
   print(`  more memory: ${peak} at the peak, ${last} at the end`);
 }
 

@@ -1,6 +1,6 @@
 /**
  * Measures single commands on keys with 100,000 elements, beside Valkey. All other clients wait
- * while the main thread runs such a command, so its processor time decides the order. The first
+ * while the main thread runs such a command, so its CPU time decides the order. The first
  * run of a command includes its compilation: the best round counts.
  * @module
  */
@@ -18,7 +18,7 @@ const lastWord = "end-of-replies";
 
 interface Times {
   readonly wallMs: number;
-  readonly processorMs: number;
+  readonly cpuMs: number;
 }
 
 interface Row {
@@ -61,20 +61,22 @@ async function settle(server: Server): Promise<void> {
 
 async function best(server: Server, socket: Socket, steps: Buffer[], rounds: number) {
   const [before, request, after] = steps;
-  let [wallMs, processorMs] = [Infinity, Infinity];
+  let wallMs = Infinity;
+  let cpuMs = Infinity;
   for (let round = 0; round < rounds; round++) {
     await exchange(socket, before);
     await settle(server);
-    const [begin, used] = [performance.now(), server.mainThreadMs()];
+    const begin = performance.now();
+    const used = server.mainThreadMs();
     await exchange(socket, request);
     wallMs = Math.min(wallMs, performance.now() - begin);
     // The kernel adds up the time of a thread when it stops running.
     await sleep(1);
-    processorMs = Math.min(processorMs, server.mainThreadMs() - used);
+    cpuMs = Math.min(cpuMs, server.mainThreadMs() - used);
     await exchange(socket, after);
-    if (processorMs > repeatedMsMax) break;
+    if (cpuMs > repeatedMsMax) break;
   }
-  return { wallMs, processorMs };
+  return { wallMs, cpuMs };
 }
 
 async function measure(servers: readonly Server[], family: Family, rounds: number) {
@@ -93,23 +95,13 @@ async function measure(servers: readonly Server[], family: Family, rounds: numbe
   return rows;
 }
 
-const ratioOf = ({ ours, theirs }: Row): number =>
-  ours.processorMs / Math.max(theirs.processorMs, noticedMs);
+const ratioOf = ({ ours, theirs }: Row): number => ours.cpuMs / Math.max(theirs.cpuMs, noticedMs);
 
 function print(rows: readonly Row[]): void {
-  const lines = [
-    "         processor, ms       wall, ms",
-    "  ratio    ours  Valkey    ours  Valkey",
-  ];
+  const lines = ["         CPU, ms       wall, ms", "  ratio    ours  Valkey    ours  Valkey"];
   for (const row of rows.toSorted((a, b) => ratioOf(b) - ratioOf(a))) {
     const { ours, theirs, name } = row;
-    const numbers = [
-      ratioOf(row),
-      ours.processorMs,
-      theirs.processorMs,
-      ours.wallMs,
-      theirs.wallMs,
-    ];
+    const numbers = [ratioOf(row), ours.cpuMs, theirs.cpuMs, ours.wallMs, theirs.wallMs];
     lines.push(`${numbers.map((n) => n.toFixed(1).padStart(7)).join(" ")}  ${name}`);
   }
   process.stdout.write(`${lines.join("\n")}\n`);

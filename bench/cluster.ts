@@ -21,7 +21,7 @@ const root = new URL("..", import.meta.url).pathname;
 const keys = 100_000;
 const set: Load = { name: "SET -P 16", command: ["-t", "set"], pipeline: 16, requests: 200_000 };
 const get: Load = { name: "GET -P 16", command: ["-t", "get"], pipeline: 16, requests: 1_000_000 };
-/** The leader has up to 4 entries of about this size under way with such a load. */
+/** The leader has up to 4 entries of about this size in progress with such a load. */
 const putBytes = 256 * 1024;
 const putsInFlight = 4;
 const putMs = 5000;

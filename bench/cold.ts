@@ -78,7 +78,8 @@ async function measure({ name, port }: Server, load: Load, seconds: number): Pro
 /** @param seconds - For each load and server. */
 export async function run(seconds: number): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const [library, switchFile] = [join(folder, "slow-disk.so"), join(folder, "slow")];
+  const library = join(folder, "slow-disk.so");
+  const switchFile = join(folder, "slow");
   const source = new URL("slow-disk.c", import.meta.url).pathname;
   execFileSync("cc", ["-O2", "-shared", "-fPIC", source, "-o", library]);
   const { servers, close } = await makeRivals(

@@ -52,7 +52,9 @@ const commands: Readonly<Record<string, Pick<Load, "command" | "before">>> = {
 /** One command at a time, then 16 pipelined. */
 export const commonLoads: readonly Load[] = [1, 16].flatMap((pipeline) =>
   Object.entries(commands).map(([name, load]) => ({
-    ...{ ...load, pipeline, requests: 0 },
+    ...load,
+    pipeline,
+    requests: 0,
     name: pipeline === 1 ? name : `${name} -P 16`,
   })),
 );

@@ -21,8 +21,8 @@ export interface CompareOptions extends Rivals {
 }
 
 interface Result extends Measured {
-  /** Processor time of all the server's threads per request, in microseconds. */
-  readonly processorUs: number;
+  /** CPU time of all the server's threads per request, in microseconds. */
+  readonly cpuUs: number;
   readonly rssBytes: number;
 }
 
@@ -41,11 +41,11 @@ async function measure(server: Server, load: Load, keys: number, seconds: number
   // V8 compiles the code of a load after some ten thousand requests.
   await run({ ...load, pipeline: 16 }, 1);
   const begin = performance.now();
-  const before = server.processorSeconds();
+  const before = server.cpuSeconds();
   const measured = await run(load, seconds);
   const requests = (measured.rate * (performance.now() - begin)) / 1000;
-  const processorUs = ((server.processorSeconds() - before) * 1e6) / requests;
-  return { ...measured, processorUs, rssBytes: server.rssBytes() };
+  const cpuUs = ((server.cpuSeconds() - before) * 1e6) / requests;
+  return { ...measured, cpuUs, rssBytes: server.rssBytes() };
 }
 
 /** Prints the medians of one load. @returns Strongroom's rate divided by that of each server. */
@@ -67,7 +67,7 @@ async function inRounds(
     const cells = [
       `${Math.round(of(server, "rate")).toLocaleString("en")}/s`.padStart(11),
       `p99 ${of(server, "p99Ms").toFixed(1)} ms`.padEnd(12),
-      `${of(server, "processorUs").toFixed(1)} µs`.padStart(9),
+      `${of(server, "cpuUs").toFixed(1)} µs`.padStart(9),
       `${Math.round(of(server, "rssBytes") / 2 ** 20)} MiB`.padStart(9),
     ];
     console.log(`    ${ratio.toFixed(2)} of ${server.name.padEnd(10)} ${cells.join("  ")}`);

@@ -8,7 +8,7 @@ import { commonKeys, commonLoads } from "./common-loads.ts";
 import { type CompareOptions, compareCommon, compareLarge } from "./compare.ts";
 import { fill, type Load, loads, prepare } from "./load.ts";
 import { makeServers } from "./servers.ts";
-import { standing, takeTurns } from "./turns.ts";
+import { comparison, takeTurns } from "./turns.ts";
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -62,7 +62,7 @@ async function inTurns(
 function printTurns(load: Load, turns: ReadonlyMap<string, readonly number[]>): void {
   const ours = turns.get("strongroom") ?? [];
   for (const [name, theirs] of turns) {
-    const { ratio, low, high, rate: each } = standing(ours, theirs);
+    const { ratio, low, high, rate: each } = comparison(ours, theirs);
     if (name === "strongroom") print(`  ${load.name.padEnd(10)} ${rate(each)}`);
     else print(`    ${ratio.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)}) of ${name}`);
   }

@@ -26,7 +26,8 @@ function sealing(primitives: Primitives, calls: number): Record<string, number> 
   const shared = new SharedArrayBuffer(2 ** 20, { maxByteLength: 2 ** 20 });
   const buffer = Buffer.from(shared as unknown as ArrayBuffer, 0, 2 ** 20);
   const aead = primitives.aead(Buffer.alloc(32, 1), Buffer.alloc(19, 2));
-  const [aad, text] = [52, 1024];
+  const aad = 52;
+  const text = 1024;
   const bytes = aad + 12 + text + 16;
   const rows = 512;
   const table = Uint32Array.from({ length: rows * 3 }, (_, i) =>

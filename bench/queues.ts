@@ -42,10 +42,12 @@ async function cycle(client: SqsClient, QueueUrl: unknown, batch: number): Promi
   return receipts.length;
 }
 
-/** Keeps the port busy until `end`. @returns messages per second, and per second of processor. */
+/** Keeps the port busy until `end`. @returns messages per second, and per second of CPU. */
 async function load(rival: Rival, batch: number, end: Promise<unknown>) {
-  let [isOver, messages] = [false, 0];
-  const [beganMs, usedSeconds] = [performance.now(), rival.server.processorSeconds()];
+  let isOver = false;
+  let messages = 0;
+  const beganMs = performance.now();
+  const usedSeconds = rival.server.cpuSeconds();
   const work = async (): Promise<void> => {
     using client = new SqsClient(rival);
     const { QueueUrl } = await client.call("CreateQueue", { QueueName: "bench" });
@@ -59,7 +61,7 @@ async function load(rival: Rival, batch: number, end: Promise<unknown>) {
   });
   await Promise.all([ended, ...Array.from({ length: clients }, work)]);
   const rate = (1000 * messages) / (performance.now() - beganMs);
-  return { rate, perCore: messages / (rival.server.processorSeconds() - usedSeconds) };
+  return { rate, perCore: messages / (rival.server.cpuSeconds() - usedSeconds) };
 }
 
 const whole = (value: number): string => Math.round(value).toLocaleString("en").padStart(7);
@@ -74,7 +76,7 @@ async function compare(rivals: readonly Rival[], rounds: number, seconds: number
     const rates = all.map((own) => median(own.map(({ rate }) => rate)));
     console.log(`  batches of ${batch}: ${(rates[0] / rates[1]).toFixed(2)} of ElasticMQ`);
     for (const [n, { server }] of rivals.entries()) {
-      const perCore = `${whole(median(all[n].map(({ perCore }) => perCore)))} per processor second`;
+      const perCore = `${whole(median(all[n].map(({ perCore }) => perCore)))} per CPU second`;
       console.log(`    ${server.name.padEnd(10)} ${whole(rates[n])} messages/s ${perCore}`);
     }
   }

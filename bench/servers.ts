@@ -30,9 +30,9 @@ export interface Server {
   kill(): Promise<void>;
   /** Kills the server and deletes its data. */
   erase(): Promise<void>;
-  /** Processor time of the server and its children so far. */
-  processorSeconds(): number;
-  /** Processor time of its main thread so far, to the microsecond. */
+  /** CPU time of the server and its children so far. */
+  cpuSeconds(): number;
+  /** CPU time of its main thread so far, to the microsecond. */
   mainThreadMs(): number;
   rssBytes(): number;
   /** The most memory that it has had. */
@@ -53,7 +53,7 @@ export function freePort(): Promise<number> {
 }
 
 /** Returns the CPU time of a process and its current children in seconds. */
-function processorSeconds(pid: number): number {
+function cpuSeconds(pid: number): number {
   let ticks = 0;
   for (const entry of readdirSync("/proc")) {
     if (!/^[0-9]+$/.test(entry)) continue;
@@ -128,8 +128,8 @@ class ChildServer implements Server {
       for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
   }
 
-  processorSeconds(): number {
-    return processorSeconds(this.child?.pid ?? -1);
+  cpuSeconds(): number {
+    return cpuSeconds(this.child?.pid ?? -1);
   }
 
   mainThreadMs(): number {
@@ -139,10 +139,10 @@ class ChildServer implements Server {
   async quiet(): Promise<void> {
     const { pid } = this.child ?? {};
     if (pid === undefined) return;
-    let before = processorSeconds(pid);
+    let before = cpuSeconds(pid);
     for (let looks = 0, calm = 0; looks < quietLooksMax && calm < quietLooks; looks++) {
       await sleep(lookMs);
-      const now = processorSeconds(pid);
+      const now = cpuSeconds(pid);
       // When a child ends, the sum decreases by its time.
       const busy = Math.abs(now - before) > (quietShare * lookMs) / 1000;
       calm = busy ? 0 : calm + 1;

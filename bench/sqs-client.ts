@@ -1,5 +1,5 @@
 /**
- * A client of SQS that costs little processor time, so that it leaves the machine to the server. It
+ * A client of SQS that costs little CPU time, so that it leaves the machine to the server. It
  * has one connection, speaks the JSON protocol, and signs each request with Signature Version 4.
  * @module
  */

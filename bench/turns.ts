@@ -57,7 +57,7 @@ function shuffled(count: number): number[] {
   return order;
 }
 
-export interface Standing {
+export interface Comparison {
   /** Requests per second in its turns. */
   readonly rate: number;
   /**
@@ -102,7 +102,7 @@ export async function takeTurns(
 }
 
 /** @param others - Turns of the other server in the same rounds. */
-export function standing(turns: readonly number[], others: readonly number[]): Standing {
+export function comparison(turns: readonly number[], others: readonly number[]): Comparison {
   const ratios = turns.map((rate, n) => rate / others[n]).sort((a, b) => a - b);
   const count = ratios.length;
   // Ranks of the binomial distribution, with the normal approximation.

@@ -14,7 +14,7 @@ export const missingCommands: Readonly<Record<string, readonly string[]>> = {
     arnext arop arring arscan arseek arset`),
   "Vector sets": names(`
     vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim`),
-  "Moves of slots, which [`strongroom cluster`](operations/cluster.md) does": names(`
+  "Slot migrations, which [`strongroom cluster`](operations/cluster.md) does": names(`
     cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
     cluster|migration cluster|syncslots trimslots client|import-source`),
   Statistics: names(`

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints the path of the program: the bundle of today's sources, or else the sources themselves,
 # which start more slowly. With --build, it first builds the bundle if that is missing or
-# damaged.
+# corrupted.
 #
 # The folder of a bundle is named after the checksum of its sources. So an outdated bundle never
 # starts, and a build never changes the files of a running node.

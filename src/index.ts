@@ -43,7 +43,7 @@ import { systemRandom } from "./platform/crypto/random.ts";
 import { NodeDisk } from "./platform/disk/disk.ts";
 import { systemClock } from "./platform/process/clock.ts";
 import { memoryBytes } from "./platform/process/memory.ts";
-import { keepingAlive, patientScheduler, systemScheduler } from "./platform/process/scheduler.ts";
+import { keepAliveScheduler, keepingAlive, systemScheduler } from "./platform/process/scheduler.ts";
 import type { NodeOptions, NodeStatus, RotateResult } from "./replica/api/api.ts";
 import type { ErasureStatus } from "./replica/api/erasure-api.ts";
 import { cacheBytesFor, valueBytesFor } from "./replica/api/memory-budget.ts";
@@ -244,7 +244,7 @@ export class Strongroom extends Database {
     await this.execute("DBSIZE");
     await erasure.erase(id, { prefixes: bytes, urgent: false, now: false });
     this.#auditLog?.note({ event: "erasure", what: "request", request: id, ...caller });
-    for (; ; await patientScheduler.delay(erasePollMs)) {
+    for (; ; await keepAliveScheduler.delay(erasePollMs)) {
       const [{ state, keys, problem }] = (await erasure.status(id)).erasures;
       if (state !== "deleting" && state !== "confirming") return { id, keys };
       if (problem !== "") throw new StrongroomError("ERASE_BLOCKED", problem);
@@ -374,7 +374,7 @@ export async function listBackups(
 }
 
 /**
- * Checks the keys, the records and the parts of a backup. Damage is a result, not an exception.
+ * Checks the keys, the records and the parts of a backup. Corruption is a result, not an exception.
  * @throws StrongroomError CONFIG_INVALID, BACKUP_NOT_FOUND, BACKUP_HEAD_HIDDEN, DESTINATION_*,
  *   KEK_*.
  */

@@ -46,6 +46,6 @@ export function problemOf(thrown: unknown): Problem {
     kind: "unreachable",
     code: "",
     what: "The node does not answer.",
-    todo: "Check that it runs. A change that was under way may have happened.",
+    todo: "Check that it runs. A change that was in progress may have happened.",
   };
 }

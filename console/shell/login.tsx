@@ -1,5 +1,6 @@
 /**
- * The login of an ACL user: for a stranger, and for an operator who wants to see data.
+ * The login of an ACL user: for an unauthenticated client, and for an operator who wants to see
+ * data.
  * @module
  */
 import { useState } from "preact/hooks";

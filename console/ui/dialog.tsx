@@ -21,7 +21,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => {
-    const [element, opener] = [dialog.current, document.activeElement as HTMLElement | null];
+    const element = dialog.current;
+    const opener = document.activeElement as HTMLElement | null;
     element?.showModal();
     element?.querySelector<HTMLElement>("input, select, textarea")?.focus();
     return () => {

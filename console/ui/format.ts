@@ -16,7 +16,8 @@ export const plural = (value: Amount, noun: string): string =>
   `${count(value)} ${noun}${Number(value) === 1 ? "" : "s"}`;
 
 function scaled(amount: Amount, base: number, units: readonly string[]): string {
-  let [value, unit] = [Number(amount), 0];
+  let value = Number(amount);
+  let unit = 0;
   for (; value >= 999.5 && unit < units.length - 1; unit++) value /= base;
   return `${short(value)}${units[unit]}`;
 }

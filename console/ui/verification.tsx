@@ -23,7 +23,7 @@ type Check = (signal: AbortSignal) => AsyncIterable<Step>;
 function Outcome({ step: { checked, failures, findings } }: { step: Step }) {
   if (failures === 0)
     return (
-      <Banner tone="good" title="No damage was found.">
+      <Banner tone="good" title="No corruption was found.">
         {checked}
       </Banner>
     );

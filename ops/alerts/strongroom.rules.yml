@@ -57,7 +57,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Store segments are damaged or unreadable'
+          summary: 'Store segments are corrupted or unreadable'
           description: 'Keep the directory, restore a backup to another one, and compare them'
       - alert: StrongroomNotEncrypted
         expr: 'strongroom_encryption_enabled == 0'

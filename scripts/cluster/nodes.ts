@@ -31,7 +31,8 @@ export function nodeServices(options: ClusterOptions, ports: Ports): NodeService
   const kek = keyFile(directory);
   const etcd = ports.etcd.flatMap((port) => ["--etcd", `http://127.0.0.1:${port}`]);
   return ports.nodes.map((port, at) => {
-    const [group, n] = [Math.floor(at / nodes), at % nodes];
+    const group = Math.floor(at / nodes);
+    const n = at % nodes;
     // The nodes of the first group keep their names when groups are added.
     const name = `${group === 0 ? "" : `group-${group}-`}node-${n + 1}`;
     const dataDir = join(directory, name);

@@ -5,15 +5,15 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Arch, processors, type Release, root, run } from "./tools.ts";
+import { type Arch, cpus, type Release, root, run } from "./tools.ts";
 
-export const compilerOf = (arch: Arch): string => `${processors[arch].gnu}-linux-gnu-gcc`;
+export const compilerOf = (arch: Arch): string => `${cpus[arch].gnu}-linux-gnu-gcc`;
 
 /** @returns the path of the addon. */
 export function buildAddon({ work }: Release, arch: Arch): string {
   const output = join(work, `linux-${arch}.node`);
   if (existsSync(output)) return output;
-  const { conda, gnu } = processors[arch];
+  const { conda, gnu } = cpus[arch];
   run(["sh", "scripts/conda.sh", `sysroot_${conda}=2.28`]);
   const sysroot = join(root, ".conda", `sysroot_${conda}`, `${gnu}-conda-linux-gnu/sysroot`);
   // Debian's cross compilers search their own glibc before that of --sysroot.

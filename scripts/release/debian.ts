@@ -5,7 +5,7 @@
 import { mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { type Arch, processors, put, type Release, run, source } from "./tools.ts";
+import { type Arch, cpus, put, type Release, run, source } from "./tools.ts";
 import { buildTree } from "./tree.ts";
 
 const maintainer = "The Strongroom maintainers <maintainers@strongroom.example>";
@@ -24,7 +24,8 @@ const files = [
 
 /** Moves the documents of the tarball to the places that Debian Policy gives them. */
 function placeDocuments(top: string, version: string, timeS: number): void {
-  const [own, doc] = [join(top, "usr/lib/strongroom"), join(top, "usr/share/doc/strongroom")];
+  const own = join(top, "usr/lib/strongroom");
+  const doc = join(top, "usr/share/doc/strongroom");
   const pack = (path: string, text: string | Buffer) => put(path, gzipSync(text, { level: 9 }));
   const page = "share/man/man1/strongroom.1";
   pack(join(top, "usr", `${page}.gz`), readFileSync(join(own, page)));
@@ -42,7 +43,7 @@ function placeDocuments(top: string, version: string, timeS: number): void {
 export function buildDebianPackage(release: Release, arch: Arch): void {
   // For dpkg, only "~" sorts a pre-release before its release.
   const version = release.version.replaceAll("-", "~");
-  const name = `strongroom_${version}_${processors[arch].debian}`;
+  const name = `strongroom_${version}_${cpus[arch].debian}`;
   const top = join(release.work, name);
   mkdirSync(join(top, "usr/lib"), { recursive: true });
   run(["cp", "-al", buildTree(release, arch), join(top, "usr/lib/strongroom")]);
@@ -51,7 +52,7 @@ export function buildDebianPackage(release: Release, arch: Arch): void {
   const fields = {
     Package: "strongroom",
     Version: version,
-    Architecture: processors[arch].debian,
+    Architecture: cpus[arch].debian,
     Maintainer: maintainer,
     "Installed-Size": Number.parseInt(run(["du", "-sk", "--apparent-size", top]), 10),
     Depends: "libc6 (>= 2.28), libstdc++6, libgcc-s1, passwd, init-system-helpers (>= 1.52)",

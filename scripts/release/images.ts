@@ -6,7 +6,7 @@
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { userId, writeImage } from "./oci.ts";
-import { type Arch, cache, processors, put, type Release, root, run } from "./tools.ts";
+import { type Arch, cache, cpus, put, type Release, root, run } from "./tools.ts";
 import { buildTree } from "./tree.ts";
 
 const basePackages = ["libc6", "libstdc++6", "libgcc-s1", "busybox"];
@@ -18,7 +18,7 @@ export const debianPackages: { name: string; version: string; arch: string }[] =
 
 /** Downloads `basePackages` from this machine's apt sources, with package lists of its own. */
 function download(arch: Arch, folder: string): void {
-  const { debian } = processors[arch];
+  const { debian } = cpus[arch];
   const state = join(cache, `apt-${debian}`);
   for (const path of [join(state, "lists/partial"), folder]) mkdirSync(path, { recursive: true });
   const settings = [
@@ -42,7 +42,7 @@ function unpackBase(arch: Arch, top: string): void {
     const [name, version, own] = ["Package", "Version", "Architecture"].map(field);
     debianPackages.push({ name, version, arch: own });
   }
-  rmSync(join(top, `usr/lib/${processors[arch].gnu}-linux-gnu/gconv`), { recursive: true });
+  rmSync(join(top, `usr/lib/${cpus[arch].gnu}-linux-gnu/gconv`), { recursive: true });
   for (const name of applets) symlinkSync("busybox", join(top, "bin", name));
   run(["cp", "-L", "/etc/os-release", join(top, "etc")]);
   const user = `strongroom:x:${userId}:${userId}::/var/lib/strongroom:/bin/sh`;
@@ -78,7 +78,7 @@ export function buildImage(release: Release, arch: Arch): void {
 export function buildEtcdImage(release: Release, arch: Arch): void {
   const folder = join(release.work, `etcd-${arch}`);
   const go = ["go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w"];
-  const environment = { CGO_ENABLED: "0", GOOS: "linux", GOARCH: processors[arch].debian };
+  const environment = { CGO_ENABLED: "0", GOOS: "linux", GOARCH: cpus[arch].debian };
   const sources = join(root, "scripts/etcd/image");
   run([...go, "-o", join(folder, "bin/etcd"), "."], sources, environment);
   run(["cp", join(root, "LICENSE"), folder]);

@@ -6,7 +6,7 @@
  */
 import { mkdirSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type Arch, archive, processors, put, type Release, run, sha256Of } from "./tools.ts";
+import { type Arch, archive, cpus, put, type Release, run, sha256Of } from "./tools.ts";
 
 /** The user and group of the containers. */
 export const userId = 10_001;
@@ -44,7 +44,8 @@ export function writeImage(release: Release, image: Image): void {
   const partial = join(top, "partial");
   mkdirSync(join(top, "blobs/sha256"), { recursive: true });
   const blob = (mediaType: string, path: string) => {
-    const [hex, { size }] = [sha256Of(path), statSync(path)];
+    const hex = sha256Of(path);
+    const { size } = statSync(path);
     renameSync(path, join(top, "blobs/sha256", hex));
     return { mediaType, digest: `sha256:${hex}`, size };
   };
@@ -56,7 +57,7 @@ export function writeImage(release: Release, image: Image): void {
   const rootfs = { type: "layers", diff_ids: [`sha256:${sha256Of(partial)}`] };
   run(["gzip", "-n", partial]);
   const layer = blob(types.layer, `${partial}.gz`);
-  const platform = { architecture: processors[arch].debian, os: "linux" };
+  const platform = { architecture: cpus[arch].debian, os: "linux" };
   const created = new Date(release.timeS * 1000).toISOString();
   const Labels = { "org.opencontainers.image.version": release.version };
   const Volumes = Object.fromEntries(image.volumes.map((volume) => [`/${volume}`, {}]));

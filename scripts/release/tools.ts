@@ -12,12 +12,12 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 /** Downloads, which later runs use again. */
 export const cache = join(root, ".release");
 
-/** The names of each processor: for Node.js (the key), Debian and Go, the GNU tools, and conda. */
-export const processors = {
+/** The names of each CPU: for Node.js (the key), Debian and Go, the GNU tools, and conda. */
+export const cpus = {
   x64: { debian: "amd64", gnu: "x86_64", conda: "linux-64" },
   arm64: { debian: "arm64", gnu: "aarch64", conda: "linux-aarch64" },
 } as const;
-export type Arch = keyof typeof processors;
+export type Arch = keyof typeof cpus;
 
 export interface Release {
   readonly version: string;

@@ -36,7 +36,7 @@ export const containedPackages = (): Locked[] =>
     ...consolePackages,
   ]);
 
-/** The folder of the pinned Node.js. npm installs only that of this machine's processor. */
+/** The folder of the pinned Node.js. npm installs only that of this machine's CPU. */
 function nodeFolder(arch: Arch): string {
   const { name, version, integrity, path } = locked(`node-linux-${arch}`);
   const folder = join(cache, `${name}-${version}`);
@@ -61,7 +61,7 @@ function licenseOf({ name, version, license, path }: Locked): string {
   return [`==== ${name} ${version} (${license})`, ...texts].join("\n\n");
 }
 
-/** The files that all processors share. */
+/** The files that all CPUs share. */
 function commonTree({ work, version, timeS }: Release): string {
   const top = join(work, "common");
   if (existsSync(top)) return top;

@@ -64,7 +64,8 @@ test("audit log: a line has event, source and result; repeats are written at clo
   const chain = { prev: expect.any(String), hash: expect.any(String) };
   expect(lines[0]).toEqual({ time, node: "n1", ...failed, port: 0, ...chain });
   expect(lines.at(-2)).toMatchObject({ result: "ok", who: "token", request: "ab" });
-  const [since, last] = ["2023-11-14T22:13:20.005Z", "2023-11-14T22:13:20.007Z"];
+  const since = "2023-11-14T22:13:20.005Z";
+  const last = "2023-11-14T22:13:20.007Z";
   expect(lines.at(-1)).toEqual({ time: last, node: "n1", ...failed, since, count: 3, ...chain });
 });
 

@@ -43,7 +43,8 @@ class World {
 /** Two processes take turns, and a third one follows them. */
 async function filled(): Promise<World> {
   const world = new World();
-  const [one, other] = [world.writer(), world.writer()];
+  const one = world.writer();
+  const other = world.writer();
   for (const write of [one, one, other, one, other]) await write();
   await world.writer()();
   return world;
@@ -79,7 +80,8 @@ test("audit chain: removed last lines still show after more lines were written",
 test("audit chain: it continues after a rotation", async () => {
   const world = await filled();
   const older = world.lines;
-  const [one, other] = [world.writer(), world.writer()];
+  const one = world.writer();
+  const other = world.writer();
   world.disk.rename(path, `${path}.1`);
   for (const write of [one, other]) await write();
   expect(world.problems([...older, ...world.lines])).toEqual([]);
@@ -87,7 +89,8 @@ test("audit chain: it continues after a rotation", async () => {
 });
 
 test("audit chain: a kept hash reveals a whole new chain", async () => {
-  const [world, forged] = [await filled(), new World()];
+  const world = await filled();
+  const forged = new World();
   await forged.writer()();
   const { hash } = JSON.parse(world.lines.at(-1) as string);
   expect(world.problems(world.lines, false, [hash])).toEqual([]);

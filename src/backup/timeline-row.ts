@@ -1,7 +1,7 @@
 /**
- * The replicated row that names the group's timeline and its newest claim. The leader writes it
- * before it uses a claim. So a copy of the data whose row has an older claim than the backup has
- * used is an old copy. Format: docs/formats/collections.md.
+ * The replicated row that names the group's timeline and its newest writer epoch. The leader writes
+ * it before it uses a writer epoch. So a copy of the data whose row has an older writer epoch than
+ * the backup has used is an old copy. Format: docs/formats/collections.md.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -16,17 +16,20 @@ const retiredName = (keyId: number): string => `retired:${keyId}`;
 
 /**
  * `none`: the database never had a backup. `new`: it was restored, and begins its own timeline
- * beside the others. Claim 0: the timeline may not have a record yet.
+ * beside the others. Writer epoch 0: the timeline may not have a record yet.
  */
-export type TimelineRow = "none" | "new" | { readonly timeline: string; readonly claim: number };
+export type TimelineRow =
+  | "none"
+  | "new"
+  | { readonly timeline: string; readonly writerEpoch: number };
 
 type Group = Pick<Replica, "databases" | "proposer">;
 
 export function readTimelineRow({ databases }: Pick<Group, "databases">): TimelineRow {
   const text = databases.backup.all.get(name) ?? "none";
   if (text === "none" || text === "new") return text;
-  const [timeline, claim] = text.split(" ");
-  return { timeline, claim: Number(claim) };
+  const [timeline, writerEpoch] = text.split(" ");
+  return { timeline, writerEpoch: Number(writerEpoch) };
 }
 
 /** Where the present or the next timeline comes from; null for the first one. */
@@ -37,15 +40,18 @@ export function readOrigin({ databases }: Pick<Group, "databases">): Origin | nu
   return { kind: kind as Origin["kind"], timeline, index: Number(index), timeMs: Number(timeMs) };
 }
 
-/** The first claim of a timeline that was made after a key's retirement; null if there is none. */
-export function claimAfterRetirement({ databases }: Pick<Group, "databases">, keyId: number) {
-  const [timeline, claim] = databases.backup.all.get(retiredName(keyId))?.split(" ") ?? [];
-  return timeline === undefined ? null : { timeline, claim: Number(claim) };
+/**
+ * The first writer epoch of a timeline that was made after a key's retirement; null if there is
+ * none.
+ */
+export function writerEpochAfterRetirement({ databases }: Pick<Group, "databases">, keyId: number) {
+  const [timeline, writerEpoch] = databases.backup.all.get(retiredName(keyId))?.split(" ") ?? [];
+  return timeline === undefined ? null : { timeline, writerEpoch: Number(writerEpoch) };
 }
 
 /**
  * Resolves when the row is durable in the log. A restore writes `new`.
- * @param retired - The ids of the keys that were retired before the row's claim was made.
+ * @param retired - The ids of the keys that were retired before the row's writer epoch was made.
  * @param origin - Default: it stays as it is.
  * @throws CommandError if the node does not accept writes; NODE_ENTRY_REFUSED.
  */
@@ -55,9 +61,9 @@ export async function writeTimelineRow(
   retired: readonly number[] = [],
   origin?: Origin,
 ): Promise<void> {
-  const to = row === "new" ? row : `${row.timeline} ${row.claim}`;
+  const to = row === "new" ? row : `${row.timeline} ${row.writerEpoch}`;
   const isNoted = (keyId: number): boolean =>
-    row === "new" || claimAfterRetirement(group, keyId)?.timeline === row.timeline;
+    row === "new" || writerEpochAfterRetirement(group, keyId)?.timeline === row.timeline;
   const names = [name, ...retired.filter((keyId) => !isNoted(keyId)).map(retiredName)];
   const rows = group.databases.backup.all;
   const changes = names.map((name) => ({ name, from: rows.get(name) ?? "", to }));

@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { callsPerSample } from "./sampling.ts";
 
 test("sampling: the first calls are measured, and later one call in 256", () => {
-  let [measured, counted] = [0, 0];
+  let measured = 0;
+  let counted = 0;
   for (let call = 1; call <= 256 * 100; call++) {
     const calls = callsPerSample(call);
     if (calls > 0) measured++;

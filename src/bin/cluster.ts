@@ -13,7 +13,7 @@ import { ThreadBusySigner } from "../cluster/busy/signer.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { GrpcConnection, type GrpcTls } from "../platform/net/grpc.ts";
 import { systemClock } from "../platform/process/clock.ts";
-import { patientScheduler } from "../platform/process/scheduler.ts";
+import { keepAliveScheduler } from "../platform/process/scheduler.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
 import { PeerConnections } from "../servers/peers/network.ts";
 import type { EtcdServers } from "../storage/log/etcd/client/channel.ts";
@@ -59,7 +59,7 @@ function prefixOf(settings: Settings): string {
 
 /** @throws CONFIG_INVALID, LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
 export function closeLogs(settings: Settings, group: number | null): Promise<ClosedLog[]> {
-  const ports = { clock: systemClock, random: systemRandom, scheduler: patientScheduler };
+  const ports = { clock: systemClock, random: systemRandom, scheduler: keepAliveScheduler };
   const place = { servers: serversOf(settings), root: prefixOf(settings) };
   return closeEtcdLogs({ ...ports, ...place, count: settings.groups }, group);
 }
@@ -72,7 +72,7 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
   const servers = serversOf(settings);
   const prefix = prefixOf(settings);
   // While etcd refuses connections, only the pause between two attempts keeps the process alive.
-  const ports = { servers, clock: systemClock, scheduler: patientScheduler };
+  const ports = { servers, clock: systemClock, scheduler: keepAliveScheduler };
   const groups = await openEtcdGroups({ ...ports, root: prefix, group, count });
   const root = openEtcdRoot({
     ...ports,

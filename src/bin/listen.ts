@@ -121,7 +121,11 @@ export async function listen(
     ...(settings["tls-port"] === 0 ? {} : { tlsPort: settings["tls-port"], ...tlsFiles(settings) }),
   });
   const { service, listener } = await openSqs(settings, {
-    ...{ node, peers, audit, report, tls: tlsFiles(settings) },
+    node,
+    peers,
+    audit,
+    report,
+    tls: tlsFiles(settings),
     connectionsMax: Math.min(clients, settings.maxclients),
     isProtected: () => listening.redis.settings.get("protected-mode") === "yes",
   }).catch(async (error) => {

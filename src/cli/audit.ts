@@ -56,7 +56,7 @@ function render({ lines, first, last, problems, unchecked }: AuditReport): strin
   return [
     ...problems.slice(0, problemsShownMax),
     `BROKEN: ${problems.length} problems; ${lines} intact lines${period}`,
-    "A power failure or a full disk can damage single lines. Otherwise somebody has changed the " +
+    "A power failure or a full disk can corrupt single lines. Otherwise somebody has changed the " +
       "log: compare it with your copy on another machine. The data is not affected.",
   ];
 }

@@ -72,12 +72,14 @@ const parts: Parts<ServedNode> = {
 beforeEach(() => {
   home = mkdtempSync(join(tmpdir(), "cli-"));
   dataDir = join(home, "data");
-  [out, err, events] = [[], [], []];
+  out = [];
+  err = [];
+  events = [];
   stop = new StopRequest();
   failing = null;
   locked = false;
   served = null;
-  verified = { counts: { records: 3 }, damage: [] };
+  verified = { counts: { records: 3 }, corruption: [] };
   context = {
     disk: new NodeDisk(),
     random: systemRandom,
@@ -323,15 +325,15 @@ test("status and rotate-dek: find the running node by its directory", async () =
   expect(err.join("\n")).toMatch(/\[ADMIN_NOT_RUNNING\]/);
 });
 
-test("verify: reports counts and damage, and fails on damage", async () => {
+test("verify: reports counts and corruption, and fails on corruption", async () => {
   mkdirSync(dataDir);
   expect(await strongroom("verify", "--data-dir", dataDir, "--kek", "file:/k")).toBe(0);
   expect(out.join("\n")).toMatch(/records {2}3[\s\S]*damage: 0/);
   expect(events).toEqual(["verify file:/k", "release"]);
   const problem = "[CRYPTO_TAG_MISMATCH] record";
-  verified = { counts: { records: 2 }, damage: [{ path: "store/1", offset: 9, problem }] };
+  verified = { counts: { records: 2 }, corruption: [{ path: "store/1", offset: 9, problem }] };
   expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);
-  expect(out.join("\n")).toMatch(/DAMAGE store\/1 at 9: \[CRYPTO_TAG_MISMATCH\]/);
+  expect(out.join("\n")).toMatch(/Corruption store\/1 at 9: \[CRYPTO_TAG_MISMATCH\]/);
   expect(err.join()).toMatch(/\[VERIFY_DAMAGED\]/);
 });
 
@@ -347,7 +349,9 @@ test("verify: the running node checks the data while it serves", async () => {
       const findings = [{ code: "CRYPTO_TAG_MISMATCH", place: "segment 4 at offset 4096" }];
       served!.progress = [{ ...step, phase: "done", clean: false, failures: 3, findings }];
       expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);
-      expect(out.join("\n")).toMatch(/DAMAGE segment 4 at offset 4096: \[CRYPTO_TAG_MISMATCH\]/);
+      expect(out.join("\n")).toMatch(
+        /Corruption segment 4 at offset 4096: \[CRYPTO_TAG_MISMATCH\]/,
+      );
       expect(out.join("\n")).toMatch(/and 2 more/);
       served!.progress = [];
       expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);

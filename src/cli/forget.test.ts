@@ -41,7 +41,8 @@ test("state directory: one that others can write is refused; a new one inside it
 });
 
 test("known: a link in place of the directory does not hide a different database", () => {
-  const [stateDir, dataDir] = [join(home, ".strongroom"), join(home, "data")];
+  const stateDir = join(home, ".strongroom");
+  const dataDir = join(home, "data");
   mkdirSync(dataDir);
   const known = KnownData.claim(disk, stateDir, dataDir);
   known.confirm({ cluster: Buffer.alloc(16, 7), nodeId: "n", clear: null });

@@ -187,7 +187,7 @@ function addVerify<Node extends ServedNode>(
   addPlaces(program.command("verify"))
     .summary("check all stored data; search for plaintext")
     .description(
-      "Decrypts every record and every log entry, and reports damage. Changes no data. If a node " +
+      "Decrypts every record and log entry, and reports corruption. Changes no data. If a node " +
         "uses the directory, it runs the check while it serves. Otherwise the KEKs come from " +
         "--kek, the environment or --config, or else from the default key file.",
     )

@@ -7,7 +7,7 @@
  */
 import type { KeyId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
-import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import { type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import {
   activeKey,
   historiesDiffer,
@@ -64,11 +64,14 @@ export function compareDocuments(one: KeyringFileDocument, other: KeyringFileDoc
 }
 
 /** True if the documents belong to different databases, or to different copies of one. */
-export function areStrangers(one: KeyringFileDocument, other: KeyringFileDocument): boolean {
+export function areUnrelated(one: KeyringFileDocument, other: KeyringFileDocument): boolean {
   return !one.cluster.equals(other.cluster) || historiesDiffer(one.historyId, other.historyId);
 }
 
-/** The key that authenticates links and lives. Without encryption it is the public index key. */
+/**
+ * The key that authenticates links and liveness records. Without encryption it is the public index
+ * key.
+ */
 export function peerKeyIdOf(document: KeyringFileDocument): number {
   return document.clear?.keyId ?? activeKey(document, "peer");
 }
@@ -163,8 +166,8 @@ export interface AcceptDeps {
 
 /**
  * Decides whether a document from the shared storage can be trusted. It unwraps only the active
- * peer key. A wrap is bound to cluster id, purpose and key id, so only somebody with a configured
- * KEK can present a key under another id.
+ * peer key. A wrapped key is bound to cluster id, purpose and key id, so only somebody with a
+ * configured KEK can present a key under another id.
  * @throws CLUSTER_DOCUMENT_REFUSED, CLUSTER_OTHER; KEK_* and KEY_WRAP_DAMAGED if the KEKs do not
  *   open the peer key. Only a retryable error leaves the decision open.
  */
@@ -186,7 +189,7 @@ export async function acceptDocument(
   const keystore = new Keystore(primitives);
   try {
     if (clear !== null) keystore.add(keyId, "index", clear.raw);
-    const wrapped = wrappedKeys(document.keys).filter((key) => key.keyId === keyId);
+    const wrapped = wrappedDeks(document.keys).filter((key) => key.keyId === keyId);
     moveToKeystore(await unwrapAll(wrapped, document.cluster, keks), keystore);
     if (!sameTag(encodeDocument(document, place, { keystore, primitives }), bytes))
       refuse("its MAC is not valid");
@@ -201,7 +204,7 @@ export async function acceptDocument(
  * storage can show a current document once, and hide it from the next read.
  * @throws CLUSTER_DOCUMENT_REFUSED if the join token says that the key is old.
  */
-export function needPeerKey(
+export function requirePeerKey(
   keyId: number,
   { peerKeyMin = 0 }: { readonly peerKeyMin?: number | undefined },
 ): void {

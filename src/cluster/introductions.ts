@@ -15,7 +15,7 @@ const retryMs = 1000;
 export class Introductions {
   private readonly sideOf: (group: number) => GroupSide;
   private readonly clock: Clock;
-  /** When each group is due, on the monotonic clock. Infinity: done, or under way. */
+  /** When each group is due, on the monotonic clock. Infinity: done, or in progress. */
   private readonly dueMs = new Map<number, number>();
 
   constructor(sideOf: (group: number) => GroupSide, clock: Clock) {

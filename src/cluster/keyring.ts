@@ -13,7 +13,7 @@ import { acceptDocument, compareDocuments, encodeDocument, isRefusal } from "./d
 
 /** Pause between two reads of a document that should not have changed. */
 const checkMs = 1000;
-const patienceMs = 5000;
+const retryDeadlineMs = 5000;
 const pollMs = 20;
 
 export class KeyringPublisher {
@@ -54,7 +54,7 @@ export class KeyringPublisher {
   /** Resolves once the shared document is that of this node. @throws LOG_UNREACHABLE. */
   async published(): Promise<void> {
     const { keeper, clock, scheduler } = this.node;
-    const endMs = clock.monotonicMs() + patienceMs;
+    const endMs = clock.monotonicMs() + retryDeadlineMs;
     for (await this.publish(); this.shared !== keeper.document; await this.publish()) {
       if (clock.monotonicMs() > endMs)
         throw new StrongroomError("LOG_UNREACHABLE", "etcd does not take the keyring document");

@@ -24,7 +24,7 @@ async function started(cluster: TestCluster, ...names: string[]): Promise<TestNo
 }
 
 /** The node still leads or follows, and the cluster accepts writes. */
-async function needUnharmed(nodes: readonly TestNode[]): Promise<void> {
+async function requireUnharmed(nodes: readonly TestNode[]): Promise<void> {
   const leader = await leaderOf(nodes);
   expect(await leader.run("set", "k", "v")).toBe("+OK\r\n");
   await inStep(nodes);
@@ -43,7 +43,7 @@ test("membership: an old copy of a disk is refused, and halts nobody", async () 
   await nodes.pop()?.node.close();
   cluster.disks.set("c", old as NonNullable<typeof old>);
   await expect(cluster.open("c")).rejects.toMatchObject({ code: "WRITER_ROLLED_BACK" });
-  await needUnharmed(nodes);
+  await requireUnharmed(nodes);
   await closeAll(nodes);
 });
 
@@ -67,7 +67,7 @@ test("membership: a directory that ended during its first registration is still 
   await (await cluster.open("b")).node.close();
   cluster.disks.set("b", planned as MemoryDisk);
   nodes.push(await cluster.open("b"));
-  await needUnharmed(nodes);
+  await requireUnharmed(nodes);
   await closeAll(nodes);
 });
 
@@ -86,7 +86,7 @@ test("membership: a clone of a running node is refused, and halts nobody", async
     },
   };
   await expect(cluster.open("c", {}, deps)).rejects.toMatchObject({ code: "NODE_ID_TAKEN" });
-  await needUnharmed(nodes);
+  await requireUnharmed(nodes);
   await closeAll(nodes);
 });
 
@@ -98,7 +98,7 @@ test("membership: two ids with one slot collide, and the second node is refused"
     taken.has(slotOf(name)),
   ) as string;
   await expect(cluster.open(other)).rejects.toMatchObject({ code: "NODE_ID_COLLISION" });
-  await needUnharmed(nodes);
+  await requireUnharmed(nodes);
   await closeAll(nodes);
 });
 
@@ -120,7 +120,7 @@ test("membership: a leader that stops or halts does not halt a node that registe
   const parts = { root, peers: failing, peerAddress: "b", clientAddress: "b:6379" };
   nodes.push(await cluster.open("b", {}, { cluster: parts }));
   expect(failures).toEqual([]);
-  await needUnharmed(nodes);
+  await requireUnharmed(nodes);
   await closeAll(nodes);
 });
 
@@ -218,7 +218,9 @@ test("membership: every node accepts key operations, and the leader runs them on
   const { keyId, appliedIndex } = await one.rotate(request, "storage", 0);
   expect(one.keyring().active.storage).toBe(keyId);
   expect(await other.rotate(request, "storage", 0)).toEqual({
-    ...{ keyId, appliedIndex, changed: false },
+    keyId,
+    appliedIndex,
+    changed: false,
   });
   await expect(one.retire(fresh(), keyId)).rejects.toMatchObject({ code: "CONTROL_KEY_ACTIVE" });
   await until(() => one.capability().localEpochs[keyId] !== undefined);
@@ -234,7 +236,8 @@ test("membership: every node accepts key operations, and the leader runs them on
   const third = { openKek: new Providers().open };
   const joined = await cluster.open("d", { keks: ["test:b"] }, third);
   await expect(one.removeKek(fresh(), "test:b")).rejects.toMatchObject({
-    ...{ code: "CONTROL_MEMBER_INCAPABLE", message: expect.stringMatching(/d: .*test:a/) },
+    code: "CONTROL_MEMBER_INCAPABLE",
+    message: expect.stringMatching(/d: .*test:a/),
   });
   await joined.node.close();
   await expect(one.removeKek(fresh(), "test:b")).rejects.toMatchObject({ code: "KEY_NODE_DOWN" });
@@ -348,10 +351,11 @@ test("membership: a node that was off while its key was retired gets a new store
     await until(() => node.keys.rewrite(1)?.state === "done");
   }
   await expect(leader.node.keys.retire(fresh(), 1)).rejects.toMatchObject({
-    ...{ code: "KEY_NODE_DOWN", message: expect.stringMatching(/node c, last at c:6379/) },
+    code: "KEY_NODE_DOWN",
+    message: expect.stringMatching(/node c, last at c:6379/),
   });
   await leader.node.cluster?.remove("c");
-  // The log keeps all entries, so the removal of the old wraps does not end.
+  // The log keeps all entries, so the removal of the old wrapped keys does not end.
   const retired = leader.node.keys.retire(fresh(), 1).catch(() => {});
   await until(() => leader.node.status().keys.some(({ state }) => state === "retired"));
   const again = await cluster.open("c");

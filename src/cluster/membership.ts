@@ -22,7 +22,7 @@ import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
 import { GroupCalls } from "./slots/group-calls.ts";
-import { SlotMoves } from "./slots/slot-moves.ts";
+import { SlotMigrations } from "./slots/slot-migrations.ts";
 import { RemoteSide } from "./slots/wire.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
 import { finalRefusals, StorageRegistration } from "./storage-registration.ts";
@@ -52,7 +52,7 @@ export class Membership {
   readonly leadership: Leadership;
   readonly contact: LeaderContact;
   /** Null if there is only one group. */
-  readonly slotMoves: SlotMoves | null = null;
+  readonly slotMigrations: SlotMigrations | null = null;
   private readonly groupCalls: GroupCalls | null = null;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
@@ -63,7 +63,7 @@ export class Membership {
   private readonly trust: ClusterTrust;
   /** True once this node has applied the log, and with it the list of groups. */
   private hasList = false;
-  /** True while a change of that list is under way. */
+  /** True while a change of that list is in progress. */
   private listing = false;
   private readonly introductions: Introductions;
   /** This node's incarnation when it enrolled last. */
@@ -113,7 +113,7 @@ export class Membership {
     const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
     this.groupCalls = new GroupCalls(groups, peers, replica.node.scheduler);
-    this.slotMoves = new SlotMoves(replica, this.groupCalls);
+    this.slotMigrations = new SlotMigrations(replica, this.groupCalls);
   }
 
   /**
@@ -159,7 +159,7 @@ export class Membership {
     if (this.log.leads) this.checkLeader();
     else if (this.follows) void this.register();
     if (!this.leadership.serves || !node.keeper.exists) return;
-    this.slotMoves?.tick();
+    this.slotMigrations?.tick();
     node.cluster?.groups?.publish(this.replica.engine.slots.text, this.log.self.incarnation);
     this.publisher.publish().catch((error: Error) => {
       node.alarm("keyring-not-published", error);
@@ -253,13 +253,13 @@ export class Membership {
     return serves && status.appliedIndex >= applied;
   }
 
-  /** Hands over to a node on a machine with fewer leaders. A move of slots would begin again. */
+  /** Hands over to a node on a machine with fewer leaders. A slot migration would begin again. */
   private async spreadLeaders(): Promise<void> {
     const { node, machine } = this.replica;
     const groups = node.cluster?.groups;
     if (groups === undefined || node.options.keepsLeader === true) return;
     const to = this.spread.successor(groups.all, groups.own, node.clock.monotonicMs());
-    if (to === null || !this.leadership.serves || this.slotMoves?.isBusy === true) return;
+    if (to === null || !this.leadership.serves || this.slotMigrations?.isBusy === true) return;
     if (await this.couldWrite(to, machine.appliedIndex - behindEntriesMax))
       await this.leadership.resign(to.incarnation);
   }
@@ -338,12 +338,12 @@ export class Membership {
 
   /** @throws CLUSTER_NONE, and as `GroupCalls.call`. */
   slotsOf(group: number): RemoteSide {
-    const { groupCalls, slotMoves } = this;
-    if (groupCalls === null || slotMoves === null)
+    const { groupCalls, slotMigrations } = this;
+    if (groupCalls === null || slotMigrations === null)
       throw new StrongroomError("CLUSTER_NONE", "there is only one group");
     const isHere = group === groupCalls.own && this.leads;
     return new RemoteSide((request) =>
-      isHere ? slotMoves.answer(request) : groupCalls.call(group, request),
+      isHere ? slotMigrations.answer(request) : groupCalls.call(group, request),
     );
   }
 

@@ -24,7 +24,7 @@ import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import { RunningDigest } from "./doctor/running-digest.ts";
 import { sharedOperations } from "./key-forwarding.ts";
 import type { Waiting } from "./recovery/waiting.ts";
-import type { SlotMoves } from "./slots/slot-moves.ts";
+import type { SlotMigrations } from "./slots/slot-migrations.ts";
 import { sendSnapshot } from "./snapshot/send.ts";
 import { hasNoEpochs } from "./storage-registration.ts";
 
@@ -32,7 +32,7 @@ export class PeerService implements PeerCalls {
   /** Replaced when a snapshot has replaced the state of this node. */
   replica: Replica;
   /** Null before the node has joined its group, and if there is only one group. */
-  slotMoves: SlotMoves | null = null;
+  slotMigrations: SlotMigrations | null = null;
   /** Null unless the node is about to enter its group, or waits. */
   waiting: Waiting | null = null;
   readonly admin: PeerCalls["admin"];
@@ -109,8 +109,8 @@ export class PeerService implements PeerCalls {
   }
 
   async slots(request: Buffer): Promise<Buffer> {
-    if (this.slotMoves === null) throw new StrongroomError("NODE_NOT_LEADER");
-    return this.slotMoves.answer(request);
+    if (this.slotMigrations === null) throw new StrongroomError("NODE_NOT_LEADER");
+    return this.slotMigrations.answer(request);
   }
 
   async changeUsers(changes: readonly RowChange[]): Promise<boolean> {

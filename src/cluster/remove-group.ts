@@ -46,7 +46,7 @@ function partnersOf(state: SlotState): number[] {
 function useOf(state: SlotState): string | null {
   if (state.owned.includes(1)) return `it owns the slots ${formatSlots(state.owned)}`;
   if (state.rows.has(queuesRow)) return "it has queues; see `strongroom queues list`";
-  if (partnersOf(state).length > 0) return "a move of slots has not ended";
+  if (partnersOf(state).length > 0) return "a slot migration has not ended";
   return state.leftover.includes(1) ? "it is still deleting the keys of moved slots" : null;
 }
 
@@ -68,10 +68,10 @@ function orphansIn(states: readonly SlotState[]): SlotTable {
 }
 
 /** A slot that moves has no owner for a moment. It must not pass for a slot of the lost group. */
-function needQuiet(states: readonly SlotState[], orphans: SlotTable, lost: number): void {
+function requireQuiet(states: readonly SlotState[], orphans: SlotTable, lost: number): void {
   const isSame = formatSlots(orphansIn(states)) === formatSlots(orphans);
   if (!isSame || states.flatMap(partnersOf).some((partner) => partner !== lost))
-    refuse("a move of slots has not ended");
+    refuse("a slot migration has not ended");
 }
 
 /**
@@ -79,7 +79,8 @@ function needQuiet(states: readonly SlotState[], orphans: SlotTable, lost: numbe
  * slots that it has not given yet. A target takes the slots of which it has all keys.
  */
 function lastStep(state: SlotState, lost: number, orphans: SlotTable): RowChange[] {
-  const [out, move] = [state.outgoing, state.incoming(lost)];
+  const out = state.outgoing;
+  const move = state.incoming(lost);
   if (out?.target === lost && out.state !== "ended") {
     const problem = out.state === "copying" ? "the target was removed" : out.problem;
     return endMove(state, { ...out, problem });
@@ -124,9 +125,10 @@ export async function removeGroup(
   if (!force && !listed.some(({ removed }) => removed)) await closeForMoves(deps.sideOf(group));
   const states = await read();
   const isMoving = states.some((state) => partnersOf(state).includes(group));
-  if (isMoving && (!force || deps.running.includes(group))) refuse("a move of slots has not ended");
+  if (isMoving && (!force || deps.running.includes(group)))
+    refuse("a slot migration has not ended");
   const lost = orphansIn(states);
-  if (heir !== undefined) needQuiet(await read(), lost, group);
+  if (heir !== undefined) requireQuiet(await read(), lost, group);
   else if (lost.includes(1))
     refuse("the other groups do not own all slots; if its data is lost, add --give-slots-to");
   const removal = new Map([[group, { ...listed[0], removed: true }]]);
@@ -138,8 +140,8 @@ export async function removeGroup(
   if (heir === undefined) return;
   const side = deps.sideOf(heir);
   const orphans = orphansIn(await read());
-  if (difference(orphans, lost).includes(1)) refuse("a move of slots has not ended");
-  needQuiet(await read(), orphans, group);
+  if (difference(orphans, lost).includes(1)) refuse("a slot migration has not ended");
+  requireQuiet(await read(), orphans, group);
   const state = await side.state();
   if (state.leftover.some((left, slot) => left === 1 && orphans[slot] === 1))
     refuse(`group ${heir} is still deleting old keys of these slots`);

@@ -18,7 +18,7 @@ import type { ClusterParts, GroupKeys, NodeTrust } from "../replica/api/peer-api
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { GroupList, ListedGroup } from "../state/keyspace/slots/group-list.ts";
 import type { GroupTrust } from "../storage/log/cluster-groups.ts";
-import type { LifeKeys, LifeMac } from "../storage/log/cluster-log.ts";
+import type { LivenessKeys, LivenessMac } from "../storage/log/cluster-log.ts";
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import {
   type AcceptedDocument,
@@ -36,7 +36,7 @@ const rereadMs = 250;
 const refusedRereadMs = 1000;
 /** Shortest time between two alarms with one code, because an attacker can cause any number. */
 const alarmPauseMs = 10_000;
-const lifeDomain = Buffer.from("strongroom/1/life\0");
+const livenessDomain = Buffer.from("strongroom/1/life\0");
 
 interface TrustedGroup extends GroupKeys, ListedGroup {
   readonly generation: number;
@@ -45,14 +45,14 @@ interface TrustedGroup extends GroupKeys, ListedGroup {
 
 /** The reads of one group's document. */
 interface Reading {
-  /** Infinity while a read is under way. */
+  /** Infinity while a read is in progress. */
   nextMs: number;
   /** The last document that was accepted or refused. */
   judged: Buffer | null;
 }
 
 export class ClusterTrust implements NodeTrust, GroupTrust {
-  readonly lifeKeys: LifeKeys;
+  readonly livenessKeys: LivenessKeys;
   private readonly system: NodeSystem;
   private readonly parts: ClusterParts;
   private readonly kekSet: KekSet;
@@ -72,7 +72,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     this.parts = system.cluster;
     this.kekSet = kekSet;
     this.own = this.parts.root.place.group;
-    this.lifeKeys = this.lifeKeysFor(this.own);
+    this.livenessKeys = this.livenessKeysFor(this.own);
     this.parts.groups?.trust(this);
   }
 
@@ -149,17 +149,17 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     return Object.fromEntries([...listed, [this.own, this.groups.get(this.own)?.floor ?? 0]]);
   }
 
-  lifeKeysOf(group: number): LifeKeys | null {
-    if (this.groups.has(group)) return this.lifeKeysFor(group);
+  livenessKeysOf(group: number): LivenessKeys | null {
+    if (this.groups.has(group)) return this.livenessKeysFor(group);
     this.reread(group);
     return null;
   }
 
-  private lifeKeysFor(group: number): LifeKeys {
+  private livenessKeysFor(group: number): LivenessKeys {
     return {
       sign: (text) => {
         const keys = this.groups.get(group);
-        assert(keys !== undefined, "a life without keys");
+        assert(keys !== undefined, "a liveness record without keys");
         return { keyId: keys.active, tag: this.tagOf(keys.secrets.get(keys.active), text) };
       },
       isValid: (text, mac) => this.isValid(group, text, mac),
@@ -172,14 +172,14 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   private tagOf(secret: Buffer | undefined, text: Buffer): Buffer {
     assert(secret !== undefined);
     const key = this.system.primitives.mac(secret);
-    const input = Buffer.concat([lifeDomain, text]);
+    const input = Buffer.concat([livenessDomain, text]);
     const tag = Buffer.alloc(32);
     key.sign(input, 0, input.length, tag, 0, tag.length);
     key.dispose();
     return tag;
   }
 
-  private isValid(group: number, text: Buffer, { keyId, tag }: LifeMac): boolean {
+  private isValid(group: number, text: Buffer, { keyId, tag }: LivenessMac): boolean {
     const keys = this.groups.get(group);
     if (keys === undefined) return false;
     // Another node may know of a rotation before this one.
@@ -234,7 +234,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   }
 
   private expected(group: number): ExpectedDocument {
-    const [listed, known] = [this.list?.get(group), this.groups.get(group)];
+    const listed = this.list?.get(group);
+    const known = this.groups.get(group);
     return {
       place: { root: this.parts.root.place.root, group },
       cluster: listed?.cluster ?? known?.cluster ?? null,

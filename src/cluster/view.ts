@@ -175,7 +175,8 @@ export class MemberView implements ClusterMembership {
   }
 
   async compareGroups(one: number, other: number): Promise<string[]> {
-    const [first, second] = [this.slotsOf(one), this.slotsOf(other)];
+    const first = this.slotsOf(one);
+    const second = this.slotsOf(other);
     return differences(await first.environment(), await second.environment());
   }
 

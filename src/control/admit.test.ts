@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { controlOpcodes } from "../formats/codec/control.ts";
 import { type EntryHeader, entryHeaderBytes, opcode } from "../formats/codec/log-entry.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { needHonestEntry } from "./admit.ts";
+import { requireHonestEntry } from "./admit.ts";
 import { ControlState } from "./state.ts";
 import { deps, TestKek, TestNode, testRandom } from "./testing/world.ts";
 
@@ -20,7 +20,7 @@ function entryOf(header: Partial<EntryHeader>, code = 0) {
 
 test("shared log: an entry that would have no effect halts", () => {
   const check = (...entry: Parameters<typeof entryOf>) => {
-    return () => needHonestEntry(state, entryOf(...entry), 9, keeper.document);
+    return () => requireHonestEntry(state, entryOf(...entry), 9, keeper.document);
   };
   expect(check({})).not.toThrow();
   for (const header of [{ seq: 77 }, { keyId: 1 }, { keyId: 99 }, { keyId: 0 }])
@@ -32,13 +32,13 @@ test("shared log: a node with keys applies no unencrypted beginning", () => {
   const empty = new ControlState(deps, keeper.document.cluster);
   for (const code of [opcode.keyring, opcode.bootstrap]) {
     const entry = entryOf({ keyId: 0, previous: empty.logDigest }, code);
-    expect(() => needHonestEntry(empty, entry, 1, keeper.document)).toThrow(/LOG_ENTRY_FORGED/);
+    expect(() => requireHonestEntry(empty, entry, 1, keeper.document)).toThrow(/LOG_ENTRY_FORGED/);
   }
 });
 
 test("shared log: it must lead to the entry from which the node has its keys", () => {
   const ahead = { ...keeper.document, appliedIndex: 9, logDigest: state.logDigest };
-  expect(() => needHonestEntry(state, entryOf({}), 9, ahead)).not.toThrow();
+  expect(() => requireHonestEntry(state, entryOf({}), 9, ahead)).not.toThrow();
   const other = { ...ahead, logDigest: Buffer.alloc(32, 1) };
-  expect(() => needHonestEntry(state, entryOf({}), 9, other)).toThrow(/LOG_HISTORY_BROKEN/);
+  expect(() => requireHonestEntry(state, entryOf({}), 9, other)).toThrow(/LOG_HISTORY_BROKEN/);
 });

@@ -33,7 +33,7 @@ export type Admission =
  * Checks that the entry at `index` follows exactly the history of `state`.
  * @throws LOG_HISTORY_BROKEN.
  */
-export function needSameHistory(state: ControlState, header: EntryHeader, index: number): void {
+export function requireSameHistory(state: ControlState, header: EntryHeader, index: number): void {
   if (!equalBytes(state.logDigest, header.previous))
     throw new StrongroomError("LOG_HISTORY_BROKEN", `entry ${index}`);
 }
@@ -56,13 +56,13 @@ export function classifyRead(state: ControlState, header: EntryTurn, index: numb
  * @param document - The node's keyring, which may be ahead of the state.
  * @throws LOG_ENTRY_FORGED, LOG_HISTORY_BROKEN.
  */
-export function needHonestEntry(
+export function requireHonestEntry(
   state: ControlState,
   entry: EntryHeader & { readonly bytes: Buffer; readonly isControl: boolean },
   index: number,
   document: KeyringFileDocument,
 ): void {
-  needSameHistory(state, entry, index);
+  requireSameHistory(state, entry, index);
   // Somebody with a log key that was fenced later could have continued an earlier part of the log.
   if (index === document.appliedIndex && !equalBytes(entry.previous, document.logDigest))
     throw new StrongroomError("LOG_HISTORY_BROKEN", `entry ${index} is not that of the keyring`);

@@ -34,7 +34,7 @@ import {
   applyRetire,
   applyRewrap,
 } from "./keyring.ts";
-import { needMac, type VerifyMac } from "./macs.ts";
+import { requireMac, type VerifyMac } from "./macs.ts";
 import {
   accepted,
   type ControlEntry,
@@ -126,7 +126,7 @@ function authenticate(
   if (key.state === "fenced" || key.state === "retired")
     return halt("LOG_ENTRY_FORGED", `under ${key.state} key ${keyId}`);
   assert(state.cluster !== null);
-  return needMac({ cluster: state.cluster, group: state.deps.group }, entry, trailer, verifyMac);
+  return requireMac({ cluster: state.cluster, group: state.deps.group }, entry, trailer, verifyMac);
 }
 
 /** Entries before the bootstrap: the first entry, and registrations of plaintext sessions. */
@@ -222,13 +222,14 @@ function applyChange(
   if (turn !== null) return turn;
   const earlier = doneBefore(state, stamp);
   if (earlier !== null) return noop("repeated", earlier.index);
-  // Read them first: the change may close the proposer's session and remove the key's wraps.
+  // Read them first: the change may close the proposer's session and remove the key's wrapped keys.
   const proposer = proposerOf(state, header);
   const key = "keyId" in change ? (state.keys.get(change.keyId) ?? null) : null;
-  const wraps = (change.kind === "add" ? state.keys.get(change.previous) : key)?.wraps ?? [];
+  const wrappedKeys =
+    (change.kind === "add" ? state.keys.get(change.previous) : key)?.wrappedKeys ?? [];
   const outcome = performChange(state, index, change, draft, stamp);
   if (outcome.kind === "accepted")
-    keepEvent(state, { index, stamp, proposer }, describeChange(change, key, wraps));
+    keepEvent(state, { index, stamp, proposer }, describeChange(change, key, wrappedKeys));
   return outcome;
 }
 

@@ -19,9 +19,9 @@ import type { KeyChange } from "../formats/codec/key-change.ts";
 import type { EntryHeader } from "../formats/codec/log-entry.ts";
 import { node16Of, type Registration, sessionIdOf } from "../formats/codec/registration.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
-import { type Purpose, purposes, type Wrap } from "../formats/codec/wraps.ts";
+import { type Purpose, purposes, type WrappedKey } from "../formats/codec/wrapped-keys.ts";
 import { describeChange, keepEvent } from "./events.ts";
-import { needMac, type VerifyMac } from "./macs.ts";
+import { requireMac, type VerifyMac } from "./macs.ts";
 import {
   accepted,
   type ControlEntry,
@@ -36,7 +36,7 @@ import { type ControlState, type KeyRow, placeOf } from "./state.ts";
 
 /** The row of a key that the entry at `index` adds. */
 export function newKey(
-  key: { keyId: KeyId; wraps: readonly Wrap[]; purpose: Purpose },
+  key: { keyId: KeyId; wrappedKeys: readonly WrappedKey[]; purpose: Purpose },
   index: number,
   active: boolean,
   timeMs: number,
@@ -44,7 +44,7 @@ export function newKey(
   return {
     id: key.keyId,
     purpose: key.purpose,
-    wraps: key.wraps,
+    wrappedKeys: key.wrappedKeys,
     state: active ? "active" : "decrypt-only",
     created: index as LogIndex,
     activated: active ? index : 0,
@@ -106,7 +106,7 @@ export function applyBootstrap(
   if (trailer.keyId !== bootstrap.log.keyId)
     return halt("LOG_ENTRY_FORGED", "a bootstrap under another key than its own");
   const of = { cluster: bootstrap.cluster, group: state.deps.group };
-  const forged = needMac(of, entry, trailer, verifyMac);
+  const forged = requireMac(of, entry, trailer, verifyMac);
   if (forged !== null) return forged;
   const opens = bootstrap.registrations.some(
     (one) =>

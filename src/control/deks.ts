@@ -1,7 +1,7 @@
 /**
- * Wraps DEKs with several KEKs, and unwraps them with any one of these. Hazard: a faulty wrap may
- * never open, so every new wrap is opened once before it is proposed. Raw DEKs are zeroed when they
- * are no longer needed. docs/formats/kek-file.md.
+ * Wrapped keys DEKs with several KEKs, and unwraps them with any one of these. Hazard: a faulty
+ * wrap may never open, so every new wrapped key is opened once before it is proposed. Raw DEKs are
+ * zeroed when they are no longer needed. docs/formats/kek-file.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -10,7 +10,12 @@ import { ByteWriter, equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Random } from "../base/ports.ts";
 import type { Bootstrap } from "../formats/codec/control.ts";
-import { type Purpose, purposeNumber, purposes, type Wrap } from "../formats/codec/wraps.ts";
+import {
+  type Purpose,
+  purposeNumber,
+  purposes,
+  type WrappedKey,
+} from "../formats/codec/wrapped-keys.ts";
 
 /** The part of a KEK provider that this folder needs. `kek/provider.ts` implements it. */
 export interface Kek {
@@ -31,48 +36,49 @@ export interface RawDek {
 export interface WrappedDek {
   readonly keyId: KeyId;
   readonly purpose: Purpose;
-  readonly wraps: readonly Wrap[];
+  readonly wrappedKeys: readonly WrappedKey[];
 }
 
 const dekBytes = 32;
 
-/** `cluster id 16 | purpose u8 | key_id u32`. It binds a wrap to this key. */
+/** `cluster id 16 | purpose u8 | key_id u32`. It binds a wrapped key to this key. */
 export function wrapBinding(cluster: Uint8Array, purpose: Purpose, keyId: number): Buffer {
   assert(cluster.length === 16 && keyId > 0);
   return new ByteWriter(21).bytes(cluster).u8(purposeNumber(purpose)).u32(keyId).finish();
 }
 
-/** Wraps a DEK with every KEK, and verifies each wrap by opening it. */
+/** Wraps a DEK with every KEK, and verifies each wrapped key by opening it. */
 export async function wrapDek(
   dek: RawDek,
   cluster: Uint8Array,
   keks: readonly Kek[],
-): Promise<Wrap[]> {
+): Promise<WrappedKey[]> {
   if (keks.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
   const binding = wrapBinding(cluster, dek.purpose, dek.keyId);
-  const wraps: Wrap[] = [];
+  const wrappedKeys: WrappedKey[] = [];
   for (const kek of keks) {
     const bytes = await kek.wrap(dek.raw, binding);
     const opened = await kek.unwrap(bytes, binding);
     const same = equalBytes(opened, dek.raw);
     opened.fill(0);
     if (!same) throw new StrongroomError("KEY_WRAP_DAMAGED", `new key ${dek.keyId}, kek ${kek.id}`);
-    if (!wraps.some((wrap) => wrap.kekId === kek.id)) wraps.push({ kekId: kek.id, bytes });
+    if (!wrappedKeys.some((wrap) => wrap.kekId === kek.id))
+      wrappedKeys.push({ kekId: kek.id, bytes });
   }
-  return wraps;
+  return wrappedKeys;
 }
 
-/** A new DEK and its wraps. The caller zeroes `raw`. */
+/** A new DEK and its wrapped copies. The caller zeroes `raw`. */
 export async function newDek(
   purpose: Purpose,
   keyId: KeyId,
   cluster: Uint8Array,
   keks: readonly Kek[],
   random: Random,
-): Promise<{ dek: RawDek; wraps: Wrap[] }> {
+): Promise<{ dek: RawDek; wrappedKeys: WrappedKey[] }> {
   const dek: RawDek = { keyId, purpose, raw: random.bytes(dekBytes) };
   try {
-    return { dek, wraps: await wrapDek(dek, cluster, keks) };
+    return { dek, wrappedKeys: await wrapDek(dek, cluster, keks) };
   } catch (error) {
     dek.raw.fill(0);
     throw error;
@@ -85,7 +91,7 @@ export async function newDek(
  * @param slow - KEKs that failed recently, which are tried last. KEKs that fail now are added.
  * @throws KEK_NOT_CONFIGURED; KEK_WRONG if no configured KEK wrapped the key; KEK_UNAVAILABLE if
  *   one that wrapped it may work later; otherwise its permanent error; KEY_WRAP_DAMAGED if the
- *   wraps do not open.
+ *   wrapped keys do not open.
  */
 export async function unwrapDek(
   key: WrappedDek,
@@ -97,30 +103,30 @@ export async function unwrapDek(
   const binding = wrapBinding(cluster, key.purpose, key.keyId);
   let later: unknown = null;
   let refused: unknown = null;
-  let damaged: unknown = null;
+  let corrupted: unknown = null;
   for (const kek of [...keks].sort((one, other) => +slow.has(one) - +slow.has(other))) {
-    const wrap = key.wraps.find((one) => one.kekId === kek.id);
+    const wrap = key.wrappedKeys.find((one) => one.kekId === kek.id);
     if (wrap === undefined) continue;
     try {
       const raw = await kek.unwrap(wrap.bytes, binding);
       if (raw.length === dekBytes) return raw;
       raw.fill(0);
-      damaged = new StrongroomError("KEY_WRAP_DAMAGED", `key ${key.keyId}: not 32 bytes`);
+      corrupted = new StrongroomError("KEY_WRAP_DAMAGED", `key ${key.keyId}: not 32 bytes`);
     } catch (error) {
       if (!(error instanceof StrongroomError)) throw error;
       if (error.retryable) later = error;
-      else if (error.code === "KEK_WRONG") damaged = error;
+      else if (error.code === "KEK_WRONG") corrupted = error;
       else refused = error;
-      if (damaged !== error) slow.add(kek);
+      if (corrupted !== error) slow.add(kek);
     }
   }
   if (later !== null) throw later;
   if (refused !== null) throw refused;
-  const named = key.wraps.map((wrap) => wrap.kekId).join(", ");
-  if (damaged === null)
+  const named = key.wrappedKeys.map((wrap) => wrap.kekId).join(", ");
+  if (corrupted === null)
     throw new StrongroomError("KEK_WRONG", `key ${key.keyId} is wrapped by ${named}`);
   throw new StrongroomError("KEY_WRAP_DAMAGED", `key ${key.keyId}, wrapped by ${named}`, {
-    cause: damaged,
+    cause: corrupted,
   });
 }
 
@@ -165,13 +171,21 @@ export function bootstrapDeks(bootstrap: Bootstrap): WrappedDek[] {
 }
 
 /** The keys that must open, from the keyring or the keyring file: all except retired ones. */
-export function wrappedKeys(
+export function wrappedDeks(
   keys: ReadonlyMap<
     number,
-    { readonly purpose: Purpose; readonly wraps: readonly Wrap[]; readonly state: string }
+    {
+      readonly purpose: Purpose;
+      readonly wrappedKeys: readonly WrappedKey[];
+      readonly state: string;
+    }
   >,
 ): WrappedDek[] {
   return [...keys]
     .filter(([, key]) => key.state !== "retired")
-    .map(([id, key]) => ({ keyId: id as KeyId, purpose: key.purpose, wraps: key.wraps }));
+    .map(([id, key]) => ({
+      keyId: id as KeyId,
+      purpose: key.purpose,
+      wrappedKeys: key.wrappedKeys,
+    }));
 }

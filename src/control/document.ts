@@ -5,12 +5,12 @@
 import type { KeyId } from "../base/brand.ts";
 import type { Random } from "../base/ports.ts";
 import { noLogDigest } from "../formats/codec/log-entry.ts";
-import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
+import type { Purpose, WrappedKey } from "../formats/codec/wrapped-keys.ts";
 import type { KeyState } from "./state.ts";
 
 export interface KeyringFileKey {
   readonly purpose: Purpose;
-  readonly wraps: readonly Wrap[];
+  readonly wrappedKeys: readonly WrappedKey[];
   /**
    * Index of the entry that added the key, 0 while the bootstrap is pending. If it is 0 or 1 for
    * the index key, the database was never unencrypted.

@@ -6,7 +6,7 @@
 import type { FullNodeId } from "../base/brand.ts";
 import type { KeyChange } from "../formats/codec/key-change.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
-import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
+import type { Purpose, WrappedKey } from "../formats/codec/wrapped-keys.ts";
 import { type ControlEvent, detailText, type EventKind } from "./history.ts";
 import type { ControlState, KeyRow } from "./state.ts";
 
@@ -29,27 +29,28 @@ export function keepEvent(state: ControlState, facts: EventFacts, content: Event
 
 const rewrapped = "wrapped by ";
 const rewrappedFrom = "; before by ";
-const named = (wraps: readonly Wrap[]): string => wraps.map((wrap) => wrap.kekId).join(", ");
+const named = (wrappedKeys: readonly WrappedKey[]): string =>
+  wrappedKeys.map((wrap) => wrap.kekId).join(", ");
 
 /**
  * Describes a change.
  * @param key - The row of its key before the change; null if there was none.
- * @param before - The wraps of the key before the change; for a new key, those of the key that it
- *   replaces.
+ * @param before - The wrapped copies of the key before the change; for a new key, those of the key
+ *   that it replaces.
  */
 export function describeChange(
   change: KeyChange,
   key: KeyRow | null,
-  before: readonly Wrap[],
+  before: readonly WrappedKey[],
 ): EventContent {
   const { kind } = change;
   switch (change.kind) {
     case "add":
-      return { ...ofKey(change), kind: "add", detail: addedDetail(change.wraps, before) };
+      return { ...ofKey(change), kind: "add", detail: addedDetail(change.wrappedKeys, before) };
     case "activate":
       return { ...ofKey(change), kind: "activate", detail: `after key ${change.previous}` };
     case "rewrap": {
-      const detail = `${rewrapped}${named(change.wraps)}${rewrappedFrom}${named(before)}`;
+      const detail = `${rewrapped}${named(change.wrappedKeys)}${rewrappedFrom}${named(before)}`;
       return { kind: "rewrap", keyId: change.keyId, purpose: key?.purpose ?? null, detail };
     }
     case "fence":
@@ -72,10 +73,10 @@ export function describeChange(
 }
 
 /** Also names the KEKs that an operator left out of a rotation. */
-function addedDetail(wraps: readonly Wrap[], before: readonly Wrap[]): string {
-  const left = before.filter(({ kekId }) => !wraps.some((wrap) => wrap.kekId === kekId));
+function addedDetail(wrappedKeys: readonly WrappedKey[], before: readonly WrappedKey[]): string {
+  const left = before.filter(({ kekId }) => !wrappedKeys.some((wrap) => wrap.kekId === kekId));
   const without = left.length === 0 ? "" : `; without ${named(left)}`;
-  return `wrapped by ${named(wraps)}${without}`;
+  return `wrapped by ${named(wrappedKeys)}${without}`;
 }
 
 /** The KEKs that wrapped a key before or after a rewrap, read from the event's detail. */
@@ -84,15 +85,15 @@ export function keksOfRewrap(detail: string): string[] {
   return ids.filter((id) => id !== "" && !id.endsWith("…"));
 }
 
-/** The KEK that a rewrap added, read from the event's detail. Its wrap is the last one. */
+/** The KEK that a rewrap added, read from the event's detail. Its wrapped key is the last one. */
 export function newestKek(detail: string): string {
   const [after = ""] = detail.slice(rewrapped.length).split(rewrappedFrom);
   return after.slice(after.lastIndexOf(", ") + 1).trim();
 }
 
 /**
- * True if a rewrap removed a wrap, because a KEK was removed or its wrap was renewed. Also true if
- * the detail was truncated.
+ * True if a rewrap removed a wrapped key, because a KEK was removed or its wrapped key was renewed.
+ * Also true if the detail was truncated.
  */
 export function removedWrap(detail: string): boolean {
   const [after = "", before] = detail.slice(rewrapped.length).split(rewrappedFrom);

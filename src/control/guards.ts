@@ -45,27 +45,27 @@ export function planStart(found: Found): StartPlan {
     const foreign = found.foreignNames[0];
     if (foreign !== undefined && !found.dataPresent)
       throw new StrongroomError("DATA_DIR_FOREIGN", `${found.foreignNames.length} unknown files`);
-    needKek(found, found.encryption !== "off");
+    requireKek(found, found.encryption !== "off");
     return { kind: found.dataPresent ? "rebuild" : "first" };
   }
   const { document } = keyringFile;
   if (found.nodeId !== null && found.nodeId !== document.nodeId)
     throw new StrongroomError("NODE_ID_CHANGED", `created by node ${document.nodeId}`);
   checkFlag(found.encryption, document);
-  needKek(found, document.keys.size > 0);
+  requireKek(found, document.keys.size > 0);
   return { kind: "open", keyringFile };
 }
 
 /**
  * Compares the configuration with the keyring. A first start writes the keyring file before the
  * entry that turns both envelopes on.
- * @throws as `needEncryption`.
+ * @throws as `requireEncryption`.
  */
 export function checkFlag(encryption: Encryption, document: KeyringFileDocument): void {
   const pending = document.clear === null && document.appliedIndex === 0;
   if (pending && encryption === "off")
     throw new StrongroomError("ENCRYPTION_OFF_OVER_SEALED", "its first start was not finished");
-  if (!pending) needEncryption(encryption, document.clear !== null, document);
+  if (!pending) requireEncryption(encryption, document.clear !== null, document);
 }
 
 /**
@@ -73,7 +73,7 @@ export function checkFlag(encryption: Encryption, document: KeyringFileDocument)
  * @param clear - True if nothing is encrypted, because there are no keys yet.
  * @throws ENCRYPTION_ON_OVER_CLEAR, ENCRYPTION_UNFINISHED, ENCRYPTION_OFF_OVER_SEALED.
  */
-export function needEncryption(
+export function requireEncryption(
   encryption: Encryption,
   clear: boolean,
   { storageCutover, logCutover }: { readonly storageCutover: number; readonly logCutover: number },
@@ -87,7 +87,7 @@ export function needEncryption(
     throw new StrongroomError("ENCRYPTION_UNFINISHED", `${unsealed} still accepts plaintext`);
 }
 
-function needKek(found: Found, needed: boolean): void {
+function requireKek(found: Found, needed: boolean): void {
   if (needed && found.keks === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
 }
 

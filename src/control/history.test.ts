@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { FullNodeId } from "../base/brand.ts";
 import { controlOpcodes } from "../formats/codec/control.ts";
-import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
+import { encodeKeyChange, type KeyChange, wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import { sized } from "../platform/testing/sized.ts";
 import { newestKek } from "./events.ts";
 import { detailMax, detailText, eventsMax, History } from "./history.ts";
@@ -18,7 +18,7 @@ import {
   outcomeText,
   sessionOf,
   stateBytes,
-  wrapsOf,
+  wrappedKeysOf,
 } from "./testing/cluster.ts";
 import { deps } from "./testing/world.ts";
 
@@ -109,9 +109,9 @@ test("history: a detail is bounded and is read back unchanged", () => {
 test("history: the event shows which KEK was added", () => {
   const world = new Cluster();
   world.bootstrap();
-  const wraps = [...wrapsOf(1), { kekId: "vault:one", bytes: Buffer.alloc(60, 2) }];
-  const replaces = wrapsDigest(wrapsOf(1), deps.sha256);
-  expect(ask(world, { kind: "rewrap", keyId: key(1), replaces, wraps }, 1)).toBe("accepted");
+  const wrappedKeys = [...wrappedKeysOf(1), { kekId: "vault:one", bytes: Buffer.alloc(60, 2) }];
+  const replaces = wrappedKeysDigest(wrappedKeysOf(1), deps.sha256);
+  expect(ask(world, { kind: "rewrap", keyId: key(1), replaces, wrappedKeys }, 1)).toBe("accepted");
   const { detail } = world.state.history.find(request(1)) ?? { detail: "" };
   expect(detail).toBe("wrapped by test, vault:one; before by test");
   expect(newestKek(detail)).toBe("vault:one");

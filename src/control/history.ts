@@ -10,7 +10,7 @@ import { assert } from "../base/assert.ts";
 import type { FullNodeId } from "../base/brand.ts";
 import { droppedEntriesMax } from "../formats/codec/control.ts";
 import { isAsked } from "../formats/codec/stamp.ts";
-import type { Purpose } from "../formats/codec/wraps.ts";
+import type { Purpose } from "../formats/codec/wrapped-keys.ts";
 
 /** Number of events kept, and so of requests that are remembered. */
 export const eventsMax = 4096;

@@ -17,7 +17,7 @@ import {
   encodeKeyringFile,
   verifyKeyringFile,
 } from "./keyring-file.ts";
-import { needOlder, sameDocument } from "./keyring-file-compare.ts";
+import { requireOlder, sameDocument } from "./keyring-file-compare.ts";
 import { keyringFileBytesMax } from "./keyring-file-parse.ts";
 import type { MacSource } from "./macs.ts";
 import type { ControlState } from "./state.ts";
@@ -191,7 +191,7 @@ export class KeyringFileKeeper {
       if (sameDocument(this.kept, document)) return;
       if (this.kept.appliedIndex === state.keyringIndex)
         throw new StrongroomError("SIDECAR_CONFLICT");
-      needOlder(this.kept, state);
+      requireOlder(this.kept, state);
     }
     await this.put(document);
     // Encryption was turned on: the file now contains the index key in wrapped form.
@@ -202,11 +202,11 @@ export class KeyringFileKeeper {
   holds(state: ControlState, keyId: number): boolean {
     const mine = this.kept?.keys.get(keyId);
     const theirs = state.keys.get(keyId);
-    if (mine === undefined || theirs === undefined || mine.wraps.length === 0) return false;
+    if (mine === undefined || theirs === undefined || mine.wrappedKeys.length === 0) return false;
     return (
       mine.purpose === theirs.purpose &&
-      mine.wraps.some((wrap) =>
-        theirs.wraps.some(
+      mine.wrappedKeys.some((wrap) =>
+        theirs.wrappedKeys.some(
           (other) => other.kekId === wrap.kekId && Buffer.compare(wrap.bytes, other.bytes) === 0,
         ),
       )

@@ -30,7 +30,7 @@ export function matchesState(document: KeyringFileDocument, state: ControlState)
  * bootstrap is always accepted.
  * @throws SIDECAR_CONFLICT.
  */
-export function needOlder(document: KeyringFileDocument, state: ControlState): void {
+export function requireOlder(document: KeyringFileDocument, state: ControlState): void {
   if (document.appliedIndex === 0) return;
   for (const [id, key] of document.keys)
     if (state.keys.get(id)?.purpose !== key.purpose && !isForgotten(state, id))

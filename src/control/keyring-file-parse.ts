@@ -6,8 +6,13 @@
  */
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
-import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
-import { kekIdBytesMax, purposes, wrapBytesMax, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
+import type { Purpose, WrappedKey } from "../formats/codec/wrapped-keys.ts";
+import {
+  kekIdBytesMax,
+  purposes,
+  wrapBytesMax,
+  wrappedKeysPerKeyMax,
+} from "../formats/codec/wrapped-keys.ts";
 import type {
   KeyringFileDocument,
   KeyringFileKey,
@@ -99,25 +104,26 @@ function parseKey(from: Fields): KeyringFileKey {
   const state = text(from, "state", /^[a-z-]{1,16}$/);
   if (!purposes.includes(purpose as Purpose)) bad("purpose of a key");
   if (!states.includes(state)) bad("state of a key");
-  const wraps = from.wraps;
-  if (!Array.isArray(wraps) || wraps.length > wrapsPerKeyMax) bad("wraps of a key");
-  if ((state === "retired") !== (wraps.length === 0)) bad("count of wraps");
+  const wrappedKeys = from.wraps;
+  if (!Array.isArray(wrappedKeys) || wrappedKeys.length > wrappedKeysPerKeyMax)
+    bad("wrapped copies of a key");
+  if ((state === "retired") !== (wrappedKeys.length === 0)) bad("count of wrapped keys");
   return {
     purpose: purpose as Purpose,
-    wraps: wraps.map(parseWrap),
+    wrappedKeys: wrappedKeys.map(parseWrap),
     created: index(from, "created"),
     localEpoch: integer(from, "local_epoch", 0, 0xffff),
     state: state as KeyState,
   };
 }
 
-function parseWrap(value: unknown): Wrap {
+function parseWrap(value: unknown): WrappedKey {
   const from = fields(value, "wrap");
   const kekId = from.kek;
-  if (typeof kekId !== "string" || !/^\P{Cc}+$/u.test(kekId)) bad("kek of a wrap");
-  if (Buffer.byteLength(kekId) > kekIdBytesMax) bad("kek of a wrap");
+  if (typeof kekId !== "string" || !/^\P{Cc}+$/u.test(kekId)) bad("kek of a wrapped key");
+  if (Buffer.byteLength(kekId) > kekIdBytesMax) bad("kek of a wrapped key");
   const bytes = Buffer.from(text(from, "data", /^[A-Za-z0-9+/]{2,5464}={0,2}$/), "base64");
-  if (bytes.length === 0 || bytes.length > wrapBytesMax) bad("length of a wrap");
+  if (bytes.length === 0 || bytes.length > wrapBytesMax) bad("length of a wrapped key");
   return { kekId, bytes };
 }
 

@@ -31,7 +31,7 @@ const code = async (act: () => unknown): Promise<string> => {
 
 const wrap = { kekId: "file:0a", bytes: Buffer.from("abc") };
 const keyOf = (purpose: "storage" | "log" | "index" | "peer") =>
-  ({ purpose, wraps: [wrap], created: 1, localEpoch: 2, state: "active" }) as const;
+  ({ purpose, wrappedKeys: [wrap], created: 1, localEpoch: 2, state: "active" }) as const;
 const document: KeyringFileDocument = {
   nodeId: "node-a",
   cluster: Buffer.alloc(16, 0xc1),
@@ -145,9 +145,9 @@ describe("the file", () => {
     ["epoch", (json) => (json.keys[1].local_epoch = 1), "SIDECAR_TAMPERED"],
     ["epoch 65536", (json) => (json.keys[1].local_epoch = 65536), "SIDECAR_UNREADABLE"],
     ["created", (json) => (json.keys[1].created = 0), "SIDECAR_TAMPERED"],
-    ["a wrap", (json) => (json.keys[1].wraps[0].data = "YWJk"), "SIDECAR_TAMPERED"],
+    ["a wrapped key", (json) => (json.keys[1].wraps[0].data = "YWJk"), "SIDECAR_TAMPERED"],
     ["a kek", (json) => (json.keys[1].wraps[0].kek = "file:0b"), "SIDECAR_TAMPERED"],
-    ["no wraps", (json) => (json.keys[1].wraps = []), "SIDECAR_UNREADABLE"],
+    ["no wrapped keys", (json) => (json.keys[1].wraps = []), "SIDECAR_UNREADABLE"],
     ["mac gone", (json) => (json.mac = null), "SIDECAR_TAMPERED"],
     ["mac under another key", (json) => (json.mac.key_id = 2), "SIDECAR_TAMPERED"],
     ["a field more", (json) => (json.more = 1), "SIDECAR_TAMPERED"],

@@ -40,7 +40,7 @@ export function keyringFileText(
       state: key.state,
       created: key.created,
       local_epoch: key.localEpoch,
-      wraps: key.wraps.map((wrap) => ({
+      wraps: key.wrappedKeys.map((wrap) => ({
         kek: wrap.kekId,
         data: Buffer.from(wrap.bytes).toString("base64"),
       })),
@@ -143,7 +143,7 @@ export function documentOf(
   for (const key of state.keys.values())
     keys.set(key.id, {
       purpose: key.purpose,
-      wraps: key.wraps,
+      wrappedKeys: key.wrappedKeys,
       created: key.created,
       localEpoch: epochs(key.id),
       state: key.state,

@@ -2,7 +2,7 @@
 // cutovers, skip, feature levels, and a log that starts unencrypted.
 import { beforeEach, describe, expect, test } from "vitest";
 import { controlOpcodes } from "../formats/codec/control.ts";
-import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
+import { encodeKeyChange, type KeyChange, wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { classify } from "./admit.ts";
 import { readSkip } from "./apply.ts";
@@ -29,7 +29,7 @@ import {
   registrationEntry,
   registrationOf,
   sessionOf,
-  wrapsOf,
+  wrappedKeysOf,
 } from "./testing/cluster.ts";
 import { deps, TestKek } from "./testing/world.ts";
 
@@ -74,7 +74,9 @@ describe("rotation", () => {
     world.change(add(4, "storage", 1));
     expect(outcomeText(world.change(add(4, "storage", 1)))).toBe("replayed");
     expect(
-      outcomeText(world.change({ ...add(4, "storage", 1), wraps: wrapsOf(5) } as KeyChange)),
+      outcomeText(
+        world.change({ ...add(4, "storage", 1), wrappedKeys: wrappedKeysOf(5) } as KeyChange),
+      ),
     ).toBe("refused CONTROL_KEY_ID_TAKEN");
     for (const purpose of ["storage", "log"] as const)
       expect(outcomeText(world.change(add(2, purpose, purpose === "log" ? 2 : 1)))).toBe(
@@ -136,8 +138,8 @@ describe("rewrap, fence, retire", () => {
   const rewrap = (id: number, from: number, to: number): KeyChange => ({
     kind: "rewrap",
     keyId: key(id),
-    replaces: wrapsDigest(wrapsOf(from), deps.sha256),
-    wraps: wrapsOf(to),
+    replaces: wrappedKeysDigest(wrappedKeysOf(from), deps.sha256),
+    wrappedKeys: wrappedKeysOf(to),
   });
   test("rewrap compares content: repeated it is a no-op, over other wraps it is refused", () => {
     expect(world.change(rewrap(1, 1, 7)).effects).toMatchObject({ keyringFile: true, unwrap: [] });
@@ -146,7 +148,7 @@ describe("rewrap, fence, retire", () => {
     expect(outcomeText(world.change(rewrap(1, 7, 8)))).toBe("accepted");
     expect(outcomeText(world.change(rewrap(9, 7, 8)))).toBe("refused CONTROL_KEY_UNKNOWN");
   });
-  test("fence closes the sessions under the key; retire drops its rows and its wraps", () => {
+  test("fence closes the sessions under the key; retire drops its rows and wrapped copies", () => {
     world.register(2, nodeB, 1, 70);
     world.change(add(4, "log", 2));
     world.change(activate(4, "log", 2));
@@ -162,7 +164,7 @@ describe("rewrap, fence, retire", () => {
     const retired = world.change({ kind: "retire", keyId: key(2) }, 10, 4);
     expect(retired.effects).toMatchObject({ forget: [2], keyringFile: true });
     expect(world.row(2)).toBeNull();
-    expect(world.state.keys.get(2)).toMatchObject({ state: "retired", wraps: [] });
+    expect(world.state.keys.get(2)).toMatchObject({ state: "retired", wrappedKeys: [] });
     expect(
       [...world.state.incarnations.values()].some((incarnation) => incarnation.dek === 2),
     ).toBe(false);

@@ -6,9 +6,9 @@
  * @module
  */
 import { thisBuild } from "../base/feature-level.ts";
-import { type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
+import { type KeyChange, wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import type { Stamp } from "../formats/codec/stamp.ts";
-import { sameWraps } from "../formats/codec/wraps.ts";
+import { sameWrappedKeys } from "../formats/codec/wrapped-keys.ts";
 import { checkRegistrations, newKey } from "./bootstrap.ts";
 import { accepted, type Draft, halt, noop, type Outcome, refused } from "./outcome.ts";
 import { checkRegistration, closeSessionsOf, dropSlices, enterRegistration } from "./registry.ts";
@@ -59,7 +59,8 @@ export function applyAdd(
 ): Outcome {
   const known = state.keys.get(change.keyId);
   if (known !== undefined) {
-    const same = known.purpose === change.purpose && sameWraps(known.wraps, change.wraps);
+    const same =
+      known.purpose === change.purpose && sameWrappedKeys(known.wrappedKeys, change.wrappedKeys);
     return same
       ? noop("replayed", known.created)
       : refused("CONTROL_KEY_ID_TAKEN", `key ${change.keyId}`);
@@ -130,10 +131,10 @@ export function applyRewrap(
   const key = state.keys.get(change.keyId);
   if (key === undefined) return refused("CONTROL_KEY_UNKNOWN", `key ${change.keyId}`);
   if (key.state === "retired") return refused("CONTROL_KEY_FENCED", `key ${key.id} is retired`);
-  if (sameWraps(key.wraps, change.wraps)) return noop("replayed");
-  if (!wrapsDigest(key.wraps, state.deps.sha256).equals(change.replaces))
+  if (sameWrappedKeys(key.wrappedKeys, change.wrappedKeys)) return noop("replayed");
+  if (!wrappedKeysDigest(key.wrappedKeys, state.deps.sha256).equals(change.replaces))
     return refused("CONTROL_WRAPS_CHANGED", `key ${key.id}`);
-  key.wraps = change.wraps;
+  key.wrappedKeys = change.wrappedKeys;
   return changed(state, key, index, draft);
 }
 
@@ -164,7 +165,7 @@ export function applyRetire(
   if (key.state === "retired") return noop("replayed");
   if (key.state !== "fenced") return refused("CONTROL_KEY_NOT_FENCED", `key ${key.id}`);
   key.state = "retired";
-  key.wraps = [];
+  key.wrappedKeys = [];
   dropSlices(state, key.id, draft);
   draft.forget.push(key.id);
   return changed(state, key, index, draft);

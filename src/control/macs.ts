@@ -81,7 +81,7 @@ export function verdictOn(
 }
 
 /** Null if the trailer is valid, otherwise the halt. */
-export function needMac(
+export function requireMac(
   of: Pick<ControlPlace, "cluster" | "group">,
   entry: ControlEntry,
   trailer: Trailer,

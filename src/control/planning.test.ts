@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { KeyId } from "../base/brand.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
-import { moveToKeystore, unwrapAll, unwrapDek, wrapBinding, wrapDek, wrappedKeys } from "./deks.ts";
+import { moveToKeystore, unwrapAll, unwrapDek, wrapBinding, wrapDek, wrappedDeks } from "./deks.ts";
 import { planStart } from "./guards.ts";
 import { documentOf } from "./keyring-file.ts";
 import {
@@ -21,7 +21,7 @@ import {
 } from "./planning.ts";
 import { nextStep } from "./start.ts";
 import { ControlState } from "./state.ts";
-import { add, Cluster, cluster, key, nodeA, wrapsOf } from "./testing/cluster.ts";
+import { add, Cluster, cluster, key, nodeA, wrappedKeysOf } from "./testing/cluster.ts";
 import { deps, TestKek, testRandom } from "./testing/world.ts";
 
 const kek = new TestKek(3);
@@ -73,7 +73,7 @@ describe("rotation", () => {
   test("the new id is above every id ever used, including retired ones", async () => {
     const { world } = bootstrapped(1);
     const change = { keyId: key(9), purpose: "storage", previous: key(1) } as const;
-    world.change({ kind: "add", ...change, wraps: wrapsOf(9) });
+    world.change({ kind: "add", ...change, wrappedKeys: wrappedKeysOf(9) });
     world.change({ kind: "fence", keyId: key(9) });
     world.change({ kind: "retire", keyId: key(9) });
     const plan = await planRotation(world.state, "log", [kek], testRandom());
@@ -87,8 +87,8 @@ describe("rotation", () => {
     world.change(add(4, "log", 2));
     expect(pendingRotation(world.state, "log")).toBe(4);
     expect(pendingRotation(world.state, "storage")).toBeNull();
-    expect(pendingRotation(world.state, "log", [wrapsOf(4)[0]!.kekId])).toBe(4);
-    // A key that lacks the wrap of a needed KEK is not used.
+    expect(pendingRotation(world.state, "log", [wrappedKeysOf(4)[0]!.kekId])).toBe(4);
+    // A key that lacks the wrapped copy of a needed KEK is not used.
     expect(pendingRotation(world.state, "log", ["test:other"])).toBeNull();
     const plan = planActivation(world.state, documentOf(world.state, "node-a", () => 0)!, key(4), {
       bytes: (length) => Buffer.alloc(length, 7),
@@ -123,7 +123,7 @@ describe("first keys", () => {
     expect(new Set(first.deks.map((dek) => dek.raw.toString("hex"))).size).toBe(4);
     expect([...first.document.keys.values()].every((one) => one.localEpoch === 0)).toBe(true);
     for (const one of keks) {
-      const opened = await unwrapAll(wrappedKeys(first.document.keys), first.document.cluster, [
+      const opened = await unwrapAll(wrappedDeks(first.document.keys), first.document.cluster, [
         one,
       ]);
       expect(opened).toEqual(first.deks);
@@ -146,11 +146,11 @@ describe("first keys", () => {
   });
 });
 
-describe("wraps", () => {
-  test("a wrap opens only for its cluster, purpose and id", async () => {
+describe("wrappedKeys", () => {
+  test("a wrapped key opens only for its cluster, purpose and id", async () => {
     const dek = { keyId: key(4), purpose: "storage", raw: Buffer.alloc(32, 8) } as const;
-    const wraps = await wrapDek(dek, cluster, [kek]);
-    const good = { keyId: dek.keyId, purpose: dek.purpose, wraps };
+    const wrappedKeys = await wrapDek(dek, cluster, [kek]);
+    const good = { keyId: dek.keyId, purpose: dek.purpose, wrappedKeys };
     expect(await unwrapDek(good, cluster, [kek])).toEqual(dek.raw);
     const moved: [typeof good, Buffer][] = [
       [{ ...good, keyId: 5 as KeyId as typeof dek.keyId }, cluster],
@@ -163,7 +163,7 @@ describe("wraps", () => {
   });
   test("all keys open or none: after a failure the opened ones are zeroed", async () => {
     const dek = { keyId: key(4), purpose: "storage", raw: Buffer.alloc(32, 8) } as const;
-    const wraps = await wrapDek(dek, cluster, [kek]);
+    const wrappedKeys = await wrapDek(dek, cluster, [kek]);
     const opened: Buffer[] = [];
     const spy = new TestKek(3);
     const unwrap = spy.unwrap.bind(spy);
@@ -172,14 +172,15 @@ describe("wraps", () => {
       opened.push(raw);
       return raw;
     };
-    const good = { keyId: dek.keyId, purpose: dek.purpose, wraps };
+    const good = { keyId: dek.keyId, purpose: dek.purpose, wrappedKeys };
     await expect(unwrapAll([good, { ...good, keyId: key(5) }], cluster, [spy])).rejects.toThrow();
     expect(opened).toEqual([Buffer.alloc(32)]);
   });
   test("the caller's keys are zeroed after the keystore took or refused them", () => {
     const keystore = new Keystore(nodePrimitives);
     const dek = () => ({ keyId: key(4), purpose: "log" as const, raw: Buffer.alloc(32, 8) });
-    const [one, two] = [dek(), { ...dek(), raw: Buffer.alloc(32, 9) }];
+    const one = dek();
+    const two = { ...dek(), raw: Buffer.alloc(32, 9) };
     moveToKeystore([one], keystore);
     expect(() => moveToKeystore([two], keystore)).toThrow(/CRYPTO_KEY_CONFLICT/);
     expect([one.raw, two.raw]).toEqual([Buffer.alloc(32), Buffer.alloc(32)]);

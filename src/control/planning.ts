@@ -16,7 +16,7 @@ import {
   saltBytes,
   sessionIdOf,
 } from "../formats/codec/registration.ts";
-import { type Purpose, purposes } from "../formats/codec/wraps.ts";
+import { type Purpose, purposes } from "../formats/codec/wrapped-keys.ts";
 import { type Kek, newDek, type RawDek, wrapDek } from "./deks.ts";
 import {
   activeKey,
@@ -71,9 +71,9 @@ export async function planFirstKeys(with_: {
   try {
     for (const purpose of purposes) {
       const id = firstKeyIds[purpose] as KeyId;
-      const { dek, wraps } = await newDek(purpose, id, cluster, with_.keks, with_.random);
+      const { dek, wrappedKeys } = await newDek(purpose, id, cluster, with_.keks, with_.random);
       deks.push(dek);
-      keys.set(id, { purpose, wraps, created: 0, localEpoch: 0, state: "active" });
+      keys.set(id, { purpose, wrappedKeys, created: 0, localEpoch: 0, state: "active" });
     }
   } catch (error) {
     for (const { raw } of deks) raw.fill(0);
@@ -167,7 +167,7 @@ export interface RotationPlan {
     readonly keyId: KeyId;
     readonly purpose: Purpose;
     readonly previous: KeyId;
-    readonly wraps: readonly { readonly kekId: string; readonly bytes: Uint8Array }[];
+    readonly wrappedKeys: readonly { readonly kekId: string; readonly bytes: Uint8Array }[];
   };
 }
 
@@ -189,9 +189,15 @@ export async function planRotation(
   );
   const next = Math.max(...alike.map(({ id }) => id)) + 1;
   const keyId = (next === firstKeyIds.peer ? next + peerIds : next) as KeyId;
-  const { dek, wraps } = await newDek(purpose, keyId, state.cluster, keks, random);
+  const { dek, wrappedKeys } = await newDek(purpose, keyId, state.cluster, keks, random);
   const previous = active.id;
-  return { purpose, keyId, previous, dek, add: { kind: "add", keyId, purpose, previous, wraps } };
+  return {
+    purpose,
+    keyId,
+    previous,
+    dek,
+    add: { kind: "add", keyId, purpose, previous, wrappedKeys },
+  };
 }
 
 /**
@@ -206,7 +212,7 @@ export function pendingRotation(
   for (const key of state.keys.values()) {
     if (key.purpose !== purpose || key.state !== "decrypt-only" || key.activated !== 0) continue;
     if (purpose === "peer" && key.id < (state.active(purpose)?.id ?? 0)) continue;
-    if (kekIds.every((id) => key.wraps.some(({ kekId }) => kekId === id))) return key.id;
+    if (kekIds.every((id) => key.wrappedKeys.some(({ kekId }) => kekId === id))) return key.id;
   }
   return null;
 }
@@ -250,8 +256,8 @@ export function planActivation(
 }
 
 /**
- * Plans the first keys of an unencrypted database: new storage, log and peer keys, and wraps of the
- * present index key. The document is written only when the bootstrap is applied.
+ * Plans the first keys of an unencrypted database: new storage, log and peer keys, and wrapped
+ * copies of the present index key. The document is written only when the bootstrap is applied.
  */
 export async function planMigration(
   state: ControlState,
@@ -269,14 +275,14 @@ export async function planMigration(
   try {
     for (const purpose of ["storage", "log", "peer"] as const) {
       const id = firstKeyIds[purpose] as KeyId;
-      const { dek, wraps } = await newDek(purpose, id, cluster, keks, random);
+      const { dek, wrappedKeys } = await newDek(purpose, id, cluster, keks, random);
       deks.push(dek);
-      keys.set(id, { purpose, wraps, created: 0, localEpoch: 0, state: "active" });
+      keys.set(id, { purpose, wrappedKeys, created: 0, localEpoch: 0, state: "active" });
     }
-    const wraps = await wrapDek(deks[0]!, cluster, keks);
+    const wrappedKeys = await wrapDek(deks[0]!, cluster, keks);
     keys.set(clear.keyId, {
       purpose: "index",
-      wraps,
+      wrappedKeys,
       created: 0,
       localEpoch: 0,
       state: "active",

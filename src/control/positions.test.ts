@@ -22,7 +22,8 @@ test("positions: a node contains the positions of its past, and no others", () =
 });
 
 test("positions: a longer history that left a session earlier does not contain its end", () => {
-  const [newest, outdated] = [after(7n, 7n, 7n), after(7n, 7n, 9n, 9n, 9n)];
+  const newest = after(7n, 7n, 7n);
+  const outdated = after(7n, 7n, 9n, 9n, 9n);
   expect(outdated.contains(5, newest.position(3))).toBe(false);
   expect(newest.contains(3, outdated.position(5))).toBe(false);
 });

@@ -9,8 +9,8 @@
 import type { ClusterId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { KeyringFileDocument } from "./document.ts";
-import { type Encryption, needEncryption } from "./guards.ts";
-import { matchesState, needOlder } from "./keyring-file-compare.ts";
+import { type Encryption, requireEncryption } from "./guards.ts";
+import { matchesState, requireOlder } from "./keyring-file-compare.ts";
 import type { ControlState } from "./state.ts";
 
 export type Reconciliation =
@@ -42,14 +42,14 @@ export function reconcile(
     if (!matchesState(document, state)) throw new StrongroomError("SIDECAR_CONFLICT");
     return { kind: "consistent" };
   }
-  needOlder(document, state);
+  requireOlder(document, state);
   return { kind: "rewrite" };
 }
 
 /** Checks the encryption by the store's own records, which no edited keyring file can change. */
 function checkEncryption(state: ControlState, encryption: Encryption): void {
   const clear = state.clearIndexKeyId !== 0;
-  if (clear || state.bootstrapped) needEncryption(encryption, clear, state);
+  if (clear || state.bootstrapped) requireEncryption(encryption, clear, state);
 }
 
 /**
@@ -65,7 +65,7 @@ export function checkLogLength({ durableIndex = 0 }: KeyringFileDocument, last: 
 
 /**
  * After the replay: checks that the log has reached the state in the keyring file.
- * @throws SIDECAR_NEWER, SIDECAR_CONFLICT, and the errors of `needEncryption`.
+ * @throws SIDECAR_NEWER, SIDECAR_CONFLICT, and the errors of `requireEncryption`.
  */
 export function confirmReplayed(
   document: KeyringFileDocument,
@@ -86,7 +86,7 @@ export function confirmReplayed(
 /**
  * Decides how to rebuild a missing keyring file. `store`: unwrap the keys in the control records,
  * open the store and verify its MACs, then write the file. `log`: replay from entry 1.
- * @throws SIDECAR_MISSING if neither has the keys; and the errors of `needEncryption`.
+ * @throws SIDECAR_MISSING if neither has the keys; and the errors of `requireEncryption`.
  */
 export function planRebuild(
   state: ControlState,

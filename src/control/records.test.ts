@@ -32,9 +32,9 @@ test("golden vectors", () => {
     const name = key.toString("latin1").replace(/[^!-~]/g, (c) => `<${c.charCodeAt(0)}>`);
     return [table, name, value.toString("hex")];
   });
-  const wraps = `010474657374003c${"01".repeat(60)}`;
+  const wrappedKeys = `010474657374003c${"01".repeat(60)}`;
   const key = (purpose: number): string =>
-    `010${purpose}01${"0000000000000001".repeat(2)}${"00".repeat(16)}${wraps}`;
+    `010${purpose}01${"0000000000000001".repeat(2)}${"00".repeat(16)}${wrappedKeys}`;
   const event = (kind: string, index: number, detail = ""): unknown[] => [
     6,
     `!encryption|history|${"<0>".repeat(7)}<${index}>`,
@@ -98,7 +98,7 @@ describe("round trip", () => {
       keyId: key(4),
       purpose: "storage",
       previous: key(1),
-      wraps: [{ kekId: "k", bytes: Buffer.from([1]) }],
+      wrappedKeys: [{ kekId: "k", bytes: Buffer.from([1]) }],
     });
     world.change({
       kind: "activate",
@@ -116,7 +116,7 @@ describe("round trip", () => {
   });
 });
 
-describe("damage", () => {
+describe("corruption", () => {
   const rows = toRecords(full().state);
   const refused = (records: ControlRow[]): void => {
     try {

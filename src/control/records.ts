@@ -1,14 +1,14 @@
 /**
  * Encodes the control state as rows for the store. They are written in the same commit as the
  * applied index, and read at a start. The rows are plaintext without secrets, and never expire.
- * Hazard: a damaged row could give a wrong keyring. So every row is checked, and all rows must be
+ * Hazard: a corrupted row could give a wrong keyring. So every row is checked, and all rows must be
  * consistent, else CONTROL_RECORDS_DAMAGED. docs/formats/control-records.md.
  * @module
  */
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { clusterBytes } from "../formats/codec/control.ts";
-import { purposeNumber, writeWraps } from "../formats/codec/wraps.ts";
+import { purposeNumber, writeWrappedKeys } from "../formats/codec/wrapped-keys.ts";
 import { type ControlEvent, eventKinds } from "./history.ts";
 import type { ControlState, Incarnation, KeyRow, KeyState, WriterRow } from "./state.ts";
 
@@ -77,7 +77,7 @@ function keyringValue(key: KeyRow): Buffer {
     .safe64(key.activated)
     .safe64(key.createdMs)
     .safe64(key.activatedMs);
-  writeWraps(writer, key.wraps);
+  writeWrappedKeys(writer, key.wrappedKeys);
   return writer.finish();
 }
 

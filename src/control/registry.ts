@@ -10,7 +10,7 @@ import type { FullNodeId, SessionId } from "../base/brand.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import type { EntryTurn } from "../formats/codec/log-entry.ts";
 import { node16Of, type Registration, sessionIdOf } from "../formats/codec/registration.ts";
-import type { Purpose } from "../formats/codec/wraps.ts";
+import type { Purpose } from "../formats/codec/wrapped-keys.ts";
 import { type ControlState, type Incarnation, type KeyRow, placeOf } from "./state.ts";
 
 export type Verdict =

@@ -5,7 +5,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { controlOpcodes, encodeRegistration, splitTrailer } from "../formats/codec/control.ts";
-import { encodeKeyChange, type KeyChange, wrapsDigest } from "../formats/codec/key-change.ts";
+import { encodeKeyChange, type KeyChange, wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import { noLogDigest } from "../formats/codec/log-entry.ts";
 import { applyControl } from "./apply.ts";
 import { verifierOf } from "./macs.ts";
@@ -23,7 +23,7 @@ import {
   registrationOf,
   sessionOf,
   stateBytes,
-  wrapsOf,
+  wrappedKeysOf,
 } from "./testing/cluster.ts";
 import { deps } from "./testing/world.ts";
 
@@ -82,17 +82,17 @@ function changeOf(step: Step & { kind: "change" }, state: ControlState): KeyChan
   const purpose = id % 2 === 0 ? "log" : "storage";
   const keyId = key(id);
   const previous = state.active(purpose)?.id ?? key(other);
-  const wraps = wrapsOf(id);
+  const wrappedKeys = wrappedKeysOf(id);
   const registrations = [registrationOf(id, nodes[other % 3]!, 1 + (other % 3), step.salt + 100)];
   const made: KeyChange[] = [
-    { kind: "add", keyId, purpose, previous, wraps },
+    { kind: "add", keyId, purpose, previous, wrappedKeys },
     { kind: "activate", keyId, purpose, previous, registrations },
     { kind: "activate", keyId, purpose, previous: key(other), registrations: [] },
     {
       kind: "rewrap",
       keyId,
-      replaces: wrapsDigest(state.keys.get(id)?.wraps ?? wraps, deps.sha256),
-      wraps: wrapsOf(other),
+      replaces: wrappedKeysDigest(state.keys.get(id)?.wrappedKeys ?? wrappedKeys, deps.sha256),
+      wrappedKeys: wrappedKeysOf(other),
     },
     { kind: "fence", keyId },
     { kind: "retire", keyId },
@@ -144,7 +144,7 @@ function entryFor(step: Step, state: ControlState, past: readonly Any[]): Any | 
       const old = past.at(-1 - step.back);
       if (old === undefined || old.opcode === null || old.opcode === 4) return null;
       const { header, opcode } = old;
-      // A forged bit may have damaged the trailer. Then there is no body to sign.
+      // A forged bit may have corrupted the trailer. Then there is no body to sign.
       const body = splitTrailer(old.body)?.body;
       if (body === undefined) return null;
       return entryOf(opcode, body, header, state.active("log")!.id, 1);
@@ -188,7 +188,7 @@ function checkInvariants(state: ControlState): void {
   expect(new Set(asked.map(({ request }) => request[0])).size).toBe(asked.length);
   for (const event of asked) expect(state.history.find(event.request)).toBe(event);
   for (const one of state.keys.values())
-    expect(one.wraps.length === 0).toBe(one.state === "retired");
+    expect(one.wrappedKeys.length === 0).toBe(one.state === "retired");
 }
 
 /** A store that takes the changed rows, like a flush. */

@@ -15,9 +15,9 @@ import {
   purposes,
   readKeyId,
   readText,
-  readWraps,
-  type Wrap,
-} from "../formats/codec/wraps.ts";
+  readWrappedKeys,
+  type WrappedKey,
+} from "../formats/codec/wrapped-keys.ts";
 import { type ControlEvent, detailText, eventKinds, eventsMax } from "./history.ts";
 import { type SessionStart, startsPerRow } from "./positions.ts";
 import {
@@ -32,8 +32,8 @@ import {
 import { opensSession } from "./registry.ts";
 import { type ControlDeps, ControlState, type Incarnation, placeOf } from "./state.ts";
 
-/** Offset of the wraps in the value of a keyring row. */
-const wrapsAt = 3 + 4 * 8;
+/** Offset of the wrapped keys in the value of a keyring row. */
+const wrappedKeysAt = 3 + 4 * 8;
 
 function need(condition: boolean, text: string): asserts condition {
   if (!condition) throw new StrongroomError("CONTROL_RECORDS_DAMAGED", text);
@@ -64,7 +64,7 @@ export function fromRecords(
       else if (record.table === controlTables.starts) starts.push(readStarts(record));
       else readRecord(state, record);
     } catch (error) {
-      throw damaged(error);
+      throw corrupted(error);
     }
     tables.add(record.table);
   }
@@ -72,7 +72,7 @@ export function fromRecords(
     for (const record of later) readLoad(state, record);
     readHistory(state, events);
   } catch (error) {
-    throw damaged(error);
+    throw corrupted(error);
   }
   starts.sort(([one], [other]) => one.index - other.index);
   for (const row of starts) state.starts.restore(row);
@@ -83,7 +83,7 @@ export function fromRecords(
   return state;
 }
 
-function damaged(error: unknown): unknown {
+function corrupted(error: unknown): unknown {
   if (!isStrongroomError(error)) return error;
   if (isStrongroomError(error, "CONTROL_RECORDS_DAMAGED", "SIDECAR_FOREIGN")) return error;
   return new StrongroomError("CONTROL_RECORDS_DAMAGED", error.message, {
@@ -129,23 +129,23 @@ function readKey(state: ControlState, record: ControlRow): void {
   const activated = value.safe64();
   const createdMs = value.safe64();
   const activatedMs = value.safe64();
-  const wraps = readWraps(value, keyState === "retired" ? 0 : 1);
+  const wrappedKeys = readWrappedKeys(value, keyState === "retired" ? 0 : 1);
   value.finish();
-  need(keyState !== "retired" || wraps.length === 0, `a wrap of retired key ${id}`);
+  need(keyState !== "retired" || wrappedKeys.length === 0, `a wrapped copy of retired key ${id}`);
   need(created > 0 && (activated === 0 || activated >= created), `indexes of key ${id}`);
   need(keyState !== "active" || activated > 0, `key ${id} is active without an entry`);
   const times = { created, activated, createdMs, activatedMs };
-  state.keys.set(id, { id, purpose, wraps, state: keyState, ...times });
+  state.keys.set(id, { id, purpose, wrappedKeys, state: keyState, ...times });
 }
 
 /**
- * The wraps in the value of a keyring row.
+ * The wrapped keys in the value of a keyring row.
  * @throws FORMAT_*.
  */
-export function wrapsOfRow(row: Buffer): Wrap[] {
+export function wrappedKeysOfRow(row: Buffer): WrappedKey[] {
   const reader = new ByteReader(row);
-  reader.bytes(wrapsAt);
-  return readWraps(reader, 0);
+  reader.bytes(wrappedKeysAt);
+  return readWrappedKeys(reader, 0);
 }
 
 function readWriter(state: ControlState, record: ControlRow): void {

@@ -17,7 +17,7 @@ function setup(disk: MemoryDisk, more: Partial<Parameters<typeof TestNode.start>
 const variants: CrashVariant[] = [{ kind: "dropped" }, { kind: "kept" }, { kind: "torn", seed: 5 }];
 
 /** Runs a node through everything that writes: start, writes, rotations, flushes. */
-async function life(disk: MemoryDisk, encryption: "on" | "off" = "on"): Promise<Node> {
+async function runIncarnation(disk: MemoryDisk, encryption: "on" | "off" = "on"): Promise<Node> {
   const node = await TestNode.start(setup(disk, { encryption }));
   await node.write();
   if (encryption === "on") {
@@ -66,14 +66,14 @@ describe.each(["on", "off"] as const)("encryption %s: crash at every operation",
     async (variant) => {
       const count = await (async () => {
         const disk = new MemoryDisk();
-        await life(disk, encryption);
+        await runIncarnation(disk, encryption);
         return disk.operations;
       })();
       expect(count).toBeGreaterThan(20);
       for (let stop = 1; stop <= count; stop++) {
         const disk = new MemoryDisk();
         disk.stopAfter(stop);
-        await expect(life(disk, encryption)).rejects.toThrow(CrashError);
+        await expect(runIncarnation(disk, encryption)).rejects.toThrow(CrashError);
         disk.crash(variant);
         const before = readLog(disk).length;
         const again = await TestNode.start(setup(disk, { encryption }));
@@ -98,7 +98,7 @@ function expectNoLoadTwice(disk: MemoryDisk): void {
 
 test("a restart increases the epoch and keeps first_seen", async () => {
   const disk = new MemoryDisk();
-  const first = await life(disk);
+  const first = await runIncarnation(disk);
   const log = first.state.active("log")!.id;
   first.stop();
   const second = await TestNode.start(setup(disk));
@@ -126,7 +126,7 @@ test("on a full disk new epochs are refused with a code, and nothing changes", a
 
 test("an old copy of the whole directory starts, with new salts", async () => {
   const disk = new MemoryDisk();
-  const node = await life(disk);
+  const node = await runIncarnation(disk);
   const copy = disk.fork({ kind: "kept" });
   node.stop();
   const here = await TestNode.start(setup(disk));
@@ -152,7 +152,7 @@ describe("KEK", () => {
   test("without a KEK every start is refused, and nothing is written", async () => {
     const disk = new MemoryDisk();
     await expect(TestNode.start(setup(disk, { keks: [] }))).rejects.toThrow(/KEK_NOT_CONFIGURED/);
-    (await life(disk)).stop();
+    (await runIncarnation(disk)).stop();
     const before = disk.contents();
     await expect(TestNode.start(setup(disk, { keks: [] }))).rejects.toThrow(/KEK_NOT_CONFIGURED/);
     expect(disk.contents()).toEqual(before);
@@ -160,7 +160,7 @@ describe("KEK", () => {
 
   test("a wrong KEK is refused; with the right one all data is there", async () => {
     const disk = new MemoryDisk();
-    (await life(disk)).stop();
+    (await runIncarnation(disk)).stop();
     const before = disk.contents();
     const other = setup(disk, { keks: [new TestKek(8)] });
     await expect(TestNode.start(other)).rejects.toThrow(/KEK_WRONG/);
@@ -170,7 +170,8 @@ describe("KEK", () => {
 
   test("one of several KEKs suffices; an unreachable one fails only if needed", async () => {
     const disk = new MemoryDisk();
-    const [one, two] = [new TestKek(1), new TestKek(2)];
+    const one = new TestKek(1);
+    const two = new TestKek(2);
     (await TestNode.start(setup(disk, { keks: [one, two] }))).stop();
     (await TestNode.start(setup(disk, { keks: [two] }))).stop();
     one.down = true;
@@ -179,7 +180,7 @@ describe("KEK", () => {
     expect(isStrongroomError(error, "KEK_UNAVAILABLE")).toBe(true);
   });
 
-  test("a damaged wrap and a wrong KEK give different errors", async () => {
+  test("a corrupted wrapped key and a wrong KEK give different errors", async () => {
     const disk = new MemoryDisk();
     (await TestNode.start(setup(disk))).stop();
     const impostor = new TestKek(9, kek.id);
@@ -192,7 +193,7 @@ describe("KEK", () => {
 describe("encryption", () => {
   test("off over sealed data is refused", async () => {
     const disk = new MemoryDisk();
-    (await life(disk)).stop();
+    (await runIncarnation(disk)).stop();
     await expect(TestNode.start(setup(disk, { encryption: "off" }))).rejects.toThrow(
       /ENCRYPTION_OFF_OVER_SEALED/,
     );
@@ -216,7 +217,7 @@ describe("encryption", () => {
 
   test("on over unencrypted data is refused", async () => {
     const disk = new MemoryDisk();
-    (await life(disk, "off")).stop();
+    (await runIncarnation(disk, "off")).stop();
     await expect(TestNode.start(setup(disk))).rejects.toThrow(/ENCRYPTION_ON_OVER_CLEAR/);
   });
 });

@@ -17,7 +17,7 @@ import {
 } from "../formats/codec/control.ts";
 import { encodeKeyChange, type KeyChange } from "../formats/codec/key-change.ts";
 import { noStamp, type Stamp } from "../formats/codec/stamp.ts";
-import type { Purpose } from "../formats/codec/wraps.ts";
+import type { Purpose } from "../formats/codec/wrapped-keys.ts";
 import { activeKey, type KeyringFileDocument } from "./document.ts";
 import type { Encryption } from "./guards.ts";
 import { type MacSource, signControl } from "./macs.ts";
@@ -131,7 +131,7 @@ export function proposeBootstrap(
 ): Proposal {
   const key = (purpose: Purpose): BootstrapKey => {
     const keyId = activeKey(document, purpose) as KeyId;
-    return { keyId, wraps: document.keys.get(keyId)?.wraps ?? [] };
+    return { keyId, wrappedKeys: document.keys.get(keyId)?.wrappedKeys ?? [] };
   };
   assert(incarnation.storage !== null);
   const bootstrap = {

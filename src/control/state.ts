@@ -17,7 +17,7 @@ import type {
   SessionId,
 } from "../base/brand.ts";
 import { noLogDigest } from "../formats/codec/log-entry.ts";
-import type { Purpose, Wrap } from "../formats/codec/wraps.ts";
+import type { Purpose, WrappedKey } from "../formats/codec/wrapped-keys.ts";
 import { History } from "./history.ts";
 import { SessionStarts } from "./positions.ts";
 
@@ -28,7 +28,7 @@ export interface KeyRow {
   readonly id: KeyId;
   readonly purpose: Purpose;
   /** Empty once retired. */
-  wraps: readonly Wrap[];
+  wrappedKeys: readonly WrappedKey[];
   state: KeyState;
   /** Index of the entry that added the key. */
   readonly created: LogIndex;

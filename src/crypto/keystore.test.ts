@@ -162,7 +162,8 @@ test("physical keys: long names are hashed like short ones", () => {
   const header = Buffer.from("R\0\x07\xff\xff\xff\xff", "latin1");
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 9000 }), (name) => {
-      const [out, expected] = [Buffer.alloc(16), Buffer.alloc(16)];
+      const out = Buffer.alloc(16);
+      const expected = Buffer.alloc(16);
       keys.root(0xffff_ffff, name, 0, name.length, out, 0);
       const data = Buffer.concat([header, name]);
       primitives.mac(dek(3)).sign(data, 0, data.length, expected, 0, 16);

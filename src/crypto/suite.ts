@@ -180,10 +180,11 @@ function tagsSuite(primitives: Primitives): void {
       const aead = primitives.aead(hex(vector.key), new Uint8Array(0));
       const sealed = hex(vector.aad + vector.nonce + vector.sealed + vector.tag);
       for (let bit = 0; bit < sealed.length * 8; bit++) {
-        const damaged = Buffer.from(sealed);
-        damaged[bit >> 3]! ^= 1 << (bit & 7);
-        const [aadLength, textLength] = [vector.aad.length / 2, vector.text.length / 2];
-        expect(aead.open(damaged, 0, aadLength, textLength)).toBe(false);
+        const corrupted = Buffer.from(sealed);
+        corrupted[bit >> 3]! ^= 1 << (bit & 7);
+        const aadLength = vector.aad.length / 2;
+        const textLength = vector.text.length / 2;
+        expect(aead.open(corrupted, 0, aadLength, textLength)).toBe(false);
       }
     }
   });
@@ -251,9 +252,9 @@ function sealingSuite(primitives: Primitives): void {
     const sealed = sealOne(primitives, text);
     expect(opens(place, prefix, sealed)).toBe(true);
     for (let bit = 0; bit < sealed.length * 8; bit++) {
-      const damaged = Buffer.from(sealed);
-      damaged[bit >> 3]! ^= 1 << (bit & 7);
-      expect(opens(place, prefix, damaged)).toBe(false);
+      const corrupted = Buffer.from(sealed);
+      corrupted[bit >> 3]! ^= 1 << (bit & 7);
+      expect(opens(place, prefix, corrupted)).toBe(false);
     }
   });
 

@@ -140,7 +140,8 @@ export class RedisClient {
     if (this.failure !== null) return Promise.reject(this.failure);
     if (commands.length === 0) return Promise.resolve([]);
     return new Promise((resolve, reject) => {
-      const [from, count] = [this.sent + 1, commands.length];
+      const from = this.sent + 1;
+      const count = commands.length;
       this.waiting.push({ from, count, replies: [], resolve, reject });
       for (const words of commands) this.add(words);
       this.flush();

@@ -9,7 +9,7 @@ import type { RdbScanner } from "./rdb/scanner.ts";
 import { type ImportRecord, recordText } from "./record.ts";
 import { type Report, stoppable } from "./report.ts";
 import { owns } from "./shards.ts";
-import { type Lane, needDatabase } from "./target.ts";
+import { type Lane, requireDatabase } from "./target.ts";
 
 const recordMs = 1000;
 
@@ -44,7 +44,7 @@ export async function loadKeys(load: Load): Promise<RdbScanner> {
     takes: (key) => owns(lane.group, key) && owns(lane.source, key),
     send: stoppable(client.send, report),
     select: async (database) => {
-      await needDatabase(client, database);
+      await requireDatabase(client, database);
       await client.call("SELECT", String(database));
     },
     loaded: ({ database }) => {

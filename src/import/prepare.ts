@@ -135,7 +135,8 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
 export async function checkImport(plan: Plan): Promise<void> {
   const { target, request, findings } = plan;
   const survey = await plan.survey();
-  const [records, states] = [await recordsOf(plan), await target.each(stateOf)];
+  const records = await recordsOf(plan);
+  const states = await target.each(stateOf);
   const continues = records.some(Boolean) && plan.continues(records);
   const obstacles = present([
     findings.refusal(),

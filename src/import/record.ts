@@ -34,23 +34,24 @@ export interface ImportRecord {
   readonly stream: string;
   /** Set while the change at `position` is applied in steps, because it is too large for one. */
   readonly partial?: PartialChange | undefined;
-  /** Keys that may differ from the source; see live/doubts.ts. */
-  readonly doubts?: readonly string[];
+  /** Keys that may differ from the source; see live/suspect-keys.ts. */
+  readonly suspectKeys?: readonly string[];
   /** Further ones, if commands of the last transaction have failed and nobody saw the replies. */
   readonly unconfirmed?: readonly string[];
 }
 
-export function recordText(record: ImportRecord): string {
-  return JSON.stringify(record);
+/** The stored JSON has the suspect keys in its field `doubts`. */
+export function recordText({ suspectKeys, unconfirmed, ...rest }: ImportRecord): string {
+  return JSON.stringify({ ...rest, doubts: suspectKeys, unconfirmed });
 }
 
 /** Null for any other value, which the record never has. */
 export function parseRecord(value: unknown): ImportRecord | null {
   if (!Buffer.isBuffer(value)) return null;
   try {
-    const record = JSON.parse(value.toString()) as ImportRecord;
+    const { doubts, ...record } = JSON.parse(value.toString());
     return typeof record.owner === "string" && Number.isSafeInteger(record.position)
-      ? record
+      ? { ...record, suspectKeys: doubts }
       : null;
   } catch {
     return null;

@@ -1,12 +1,12 @@
 /**
- * Reads a source as the import would, but sends nothing. So it finds damage, values that the target
- * cannot store, and the size of the data.
+ * Reads a source as the import would, but sends nothing. So it finds corruption, values that the
+ * target cannot store, and the size of the data.
  * @module
  */
 import type { Word } from "../resp/requests.ts";
 import { decodePayload, type LoadedValue } from "../state/commands/rdb/loading.ts";
 import type { Findings } from "./findings.ts";
-import { damaged, type RdbInput } from "./rdb/input.ts";
+import { corrupted, type RdbInput } from "./rdb/input.ts";
 import { RdbLoader } from "./rdb/loader.ts";
 import { checkStop, mebibytes, type Report } from "./report.ts";
 import { owns, type Shard } from "./shards.ts";
@@ -29,7 +29,7 @@ function elementsOf(value: LoadedValue): Buffer[] {
 function addedBy(words: readonly Word[]): number {
   if (words[0] !== "RESTORE") return bytesOf(words.slice(2));
   const value = decodePayload(words[3] as Buffer);
-  if (value === null) throw damaged("a value is invalid");
+  if (value === null) throw corrupted("a value is invalid");
   return bytesOf(elementsOf(value));
 }
 
@@ -64,7 +64,10 @@ export class Survey {
     const { target, findings, report } = this;
     let bytes = 0;
     const loader = new RdbLoader({
-      ...{ input, findings, databaseCount: target.databaseCount, movesExpiries: false },
+      input,
+      findings,
+      databaseCount: target.databaseCount,
+      movesExpiries: false,
       takes: (key) => owns(source, key),
       select: async (database) => this.use(database),
       send: (...words) => {

@@ -32,7 +32,7 @@ export interface Lane {
 }
 
 /** Makes sure that the target has a database. The connection uses database 0 afterwards. */
-export async function needDatabase(target: RedisClient, database: number): Promise<void> {
+export async function requireDatabase(target: RedisClient, database: number): Promise<void> {
   const selects = [String(database), "0"].map((number) => ["SELECT", number]);
   if (!((await target.exchange(selects))[0] instanceof ReplyError)) return;
   // Another lane may have raised the number further meanwhile.

@@ -19,14 +19,14 @@ export function hasUnknownBackup({ backup, databases, machine }: Replica): boole
  * @param by - The KEK that takes its place.
  * @throws BACKUP_NEEDS_KEK.
  */
-export async function needBackupOpens(replica: Replica, kekId: string, by?: KekProvider) {
+export async function requireBackupOpens(replica: Replica, kekId: string, by?: KekProvider) {
   const { backup, control, node } = replica;
   if (hasUnknownBackup(replica))
     throw new StrongroomError("BACKUP_NEEDS_KEK", "this node runs without the earlier --backup");
   if (backup === null || by?.id === kekId) return;
-  const wraps = control.active("storage")?.wraps ?? [];
+  const wrappedKeys = control.active("storage")?.wrappedKeys ?? [];
   const stays = ({ id }: KekProvider): boolean =>
-    id !== kekId && id !== by?.id && wraps.some((wrap) => wrap.kekId === id);
+    id !== kekId && id !== by?.id && wrappedKeys.some((wrap) => wrap.kekId === id);
   // The next change of the keyring must not fail because a spare KEK is down.
   const healthy = new Set(node.kekSet.known().flatMap(({ id, healthy }) => (healthy ? id : [])));
   const others = node.kekSet.keks.filter((kek) => stays(kek) && healthy.has(kek.id));
@@ -40,7 +40,7 @@ export async function needBackupOpens(replica: Replica, kekId: string, by?: KekP
 
 /**
  * Call it after a change of KEKs. After a failure the node goes on with it, and raises an alarm.
- * @param gone - The id of the KEK whose old wraps must be gone when the call resolves.
+ * @param gone - The id of the KEK whose old wrapped keys must be gone when the call resolves.
  * @throws CLEARING_INCOMPLETE, only with `gone`.
  */
 export async function rewrapBackup({ backup }: Replica, gone?: string): Promise<void> {

@@ -65,7 +65,7 @@ async function check(node: TestNode, written: ReadonlyMap<string, string>): Prom
   expect(asked).toEqual([...new Set(asked)].sort((one, other) => one - other));
 }
 
-async function lives(seed: number, mutation: Mutation, rounds: number): Promise<void> {
+async function incarnations(seed: number, mutation: Mutation, rounds: number): Promise<void> {
   const random = chooser(seed);
   const keks = new Providers();
   const names = ["test:a", "test:b", "test:c"];
@@ -80,7 +80,8 @@ async function lives(seed: number, mutation: Mutation, rounds: number): Promise<
       node = await open();
       await check(node, written);
       for (let n = 0; n < 8; n++) {
-        const [key, value] = [`k${Math.floor(random() * 20)}`, `${round}-${n}`];
+        const key = `k${Math.floor(random() * 20)}`;
+        const value = `${round}-${n}`;
         if ((await node.run("set", key, value)) === "+OK\r\n") written.set(key, value);
       }
       disk.stopAfter(1 + Math.floor(random() ** 2 * 90));
@@ -107,7 +108,7 @@ async function lives(seed: number, mutation: Mutation, rounds: number): Promise<
 test.each(mutations.map((mutation, nth) => [nth, mutation] as const))(
   "keys: a key operation survives a crash at any disk operation and is done once (%i)",
   async (nth, mutation) => {
-    await lives(100 + nth, mutation, 8);
+    await incarnations(100 + nth, mutation, 8);
   },
 );
 

@@ -71,7 +71,8 @@ test("lock: one KEK that works, a short outage or a paused process lock nothing"
 });
 
 test("lock: the next start waits for a denied KEK, and has every write", async () => {
-  const [disk, providers] = [new MemoryDisk(), new Providers()];
+  const disk = new MemoryDisk();
+  const providers = new Providers();
   const options = { keks: ["test:a"], lockWithoutKekMs: limitMs };
   const first = await openTestNode(disk, options, { openKek: providers.open });
   await first.run("set", "k", "v");

@@ -6,7 +6,7 @@
  */
 import { formatDuration } from "../base/duration.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { unwrapDek, wrappedKeys } from "../control/deks.ts";
+import { unwrapDek, wrappedDeks } from "../control/deks.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { NodeContext } from "../replica/node-context.ts";
@@ -37,7 +37,7 @@ export class KekLock {
   /** On the monotonic clock: the beginning of the last question that a KEK has answered. */
   private openedMs: number;
   /** The beginning of the first question after that one; null if there was none. */
-  private doubtMs: number | null = null;
+  private suspectedSinceMs: number | null = null;
   private askMs = 0;
   private reason = "";
   private isLocked = false;
@@ -62,11 +62,11 @@ export class KekLock {
     const intervalMs = Math.min(intervalMsMax, this.limitMs / asksMin);
     if (now >= this.askMs) {
       this.askMs = now + intervalMs;
-      this.doubtMs ??= now;
+      this.suspectedSinceMs ??= now;
       for (const kek of kekSet.keks) if (!this.asked.has(kek)) void this.ask(kek, now);
     }
     // After a pause of the process, the KEKs first get time to answer.
-    const hadTime = this.doubtMs !== null && now - this.doubtMs >= intervalMs;
+    const hadTime = this.suspectedSinceMs !== null && now - this.suspectedSinceMs >= intervalMs;
     if (!hadTime || now - this.openedMs < this.limitMs) return;
     this.isLocked = true;
     const detail = `for ${formatDuration(this.limitMs)}: ${this.reason || "no answer"}`;
@@ -77,14 +77,14 @@ export class KekLock {
 
   private async ask(kek: KekProvider, beganMs: number): Promise<void> {
     const { keys, cluster } = this.node().keeper.document;
-    const key = wrappedKeys(keys).find(({ purpose }) => purpose === "index");
+    const key = wrappedDeks(keys).find(({ purpose }) => purpose === "index");
     if (key === undefined) return;
     this.asked.add(kek);
     try {
       kek.confirm?.();
       (await unwrapDek(key, cluster, [kek])).fill(0);
       this.openedMs = Math.max(this.openedMs, beganMs);
-      this.doubtMs = null;
+      this.suspectedSinceMs = null;
       this.reason = "";
     } catch (error) {
       // Any other error comes from a KEK that was closed meanwhile.

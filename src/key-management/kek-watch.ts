@@ -21,7 +21,7 @@ const roundMs = 600_000;
 
 const isUsable = (row: KeyRow): boolean => row.state !== "retired";
 const isWrappedBy = (row: KeyRow, id: string): boolean =>
-  row.wraps.some(({ kekId }) => kekId === id);
+  row.wrappedKeys.some(({ kekId }) => kekId === id);
 
 /**
  * Returns why a KEK does not open a key that it wraps, or would not open it after a restart. Null
@@ -30,10 +30,10 @@ const isWrappedBy = (row: KeyRow, id: string): boolean =>
  */
 export async function whyNotOpen(
   { control, node: { keystore } }: Replica,
-  { id, purpose, wraps }: KeyRow,
+  { id, purpose, wrappedKeys }: KeyRow,
   kek: KekProvider,
 ): Promise<StrongroomError | null> {
-  const wrap = wraps.find(({ kekId }) => kekId === kek.id);
+  const wrap = wrappedKeys.find(({ kekId }) => kekId === kek.id);
   if (wrap === undefined || control.cluster === null)
     return new StrongroomError("KEK_WRONG", `${kek.id} does not wrap key ${id}`);
   try {
@@ -66,13 +66,13 @@ export function probeKeks(
   return kekSet.probe({ clock, random, examine }, which);
 }
 
-/** Raises an alarm where the configured KEKs and the wraps of the keys do not match. */
+/** Raises an alarm where the configured KEKs and the wrapped copies of the keys do not match. */
 export function reportMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], alarm: Alarm): void {
   const usable = [...rows].filter(isUsable);
-  const named = new Set(usable.flatMap((row) => row.wraps.map((wrap) => wrap.kekId)));
+  const named = new Set(usable.flatMap((row) => row.wrappedKeys.map((wrap) => wrap.kekId)));
   for (const kekId of named)
     if (!keks.some((kek) => kek.id === kekId))
-      alarm("kek-not-configured", `${kekId} wraps data keys, but the node cannot use it`);
+      alarm("kek-not-configured", `${kekId} wrapped keys data keys, but the node cannot use it`);
   for (const kek of keks) {
     const lacking = usable.filter((row) => !isWrappedBy(row, kek.id)).map((row) => row.id);
     if (lacking.length > 0)

@@ -119,7 +119,7 @@ test("rotation: the spare KEK opens the new key, unless an operator leaves it ou
   await node.node.close();
 });
 
-test("rotation: a KEK that was configured but never added wraps no new key", async () => {
+test("rotation: a KEK that was configured but never added wrapped keys no new key", async () => {
   const disk = new MemoryDisk();
   const keks = new Missing();
   await (await start(disk, keks, ["test:a"])).node.close();
@@ -159,7 +159,8 @@ test("bootstrap: refused while a configured KEK is missing", async () => {
 
 test("key file: the node notices its loss, and the data is saved before a restart", async () => {
   const disk = new MemoryDisk();
-  const [path, other] = [join(directory, "kek"), join(directory, "other")];
+  const path = join(directory, "kek");
+  const other = join(directory, "other");
   for (const [name, byte] of [
     [path, 1],
     [other, 2],

@@ -1,4 +1,4 @@
-// Goal: an operator manages keys through their whole life on a serving node. Repeated requests
+// Goal: an operator manages keys through their whole lifetime on a serving node. Repeated requests
 // change nothing more, also after a restart. Unsafe operations are refused with a reason.
 // Method: a node on an in-memory disk, with test KEKs that fail on demand.
 
@@ -77,7 +77,7 @@ test("keys: applying a rotation uses no KEK; a lost KEK fails only the rotation"
   let opened = 0;
   const unwrap = kek.unwrap.bind(kek);
   kek.unwrap = async (wrapped, binding) => {
-    // The new key is unwrapped once, to verify its wrap. Purpose 2 is a log key.
+    // The new key is unwrapped once, to verify its wrapped key. Purpose 2 is a log key.
     if (binding[16] === 2) opened++;
     return unwrap(wrapped, binding);
   };
@@ -210,17 +210,17 @@ test("keys: a mismatch of wraps and configured KEKs is reported at start", async
   await node.node.close();
 });
 
-test("keys: an unused key is retired, and then no file holds its wrap", async () => {
+test("keys: an unused key is retired, and then no file holds its wrapped key", async () => {
   const disk = new MemoryDisk();
   const keks = new Providers();
   const node = await start(disk, keks, ["test:a"], { cacheBytes: 4 << 20 });
   const { keys } = node.node;
   await fill(node);
-  const wraps = new Map<number, Buffer>();
+  const wrappedKeys = new Map<number, Buffer>();
   const keyringFile = JSON.parse(disk.readFile("/data/encryption/keys.json").toString());
   for (const [id, key] of Object.entries<{ wraps: { data: string }[] }>(keyringFile.keys))
-    wraps.set(Number(id), Buffer.from(key.wraps[0]?.data ?? "", "base64"));
-  const wrap = (id: number): Buffer => wraps.get(id) as Buffer;
+    wrappedKeys.set(Number(id), Buffer.from(key.wraps[0]?.data ?? "", "base64"));
+  const wrap = (id: number): Buffer => wrappedKeys.get(id) as Buffer;
   expect(holders(disk, wrap(1)).length).toBeGreaterThan(0);
   await expect(keys.retire(request(), 1)).rejects.toMatchObject(code("CONTROL_KEY_ACTIVE"));
   await keys.rotate(request(), "storage", 0);

@@ -8,7 +8,7 @@ import type { Replica } from "../replica/replica.ts";
 import { ErasureWork } from "./erasure/work.ts";
 import { KekWatch, reportMismatch } from "./kek-watch.ts";
 import { parsePolicy, RotationClock } from "./policy.ts";
-import { purgeRemovedWraps } from "./removed-wraps.ts";
+import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
 import { KeyRequests } from "./requests.ts";
 import { purgeRetiredKeys } from "./retirement.ts";
 import { Rotation } from "./rotation.ts";
@@ -47,7 +47,7 @@ export function startKeyMaintenance(replica: Replica): () => void {
 async function purge(replica: Replica): Promise<void> {
   try {
     await purgeRetiredKeys(replica);
-    await purgeRemovedWraps(replica);
+    await purgeRemovedWrappedKeys(replica);
   } catch (error) {
     // If a stop interrupts the purge, the next start repeats it.
     if (replica.phase !== "stopping") replica.node.alarm("clearing", error as Error);

@@ -47,7 +47,7 @@ async function firstProblem(
  * @throws CRYPTO_KEY_UNKNOWN if this node does not hold the key; CONTROL_MEMBER_INCAPABLE with the
  *   node that does not hold it after a few seconds.
  */
-export async function needHeld(replica: Replica, keyId: KeyId): Promise<void> {
+export async function requireHeld(replica: Replica, keyId: KeyId): Promise<void> {
   const { keystore, scheduler } = replica.node;
   if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
   const lacks = async (member: PeerCalls): Promise<string | null> => {
@@ -67,7 +67,7 @@ function incapable({ nodeId, text }: Problem): StrongroomError {
 }
 
 /** @throws CONTROL_MEMBER_INCAPABLE if another live node cannot encrypt. */
-export async function needCapableMembers(replica: Replica): Promise<void> {
+export async function requireCapableMembers(replica: Replica): Promise<void> {
   const incapacity = async (member: PeerCalls): Promise<string | null> =>
     (await member.status()).cluster?.incapable ?? null;
   const problem = await firstProblem(replica, incapacity);
@@ -79,7 +79,10 @@ export async function needCapableMembers(replica: Replica): Promise<void> {
  * @param kekIds - The KEKs that wrap a key after the change.
  * @throws CONTROL_MEMBER_INCAPABLE.
  */
-export async function needKekAtMembers(replica: Replica, kekIds: readonly string[]): Promise<void> {
+export async function requireKekAtMembers(
+  replica: Replica,
+  kekIds: readonly string[],
+): Promise<void> {
   const lacks = async (member: PeerCalls): Promise<string | null> => {
     const opened = (await member.status()).cluster?.kekIds ?? [];
     const none = `it has none of the KEKs ${kekIds.join(", ")} in its configuration`;
@@ -90,14 +93,14 @@ export async function needKekAtMembers(replica: Replica, kekIds: readonly string
 }
 
 /** @throws UPGRADE_REFUSED unless every node of the group runs and supports the feature level. */
-export async function needLevelAtMembers(replica: Replica, level: number): Promise<void> {
+export async function requireLevelAtMembers(replica: Replica, level: number): Promise<void> {
   const refuse = (detail: string): never => {
     throw new StrongroomError("UPGRADE_REFUSED", detail);
   };
   const lacks = (max: number) => (max >= level ? null : `it supports only level ${max}`);
   const { build, identity } = replica.node;
   if (build.levelMax < level) refuse(`node ${identity.id}: ${lacks(build.levelMax)}`);
-  await needAllRunning(replica).catch((error: StrongroomError) => {
+  await requireAllRunning(replica).catch((error: StrongroomError) => {
     if (error.code !== "KEY_NODE_DOWN") throw error;
     refuse(`${error.detail}, does not run`);
   });
@@ -107,7 +110,7 @@ export async function needLevelAtMembers(replica: Replica, level: number): Promi
 }
 
 /** @throws KEY_NODE_DOWN if a node of the cluster does not run. */
-export async function needAllRunning(replica: Replica): Promise<void> {
+export async function requireAllRunning(replica: Replica): Promise<void> {
   const { identity, cluster } = replica.node;
   const alive = new Set([identity.id, ...others(replica).map(({ nodeId }) => nodeId)]);
   for (const { nodeId, clientAddress } of (await cluster?.root.nodes()) ?? [])
@@ -120,7 +123,7 @@ export async function needAllRunning(replica: Replica): Promise<void> {
  * cannot give one, and its disk may still have such data.
  * @throws KEY_IN_USE, KEY_NODE_DOWN.
  */
-export async function needUnusedByMembers(replica: Replica, keyId: number): Promise<void> {
+export async function requireUnusedByMembers(replica: Replica, keyId: number): Promise<void> {
   const { cluster, scheduler } = replica.node;
   if (cluster === null) return;
   const left = async (member: PeerCalls): Promise<string | null> => {
@@ -128,7 +131,7 @@ export async function needUnusedByMembers(replica: Replica, keyId: number): Prom
     const found = counted.find(({ count }) => count > 0);
     return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
-  await needAllRunning(replica);
+  await requireAllRunning(replica);
   for (let attempt = 1; ; attempt++) {
     const problem = await firstProblem(replica, left);
     if (problem === null) return;
@@ -149,7 +152,7 @@ export async function needUnusedByMembers(replica: Replica, keyId: number): Prom
 export async function appliedByMembers(replica: Replica, all: boolean): Promise<number[]> {
   const { cluster } = replica.node;
   if (cluster === null) return [];
-  if (all) await needAllRunning(replica);
+  if (all) await requireAllRunning(replica);
   return Promise.all(
     others(replica).map(async (member) => {
       const status = cluster.peers.to(member).status();

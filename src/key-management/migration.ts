@@ -15,20 +15,20 @@ import type { Stamp } from "../formats/codec/stamp.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import { incapacityOf } from "../replica/status.ts";
-import { needCapableMembers } from "./members.ts";
+import { requireCapableMembers } from "./members.ts";
 
 function stampFor(replica: Replica, request: RequestId): Stamp {
   return { request: Buffer.from(request, "hex"), timeMs: replica.node.clock.nowMs() };
 }
 
 /** @throws CONTROL_MEMBER_INCAPABLE with the first missing condition and the member. */
-async function needCapable(replica: Replica): Promise<void> {
+async function requireCapable(replica: Replica): Promise<void> {
   const missing = incapacityOf(replica);
   if (missing !== null) {
     const { nodeId } = replica.node.keeper.document;
     throw new StrongroomError("CONTROL_MEMBER_INCAPABLE", `${nodeId}: ${missing}`);
   }
-  await needCapableMembers(replica);
+  await requireCapableMembers(replica);
 }
 
 /**
@@ -47,7 +47,7 @@ export function bootstrap(replica: Replica, request: RequestId): Promise<Applied
     await kekSet.retry();
     const [broken] = kekSet.broken;
     if (broken !== undefined) throw broken.error;
-    await needCapable(replica);
+    await requireCapable(replica);
     const { document, deks } = await planMigration(control, keeper.document, keks, random);
     // The new log key signs the entry. The keystore already holds the index key.
     const fresh = deks.filter(({ purpose }) => purpose !== "index");
@@ -88,7 +88,7 @@ export function enableStorage(replica: Replica, request: RequestId): Promise<App
     const { control } = replica;
     if (!control.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
     if (control.storageCutover > 0) return { appliedIndex: control.storageCutover, changed: false };
-    await needCapable(replica);
+    await requireCapable(replica);
     // The cutover waits for the current flush. Flush now, so that this wait is short.
     await replica.flusher.flush();
     const proposal = proposeChange({ kind: "enable-storage" }, stampFor(replica, request));
@@ -109,8 +109,8 @@ export function enableLog(replica: Replica, request: RequestId): Promise<Applied
     if (!control.bootstrapped) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
     const changed = control.logCutover === 0;
     if (changed) {
-      needNothingClear(replica);
-      await needCapable(replica);
+      requireNothingClear(replica);
+      await requireCapable(replica);
       // Delete free files first, so that clients do not wait for it during the cutover.
       await log.retireFiles();
       const proposal = proposeChange({ kind: "enable-log" }, stampFor(replica, request));
@@ -122,14 +122,14 @@ export function enableLog(replica: Replica, request: RequestId): Promise<Applied
   });
 }
 
-function needNothingClear({ control, store }: Replica): void {
+function requireNothingClear({ control, store }: Replica): void {
   if (control.storageCutover === 0)
     throw new StrongroomError("CONTROL_CUTOVER_ORDER", "run enable-storage first");
-  const { keys, damage } = store.stats();
+  const { keys, damage: corruption } = store.stats();
   const clear = keys.find(({ keyId }) => keyId === 0);
   if (clear === undefined) return;
   const left = `${clear.segments} unencrypted segments with ${clear.bytes} bytes are left`;
-  const unread = damage.length === 0 ? "" : `; damaged: ${damage.join("; ")}`;
+  const unread = corruption.length === 0 ? "" : `; corrupted: ${corruption.join("; ")}`;
   throw new StrongroomError("CONTROL_CUTOVER_ORDER", `${left}: run keys rewrite 0 first${unread}`);
 }
 

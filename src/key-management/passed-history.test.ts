@@ -1,7 +1,7 @@
 // Goal: an operator's word lets one entry pass, and nothing else. Whoever writes the disk cannot
 // use it to remove entries behind the passed one.
-// Method: a log of three lives with a damaged entry in the first; it is passed; then entries behind
-// it are taken out of the stopped node's log.
+// Method: a log of three incarnations with a corrupted entry in the first; it is passed; then
+// entries behind it are taken out of the stopped node's log.
 import { expect, test } from "vitest";
 import { fresh, openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -12,7 +12,7 @@ import { logOf } from "./testing/halting.ts";
 /** Everything stays in the log. */
 const late = { flushIntervalMs: 1e9, flushBytes: 1 << 20 };
 
-/** A life that adds 3 to `n` and is killed. */
+/** An incarnation that adds 3 to `n` and is killed. */
 async function live(disk: MemoryDisk): Promise<MemoryDisk> {
   const node = await openTestNode(disk, late);
   for (let n = 0; n < 3; n++) await node.run("incr", "n");
@@ -44,11 +44,11 @@ async function valueIn(disk: MemoryDisk): Promise<string> {
 
 test("integrity: no entry behind a passed one can be removed", async () => {
   let disk = new MemoryDisk();
-  for (let life = 0; life < 3; life++) disk = await live(disk);
+  for (let incarnation = 0; incarnation < 3; incarnation++) disk = await live(disk);
   const entries = entriesOf(logOf(disk));
   const bad = 2;
-  const damaged = entries[bad - 1];
-  damaged.writeUInt8(damaged.readUInt8(damaged.length - 1) ^ 1, damaged.length - 1);
+  const corrupted = entries[bad - 1];
+  corrupted.writeUInt8(corrupted.readUInt8(corrupted.length - 1) ^ 1, corrupted.length - 1);
   disk = await withLog(disk, entries);
   const halted = await openTestNode(disk, late);
   await halted.node.keys.skip(fresh(), bad, "the disk had rotted");

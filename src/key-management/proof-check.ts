@@ -5,7 +5,7 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
-import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import { type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import { readKeyringFile } from "../control/keeper.ts";
 import { verifyKeyringFile } from "../control/keyring-file.ts";
 import { macSource } from "../control/macs.ts";
@@ -52,7 +52,7 @@ export async function checkProof(
     throw new StrongroomError("KEY_PROOF_INVALID", "it belongs to another cluster");
   const keystore = new Keystore(deps.primitives);
   try {
-    moveToKeystore(await unwrapAll(wrappedKeys(keys), cluster, deps.keks), keystore);
+    moveToKeystore(await unwrapAll(wrappedDeks(keys), cluster, deps.keks), keystore);
     const macs = macSource(keystore, deps.primitives);
     verifyKeyringFile(read, macs);
     verifyProof(proof, macs);

@@ -9,7 +9,7 @@
 import { StrongroomError } from "../base/errors.ts";
 import { type MacSource, sameTag } from "../control/macs.ts";
 import { controlTables, keyringKey } from "../control/records.ts";
-import { wrapsOfRow } from "../control/restore.ts";
+import { wrappedKeysOfRow } from "../control/restore.ts";
 import { rowValue } from "../control/row-text.ts";
 import { bootstrapIn, controlOpcodes, splitTrailer } from "../formats/codec/control.ts";
 import { decodeKeyChange } from "../formats/codec/key-change.ts";
@@ -23,7 +23,7 @@ const domain = "strongroom/1/proof\0";
 /** Kind of the MAC key. */
 const macKind = "proof";
 const etcdFiles =
-  "etcd's files and backups keep old wraps of the key. They open it until the KEK is destroyed";
+  "etcd's files and backups keep old wrapped copies of the key, usable until the KEK is destroyed";
 const unknownBackup = "the backup that the database wrote earlier: this node runs without --backup";
 
 /**
@@ -41,9 +41,9 @@ export async function proofOf(replica: Replica, keyId: number, scope?: "files"):
   const row = control.keys.get(keyId);
   const signer = control.active("log");
   if (signer === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-  const wraps = await wrapSurfaces(replica, keyId);
+  const wrappedKeys = await wrapSurfaces(replica, keyId);
   const retired = row?.state === "retired";
-  const counted = [...surfaces, ...wraps];
+  const counted = [...surfaces, ...wrappedKeys];
   const body = {
     keyId,
     purpose: row?.purpose ?? "storage",
@@ -92,45 +92,48 @@ export function verifyProof(proof: Proof, macs: MacSource): void {
     throw new StrongroomError("KEY_PROOF_INVALID", `key ${proof.keyId}`);
 }
 
-/** Counts the wraps of the key in every place that may hold one. */
+/** Counts the wrapped copies of the key in every place that may hold one. */
 async function wrapSurfaces(replica: Replica, keyId: number): Promise<ProofCount[]> {
   const { keeper, keystore } = replica.node;
   const { store } = replica;
   const name = keyringKey(keyId);
-  const inKeyringFile = keeper.reread()?.keys.get(keyId)?.wraps ?? [];
+  const inKeyringFile = keeper.reread()?.keys.get(keyId)?.wrappedKeys ?? [];
   const rows = [...store.controls()].filter(
     ({ table, key }) => table === controlTables.keyring && key.equals(name),
   );
-  const inRows = rows.flatMap(({ value }) => wrapsOfRow(rowValue(value)));
+  const inRows = rows.flatMap(({ value }) => wrappedKeysOfRow(rowValue(value)));
   const older = store.compactor.olderControls([{ table: controlTables.keyring, key: name }]);
   const held = keystore.has(keyId) ? 1 : 0;
   return [
     count("wrap in sidecar", inKeyringFile),
     count("wrap in control records", inRows),
     { surface: "segment with older control records", count: older.length, bytes: 0, files: [] },
-    count("wrap in log entries", await wrapsInLog(replica, keyId)),
+    count("wrap in log entries", await wrappedKeysInLog(replica, keyId)),
     { surface: "key in memory", count: held, bytes: 0, files: [] },
   ];
 }
 
-function count(surface: string, wraps: readonly { readonly bytes: Uint8Array }[]): ProofCount {
-  const bytes = wraps.reduce((sum, wrap) => sum + wrap.bytes.length, 0);
-  return { surface, count: wraps.length, bytes, files: [] };
+function count(
+  surface: string,
+  wrappedKeys: readonly { readonly bytes: Uint8Array }[],
+): ProofCount {
+  const bytes = wrappedKeys.reduce((sum, wrap) => sum + wrap.bytes.length, 0);
+  return { surface, count: wrappedKeys.length, bytes, files: [] };
 }
 
-async function wrapsInLog({ log }: Replica, keyId: number): Promise<{ bytes: Uint8Array }[]> {
+async function wrappedKeysInLog({ log }: Replica, keyId: number): Promise<{ bytes: Uint8Array }[]> {
   const found: { bytes: Uint8Array }[] = [];
   for await (const { entry } of log.follow(log.first, log.last)) {
     if (entryHeaderIn(entry)?.keyId !== 0) continue;
     const bootstrap = bootstrapIn(entry);
     if (bootstrap !== null) {
       for (const key of [bootstrap.storage, bootstrap.log, bootstrap.index, bootstrap.peer])
-        if (key.keyId === keyId) found.push(...key.wraps);
+        if (key.keyId === keyId) found.push(...key.wrappedKeys);
     } else if (entry[entryHeaderBytes] === controlOpcodes.keyChange) {
       const body = splitTrailer(entry.subarray(entryHeaderBytes + 1))?.body;
       const change = body === undefined ? null : readChange(body);
-      if (change !== null && "wraps" in change && change.keyId === keyId)
-        found.push(...change.wraps);
+      if (change !== null && "wrappedKeys" in change && change.keyId === keyId)
+        found.push(...change.wrappedKeys);
     }
   }
   return found.map(({ bytes }) => ({ bytes: Uint8Array.from(bytes) }));

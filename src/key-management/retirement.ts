@@ -1,9 +1,9 @@
 /**
- * Retires a key: fence it, prove that it is unused, destroy it. After the retire entry every wrap
- * of the key is removed from keyring file, control records and log, its rows leave the registry,
- * and the key is zeroed in memory. The entry cannot be undone, so all remaining data is counted
- * before it. If the node stops before old files are purged, the next start completes the purge.
- * docs/operations.
+ * Retires a key: fence it, prove that it is unused, destroy it. After the retire entry every
+ * wrapped copy of the key is removed from keyring file, control records and log, its rows leave the
+ * registry, and the key is zeroed in memory. The entry cannot be undone, so all remaining data is
+ * counted before it. If the node stops before old files are purged, the next start completes the
+ * purge. docs/operations.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -12,9 +12,9 @@ import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
-import { type ClearingDeps, purgeLog, purgeWraps } from "../replica/keystate/purge.ts";
+import { type ClearingDeps, purgeLog, purgeWrappedKeys } from "../replica/keystate/purge.ts";
 import type { Replica } from "../replica/replica.ts";
-import { flushMembers, needUnusedByMembers } from "./members.ts";
+import { flushMembers, requireUnusedByMembers } from "./members.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** Long, because the operation copies old segments and empties the log. */
@@ -57,7 +57,7 @@ export async function retire(
         make: (stamp) => proposeChange({ kind: "retire", keyId: row.id }, stamp),
         accepted: () => replica.session.dropOpeners(),
       });
-      await purgeWraps(clearing(replica), [keyId]);
+      await purgeWrappedKeys(clearing(replica), [keyId]);
       await replica.backup?.requestBase();
       return retired;
     },
@@ -81,14 +81,14 @@ async function prepare(requests: KeyRequests, request: Buffer, row: KeyRow): Pro
     throw new StrongroomError("KEY_IN_USE", `key ${row.id} belongs to a running rotation`);
   await replica.flusher.flush();
   if (row.purpose === "log") await purgeLog(clearing(replica));
-  await needNothingLeft(replica, row.id);
+  await requireNothingLeft(replica, row.id);
   if (row.state === "fenced") return;
   await fenceNow(requests, requests.stepOf(request, "fence"), row.id);
-  await needNothingLeft(replica, row.id);
+  await requireNothingLeft(replica, row.id);
 }
 
 /** @throws KEY_IN_USE. */
-async function needNothingLeft(replica: Replica, keyId: number): Promise<void> {
+async function requireNothingLeft(replica: Replica, keyId: number): Promise<void> {
   const find = async () =>
     (await evidenceOf(replica, keyId)).surfaces.filter(({ count }) => count > 0);
   let left = await find();
@@ -97,7 +97,7 @@ async function needNothingLeft(replica: Replica, keyId: number): Promise<void> {
     left = await find();
   }
   if (left.length === 0) {
-    await needUnusedByMembers(replica, keyId);
+    await requireUnusedByMembers(replica, keyId);
     return;
   }
   const places = left.map(({ surface, count, bytes, files }) => {
@@ -107,7 +107,7 @@ async function needNothingLeft(replica: Replica, keyId: number): Promise<void> {
   throw new StrongroomError("KEY_IN_USE", `key ${keyId}: ${places.join("; ")}`);
 }
 
-/** Completes an interrupted purge: removes wraps of retired keys from older files. */
+/** Completes an interrupted purge: removes wrapped copies of retired keys from older files. */
 export async function purgeRetiredKeys(replica: Replica): Promise<void> {
   const { control, store } = replica;
   const retired = [...control.keys.values()].filter((row) => row.state === "retired");
@@ -118,7 +118,7 @@ export async function purgeRetiredKeys(replica: Replica): Promise<void> {
     return store.compactor.olderControls([name]).length > 0;
   });
   if (holding.length > 0)
-    await purgeWraps(
+    await purgeWrappedKeys(
       clearing(replica),
       holding.map((row) => row.id),
     );

@@ -1,9 +1,9 @@
 /**
  * Adds, removes and replaces KEKs while the node serves. Data is not touched. Each key gets one log
- * entry, which names the wraps that it replaces, so that a repeated request completes an
- * interrupted one. Hazard: a key whose last working wrap is removed is lost. So every new wrap is
- * opened and compared before it is proposed, and a wrap is removed only after another KEK of this
- * node has opened the key. docs/operations.
+ * entry, which names the wrapped keys that it replaces, so that a repeated request completes an
+ * interrupted one. Hazard: a key whose last working wrapped key is removed is lost. So every new
+ * wrapped key is opened and compared before it is proposed, and a wrapped key is removed only after
+ * another KEK of this node has opened the key. docs/operations.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -12,13 +12,13 @@ import { newestKek } from "../control/events.ts";
 import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
-import { wrapsDigest } from "../formats/codec/key-change.ts";
-import { type Wrap, wrapsPerKeyMax } from "../formats/codec/wraps.ts";
+import { wrappedKeysDigest } from "../formats/codec/key-change.ts";
+import { type WrappedKey, wrappedKeysPerKeyMax } from "../formats/codec/wrapped-keys.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import { needBackupOpens, rewrapBackup } from "./backup-keys.ts";
+import { requireBackupOpens, rewrapBackup } from "./backup-keys.ts";
 import { whyNotOpen } from "./kek-watch.ts";
-import { needAllRunning, needKekAtMembers } from "./members.ts";
-import { purgeRemovedWraps } from "./removed-wraps.ts";
+import { requireAllRunning, requireKekAtMembers } from "./members.ts";
+import { purgeRemovedWrappedKeys } from "./removed-wrapped-keys.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** Long, because rewrapping calls KEK services for every key, and the purge copies old segments. */
@@ -26,8 +26,8 @@ const rewrapMsMax = 600_000;
 
 type WithKek = Applied & { readonly kekId: string };
 
-/** Returns the new wraps of a key; null: no change. */
-type Rewrap = (row: KeyRow) => Promise<readonly Wrap[] | null>;
+/** Returns the new wrapped copies of a key; null: no change. */
+type Rewrap = (row: KeyRow) => Promise<readonly WrappedKey[] | null>;
 
 export class Rewrapping {
   private readonly requests: KeyRequests;
@@ -45,9 +45,9 @@ export class Rewrapping {
   }
 
   /**
-   * KeyOperations.replaceKek. One entry per key replaces the wrap, so that no key ever lacks both.
-   * If both are the same KEK, its wraps are renewed under the newest version of its key in the
-   * service.
+   * KeyOperations.replaceKek. One entry per key replaces the wrapped key, so that no key ever lacks
+   * both. If both are the same KEK, its wrapped copies are renewed under the newest version of its
+   * key in the service.
    */
   replace(
     request: RequestId,
@@ -56,14 +56,16 @@ export class Rewrapping {
     ignoreBackup: boolean,
   ): Promise<WithKek> {
     const wanted = (kek: KekProvider): Rewrap => {
-      this.needKnown(kekId);
+      this.requireKnown(kekId);
       if (kek.id === kekId)
         return async (row) => [...without(row, kekId), await this.freshWrap(row, kek)];
       return async (row) => {
         const wrap = await this.wrapBy(row, kek);
         const others = without(row, kekId, kek.id);
         if (wrap !== null) return [...others, wrap];
-        return others.length + 1 === row.wraps.length ? null : [...others, wrapOf(row, kek.id)];
+        return others.length + 1 === row.wrappedKeys.length
+          ? null
+          : [...others, wrapOf(row, kek.id)];
       };
     };
     return this.withNew(request, name, wanted, kekId, ignoreBackup);
@@ -79,14 +81,14 @@ export class Rewrapping {
       request,
       doneBefore("rewrap"),
       async (id) => {
-        this.needKnown(kekId);
-        for (const row of this.rows()) if (names(row, kekId)) await this.needAnother(row, kekId);
-        if (!ignoreBackup) await needBackupOpens(requests.replica, kekId);
+        this.requireKnown(kekId);
+        for (const row of this.rows()) if (names(row, kekId)) await this.requireAnother(row, kekId);
+        if (!ignoreBackup) await requireBackupOpens(requests.replica, kekId);
         const rewrapped = await this.rewrap(id, async (row) =>
           names(row, kekId) ? without(row, kekId) : null,
         );
         requests.replica.node.kekSet.remove(kekId);
-        await purgeRemovedWraps(requests.replica);
+        await purgeRemovedWrappedKeys(requests.replica);
         return rewrapped;
       },
       rewrapMsMax,
@@ -95,28 +97,30 @@ export class Rewrapping {
   }
 
   /**
-   * Leaves each key with exactly the wraps of this node's KEKs. The KEKs of a restored database
-   * may be gone, or may have leaked.
+   * Leaves each key with exactly the wrapped copies of this node's KEKs. The KEKs of a restored
+   * database may be gone, or may have leaked.
    */
   async adopt(request: Buffer): Promise<void> {
     const { replica } = this.requests;
     await this.rewrap(request, async (row) => {
-      const wraps: Wrap[] = [];
+      const wrappedKeys: WrappedKey[] = [];
       for (const kek of replica.node.kekSet.keks)
-        wraps.push((await this.wrapBy(row, kek)) ?? wrapOf(row, kek.id));
-      const isSame = wraps.length === row.wraps.length && wraps.every((w) => row.wraps.includes(w));
-      return isSame ? null : wraps;
+        wrappedKeys.push((await this.wrapBy(row, kek)) ?? wrapOf(row, kek.id));
+      const isSame =
+        wrappedKeys.length === row.wrappedKeys.length &&
+        wrappedKeys.every((w) => row.wrappedKeys.includes(w));
+      return isSame ? null : wrappedKeys;
     });
   }
 
   /**
    * Lets the backup follow. A repeated request also completes an interrupted purge.
-   * @param gone - The id of the KEK whose old wraps must leave the backup.
+   * @param gone - The id of the KEK whose old wrapped keys must leave the backup.
    */
   private async cleared<T extends Applied>(applied: T, gone: string | undefined): Promise<T> {
     const { requests } = this;
     if (!applied.changed)
-      await requests.exclusive(() => purgeRemovedWraps(requests.replica), rewrapMsMax);
+      await requests.exclusive(() => purgeRemovedWrappedKeys(requests.replica), rewrapMsMax);
     await requests.exclusive(() => rewrapBackup(requests.replica, gone), rewrapMsMax);
     return applied;
   }
@@ -141,11 +145,11 @@ export class Rewrapping {
         try {
           const change = wanted(kek);
           if (goes !== null && !ignoreBackup)
-            await needBackupOpens(this.requests.replica, goes, kek);
+            await requireBackupOpens(this.requests.replica, goes, kek);
           const done = await this.rewrap(id, change);
           if (goes !== null && goes !== kek.id) kekSet.remove(goes);
           kekSet.put(kek);
-          await purgeRemovedWraps(this.requests.replica);
+          await purgeRemovedWrappedKeys(this.requests.replica);
           return { ...done, kekId: kek.id };
         } catch (error) {
           if (kekSet.of(kek.id) !== kek) kek.close();
@@ -162,64 +166,70 @@ export class Rewrapping {
     return [...keys.values()].filter((row) => row.state !== "retired");
   }
 
-  private needKnown(kekId: string): void {
+  private requireKnown(kekId: string): void {
     const { kekSet } = this.requests.replica.node;
     if (kekSet.of(kekId) === null && !this.rows().some((row) => names(row, kekId)))
       throw new StrongroomError("KEK_NOT_IN_USE", kekId);
   }
 
-  /** Makes all new wraps before the first entry, so that a failing KEK changes nothing. */
+  /** Makes all new wrapped keys before the first entry, so that a failing KEK changes nothing. */
   private async rewrap(request: Buffer, wanted: Rewrap): Promise<Applied> {
     const { requests } = this;
     const { control } = requests.replica;
-    const changes: { row: KeyRow; wraps: readonly Wrap[]; replaces: Buffer }[] = [];
+    const changes: { row: KeyRow; wrappedKeys: readonly WrappedKey[]; replaces: Buffer }[] = [];
     for (const row of this.rows()) {
-      const wraps = await wanted(row);
-      if (wraps === null) continue;
-      if (wraps.length > wrapsPerKeyMax)
+      const wrappedKeys = await wanted(row);
+      if (wrappedKeys === null) continue;
+      if (wrappedKeys.length > wrappedKeysPerKeyMax)
         throw new StrongroomError(
           "KEY_OPERATION_UNAVAILABLE",
-          `at most ${wrapsPerKeyMax} KEKs are possible`,
+          `at most ${wrappedKeysPerKeyMax} KEKs are possible`,
         );
-      const kekIds = wraps.map(({ kekId }) => kekId);
-      // A node that does not run may have only this KEK, and its keyring file keeps the old wrap.
-      if (row.wraps.some(({ kekId }) => !kekIds.includes(kekId)))
-        await needAllRunning(requests.replica);
-      await needKekAtMembers(requests.replica, kekIds);
-      changes.push({ row, wraps, replaces: wrapsDigest(row.wraps, control.deps.sha256) });
+      const kekIds = wrappedKeys.map(({ kekId }) => kekId);
+      // A node that does not run may have only this KEK, and its keyring file keeps the old wrapped
+      // key.
+      if (row.wrappedKeys.some(({ kekId }) => !kekIds.includes(kekId)))
+        await requireAllRunning(requests.replica);
+      await requireKekAtMembers(requests.replica, kekIds);
+      changes.push({
+        row,
+        wrappedKeys,
+        replaces: wrappedKeysDigest(row.wrappedKeys, control.deps.sha256),
+      });
     }
     let applied: Applied = { appliedIndex: control.keyringIndex, changed: false };
-    for (const [at, { row, wraps, replaces }] of changes.entries()) {
+    for (const [at, { row, wrappedKeys, replaces }] of changes.entries()) {
       const last = at === changes.length - 1;
       applied = await requests.entry({
         stamp: requests.stamp(last ? request : requests.stepOf(request, `rewrap ${row.id}`)),
-        make: (stamp) => proposeChange({ kind: "rewrap", keyId: row.id, replaces, wraps }, stamp),
+        make: (stamp) =>
+          proposeChange({ kind: "rewrap", keyId: row.id, replaces, wrappedKeys }, stamp),
       });
     }
     return applied;
   }
 
   /** A verified wrap of the key by this KEK; null if the key already has one that opens. */
-  private async wrapBy(row: KeyRow, kek: KekProvider): Promise<Wrap | null> {
+  private async wrapBy(row: KeyRow, kek: KekProvider): Promise<WrappedKey | null> {
     if (names(row, kek.id) && (await whyNotOpen(this.requests.replica, row, kek)) === null)
       return null;
     return this.freshWrap(row, kek);
   }
 
   /** @returns a verified wrap. */
-  private async freshWrap(row: KeyRow, kek: KekProvider): Promise<Wrap> {
+  private async freshWrap(row: KeyRow, kek: KekProvider): Promise<WrappedKey> {
     const { keystore } = this.requests.replica.node;
     const { control } = this.requests.replica;
     const { cluster } = control;
     if (cluster === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-    const wraps = await keystore.lend(row.id, (raw) =>
+    const wrappedKeys = await keystore.lend(row.id, (raw) =>
       wrapDek({ keyId: row.id, purpose: row.purpose, raw }, cluster, [kek]),
     );
-    return wraps[0];
+    return wrappedKeys[0];
   }
 
   /** @throws KEY_LAST_WRAP unless another KEK has just opened the key. */
-  private async needAnother(row: KeyRow, kekId: string): Promise<void> {
+  private async requireAnother(row: KeyRow, kekId: string): Promise<void> {
     const { replica } = this.requests;
     for (const kek of replica.node.kekSet.keks)
       if (kek.id !== kekId && (await whyNotOpen(replica, row, kek)) === null) return;
@@ -228,10 +238,10 @@ export class Rewrapping {
 }
 
 const names = (row: KeyRow, kekId: string): boolean =>
-  row.wraps.some((wrap) => wrap.kekId === kekId);
+  row.wrappedKeys.some((wrap) => wrap.kekId === kekId);
 
-const without = (row: KeyRow, ...kekIds: string[]): Wrap[] =>
-  row.wraps.filter((wrap) => !kekIds.includes(wrap.kekId));
+const without = (row: KeyRow, ...kekIds: string[]): WrappedKey[] =>
+  row.wrappedKeys.filter((wrap) => !kekIds.includes(wrap.kekId));
 
-const wrapOf = (row: KeyRow, kekId: string): Wrap =>
-  row.wraps.find((wrap) => wrap.kekId === kekId) as Wrap;
+const wrapOf = (row: KeyRow, kekId: string): WrappedKey =>
+  row.wrappedKeys.find((wrap) => wrap.kekId === kekId) as WrappedKey;

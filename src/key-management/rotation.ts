@@ -21,7 +21,7 @@ import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import { needHeld } from "./members.ts";
+import { requireHeld } from "./members.ts";
 import { doneBefore, type KeyRequests, reused } from "./requests.ts";
 
 export type Rotated = Applied & { readonly keyId: number };
@@ -102,7 +102,7 @@ export class Rotation {
     if (purpose !== "peer") await this.requests.replica.deleteExpired();
     const keyId =
       pendingRotation(control, purpose, kekIds) ?? (await this.add(request, purpose, kekIds));
-    await needHeld(this.requests.replica, keyId);
+    await requireHeld(this.requests.replica, keyId);
     if (purpose === "peer") return { keyId, ...(await this.activatePeer(request, keyId, active)) };
     return { keyId, ...(await this.activate(request, keyId)) };
   }
@@ -137,7 +137,7 @@ export class Rotation {
     if (kekIds.some((id) => kekSet.of(id) === null)) await kekSet.retry();
     const keks = kekIds.map((id) => kekSet.of(id) ?? refuseMissing(id, kekSet));
     const plan = await planRotation(control, purpose, keks, random).catch(throwKekNeeded);
-    executor.prepare(plan.keyId, plan.add.wraps, plan.dek.raw);
+    executor.prepare(plan.keyId, plan.add.wrappedKeys, plan.dek.raw);
     try {
       // The step's id includes the key id. An earlier attempt of this request may have added a key
       // that was since fenced or activated by another rotation.
@@ -177,13 +177,13 @@ export class Rotation {
 
 /**
  * Returns the KEKs for the new key: those of the active key, so that every KEK that opens the data
- * today still opens it after the rotation. A KEK that is configured but was never added wraps
- * nothing; `keys rewrap` adds it to all keys.
+ * today still opens it after the rotation. A KEK that is configured but was never added wrapped
+ * keys nothing; `keys rewrap` adds it to all keys.
  * @param without - Ids of KEKs that the operator leaves out.
  * @throws KEK_NOT_IN_USE, KEY_LAST_WRAP.
  */
 function successorKeks(active: KeyRow, without: readonly string[]): string[] {
-  const ids = active.wraps.map(({ kekId }) => kekId);
+  const ids = active.wrappedKeys.map(({ kekId }) => kekId);
   for (const id of without) if (!ids.includes(id)) throw new StrongroomError("KEK_NOT_IN_USE", id);
   const left = ids.filter((id) => !without.includes(id));
   if (left.length === 0) throw new StrongroomError("KEY_LAST_WRAP", `key ${active.id}`);

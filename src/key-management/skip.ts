@@ -41,7 +41,7 @@ export async function skip(
   const id = requestBytesOf(request);
   const { replica } = requests;
   if (replica.cluster !== null) {
-    needHaltedAt(replica, index);
+    requireHaltedAt(replica, index);
     return skipInCluster(replica, index, reason);
   }
   return requests.exclusive(async () => {
@@ -83,7 +83,7 @@ function refuse(why: string): never {
   throw new StrongroomError("KEY_SKIP_REFUSED", why);
 }
 
-function needHaltedAt({ applier }: Replica, index: number): void {
+function requireHaltedAt({ applier }: Replica, index: number): void {
   if (applier.haltedBy === null) refuse("the node has not halted");
   if (applier.haltedAt === 0) refuse("the node did not halt at a log entry");
   if (index !== applier.haltedAt) refuse(`the node halted at entry ${applier.haltedAt}`);
@@ -94,7 +94,7 @@ function checkSkip(replica: Replica, index: number, reason: string): Incarnation
   const bytes = Buffer.byteLength(reason, "utf8");
   if (bytes === 0 || bytes > reasonBytesMax)
     refuse(`the reason must have 1 to ${reasonBytesMax} bytes`);
-  needHaltedAt(replica, index);
+  requireHaltedAt(replica, index);
   const incarnation = control.current.get(node.identity.fullNodeId);
   return incarnation ?? refuse("the node is not registered as a writer");
 }
@@ -122,7 +122,10 @@ async function append(
     if (at === index + 1 && header !== null) next = Buffer.from(header.previous);
     previous = logDigestOf(entry, sha256);
     // If no entry follows the skipped one, the skip entry is the next entry.
-    if (at === index) [digest, next] = [sha256(entry), previous];
+    if (at === index) {
+      digest = sha256(entry);
+      next = previous;
+    }
     if (header?.session === incarnation.session && header.seq === seq + 1) seq++;
   }
   const header = { keyId: 0, session: incarnation.session, seq: seq + 1, previous };

@@ -83,13 +83,13 @@ const changes: Record<string, Change> = {
   },
 };
 
-interface Life {
+interface Incarnation {
   readonly first: Applied | null;
   /** True if the write was acknowledged before the crash. */
   readonly written: boolean;
 }
 
-async function live(disk: MemoryDisk, change: Change, request: string): Promise<Life> {
+async function live(disk: MemoryDisk, change: Change, request: string): Promise<Incarnation> {
   let node: TestNode | null = null;
   let first: Applied | null = null;
   let written = false;
@@ -109,7 +109,7 @@ async function judge(
   disk: MemoryDisk,
   change: Change,
   request: string,
-  { first, written }: Life,
+  { first, written }: Incarnation,
 ): Promise<void> {
   let node = await opened(disk);
   const { keys } = node.node;
@@ -141,14 +141,14 @@ test.each(Object.entries(changes))(
     const operations = whole.operations - before;
     expect(operations).toBeGreaterThan(10);
     for (let n = 1; n < operations; n += sized(7, 1)) {
-      const life = disk.fork({ kind: "kept" });
-      life.stopAfter(n);
+      const incarnation = disk.fork({ kind: "kept" });
+      incarnation.stopAfter(n);
       const request = fresh();
-      const lived = await live(life, change, request);
+      const lived = await live(incarnation, change, request);
       const fate = fates[n % fates.length];
       const where = `stop at ${n} of ${operations}, ${JSON.stringify(fate)}`;
       // The crashed node keeps running on its own copy of the disk, where every operation fails.
-      await judge(life.fork(fate), change, request, lived).catch((error: Error) => {
+      await judge(incarnation.fork(fate), change, request, lived).catch((error: Error) => {
         throw new Error(`${where}: ${error.message}`, { cause: error });
       });
     }

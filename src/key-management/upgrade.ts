@@ -6,7 +6,7 @@
 import { StrongroomError } from "../base/errors.ts";
 import { proposeChange } from "../control/start.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
-import { needLevelAtMembers } from "./members.ts";
+import { requireLevelAtMembers } from "./members.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /**
@@ -25,7 +25,7 @@ export function raiseLevel(
       return { appliedIndex: replica.machine.appliedIndex, changed: false };
     if (level < featureLevel)
       throw new StrongroomError("CONTROL_FEATURE_BACKWARDS", `the level is ${featureLevel}`);
-    await needLevelAtMembers(replica, level);
+    await requireLevelAtMembers(replica, level);
     return requests.entry({
       stamp: requests.stamp(id),
       make: (stamp) => proposeChange({ kind: "feature-level", level }, stamp),

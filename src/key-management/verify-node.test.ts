@@ -18,7 +18,7 @@ async function verified(node: TestNode, bytesPerSecond = 2 ** 40): Promise<Verif
 }
 
 /** Changes one byte in the middle of the largest file with this ending. */
-function damage(disk: MemoryDisk, ending: string): void {
+function corrupt(disk: MemoryDisk, ending: string): void {
   const files = [...disk.contents()].filter(([name]) => name.endsWith(ending));
   const [path, data] = files.sort(([, one], [, other]) => other.length - one.length)[0] ?? ["", ""];
   disk.rot(path, Math.floor(data.length / 2));
@@ -47,7 +47,7 @@ test("verification: a changed byte in the store is found, and its segment named"
   const node = await openTestNode(disk);
   await fill(node, 100);
   await verified(node);
-  damage(disk, ".segment");
+  corrupt(disk, ".segment");
   const { clean, failures, findings } = await verified(node);
   expect([clean, failures > 0]).toEqual([false, true]);
   expect(findings[0]?.place).toMatch(/^segment \d+/);

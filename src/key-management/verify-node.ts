@@ -154,7 +154,8 @@ class Verification {
   private async *log(): AsyncGenerator<number> {
     const { log, control } = this.replica;
     this.applied = { index: this.replica.machine.appliedIndex, digest: control.logDigest };
-    let [read, next] = [0, log.first as number];
+    let read = 0;
+    let next = log.first as number;
     try {
       for await (const { index, entry } of log.follow(log.first, log.last)) {
         next = index + 1;

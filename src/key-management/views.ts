@@ -87,7 +87,7 @@ function keysOf(replica: Replica): KeyInfo[] {
     purpose: key.purpose,
     state: key.state,
     ...amountOf(usage.get(key.id)),
-    kekIds: key.wraps.map((wrap) => wrap.kekId),
+    kekIds: key.wrappedKeys.map((wrap) => wrap.kekId),
     createdMs: key.createdMs,
     createdIndex: key.created,
     activatedIndex: key.activated,

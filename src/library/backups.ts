@@ -5,7 +5,7 @@
  */
 import { describeAuthor } from "../backup/read/authorship.ts";
 import type { Deviation } from "../backup/read/deviations.ts";
-import { needHead, parseExpectedHead } from "../backup/read/expected-head.ts";
+import { parseExpectedHead, requireHead } from "../backup/read/expected-head.ts";
 import { planRestore } from "../backup/read/plan.ts";
 import { timelineNamed, timelinesAt } from "../backup/read/source.ts";
 import { listTimelines } from "../backup/read/summary.ts";
@@ -21,7 +21,7 @@ import { NodeDisk } from "../platform/disk/disk.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
 import { openObjectStore } from "../platform/objects/open.ts";
 import { systemClock } from "../platform/process/clock.ts";
-import { keepingAlive, patientScheduler } from "../platform/process/scheduler.ts";
+import { keepAliveScheduler, keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 
 /** As for `open`. */
@@ -117,7 +117,10 @@ function reading<T>(
     const [broken] = kekSet.broken;
     if (kekSet.keks.length === 0) throw broken?.error ?? new StrongroomError("KEK_NOT_CONFIGURED");
     await using timelines = new Timelines({
-      ...{ objects, keks: kekSet.keks, primitives: loadPrimitives(), scheduler: patientScheduler },
+      objects,
+      keks: kekSet.keks,
+      primitives: loadPrimitives(),
+      scheduler: keepAliveScheduler,
       signal: new AbortController().signal,
       retryMs: typeof retryFor === "string" ? parseDuration(retryFor) : retryFor,
       accepted: accept,
@@ -162,7 +165,7 @@ export function verify(options: VerifyOptions): Promise<Verification> {
     if (ok && !overviews.some(({ base }) => base !== null))
       throw new StrongroomError("BACKUP_NOT_FOUND", timelines.source.objects.url);
     if (ok && expect !== undefined)
-      await needHead(overviews, parseExpectedHead(expect), [timeline ?? []].flat());
+      await requireHead(overviews, parseExpectedHead(expect), [timeline ?? []].flat());
     const sum = (of: "records" | "parts") => results.reduce((total, one) => total + one[of], 0);
     return { ok, problems, records: sum("records"), parts: sum("parts") };
   });

@@ -87,7 +87,9 @@ export class Database {
    * @throws ReplyError without keys, or without permission.
    */
   async watch(...keys: Argument[]): Promise<Watch> {
-    const [session, user, db] = [this.#session, this.#user, this.#db];
+    const session = this.#session;
+    const user = this.#user;
+    const db = this.#db;
     const tokens = await session.watch(user, db, keys);
     return {
       transaction: async (commands) =>

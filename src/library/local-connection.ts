@@ -13,9 +13,17 @@ import type { RedisServer } from "../servers/redis/server/server.ts";
 export const localId = 0;
 
 const noSocket: Transport = {
-  ...{ address: "library", localAddress: "library", unix: true, fd: -1 },
-  ...{ unsentBytes: 0, sentMark: 0 },
-  ...{ flush() {}, pause() {}, resume() {}, end() {}, destroy() {} },
+  address: "library",
+  localAddress: "library",
+  unix: true,
+  fd: -1,
+  unsentBytes: 0,
+  sentMark: 0,
+  flush() {},
+  pause() {},
+  resume() {},
+  end() {},
+  destroy() {},
 };
 
 export class LocalConnection extends Connection {

@@ -20,11 +20,11 @@ function convert(how: "attach" | "detach", disk: MemoryDisk, options: Partial<No
   return convertDirectory(how, { ...smallOptions, ...options }, { disk });
 }
 
-async function damageOf(disk: MemoryDisk): Promise<string[]> {
+async function corruptionOf(disk: MemoryDisk): Promise<string[]> {
   provideKek();
   const deps = { disk, random: systemRandom, primitives: loadPrimitives(), stateDir: "" };
-  const { damage } = await verifyDirectory(deps, "/data", smallOptions.keks);
-  return damage.map(({ problem }) => problem);
+  const { corruption } = await verifyDirectory(deps, "/data", smallOptions.keks);
+  return corruption.map(({ problem }) => problem);
 }
 
 async function count({ run }: TestNode, times: number): Promise<void> {
@@ -58,11 +58,11 @@ async function killedMember(): Promise<{ disk: MemoryDisk; index: number }> {
   return { disk: cluster.disks.get("b") as MemoryDisk, index };
 }
 
-async function needCountAlone(disk: MemoryDisk, value: number, options = {}): Promise<void> {
+async function requireCountAlone(disk: MemoryDisk, value: number, options = {}): Promise<void> {
   const single = await openTestNode(disk, options);
   expect(await single.run("incr", "n")).toBe(`:${value + 1}\r\n`);
   await single.node.close();
-  expect(await damageOf(disk)).toEqual([]);
+  expect(await corruptionOf(disk)).toEqual([]);
 }
 
 test.for(["on", "off"] as const)("attach, then detach: with encryption %s", async (encryption) => {
@@ -89,27 +89,27 @@ test.for(["on", "off"] as const)("attach, then detach: with encryption %s", asyn
   const { appliedIndex } = b.node.status();
   await closeAll([b, a]);
   const member = cluster.disks.get("b") as MemoryDisk;
-  expect(await damageOf(member)).toEqual([]);
+  expect(await corruptionOf(member)).toEqual([]);
   expect(await convert("detach", member, options)).toMatchObject({ index: appliedIndex });
-  await needCountAlone(member, 121, options);
+  await requireCountAlone(member, 121, options);
 });
 
 test("detach: a killed member has the data of its store, and verify accepts its copy", async () => {
   const { disk, index } = await killedMember();
-  expect(await damageOf(disk)).toEqual([]);
-  const damaged = disk.fork({ kind: "kept" });
+  expect(await corruptionOf(disk)).toEqual([]);
+  const corrupted = disk.fork({ kind: "kept" });
   const segment = disk.list("/data/store").find((name) => name.endsWith(".segment"));
-  damaged.rot(`/data/store/${segment}`, 4200);
-  expect(await damageOf(damaged)).not.toEqual([]);
+  corrupted.rot(`/data/store/${segment}`, 4200);
+  expect(await corruptionOf(corrupted)).not.toEqual([]);
   expect(await convert("detach", disk)).toMatchObject({ index });
-  await needCountAlone(disk, 7);
+  await requireCountAlone(disk, 7);
 });
 
 test("convert: a single node whose log was deleted does not pass for a member", async () => {
   const disk = await killedSingle();
   for (const name of disk.list("/data/log")) disk.unlink(`/data/log/${name}`);
   disk.removeDirectory("/data/log");
-  expect((await damageOf(disk)).join()).toContain("NODE_LOG_BEHIND");
+  expect((await corruptionOf(disk)).join()).toContain("NODE_LOG_BEHIND");
   await expect(convert("attach", disk)).rejects.toMatchObject({ code: "NODE_LOG_BEHIND" });
   await expect(convert("detach", disk)).rejects.toMatchObject({ code: "DETACH_NOT_MEMBER" });
   await expect(convert("attach", new MemoryDisk())).rejects.toMatchObject({
@@ -136,6 +136,6 @@ test.for(["attach", "detach"] as const)("%s: a crash at any step loses nothing",
     disk.crash({ kind: steps % 2 === 0 ? "dropped" : "kept" });
     await convert(how, disk).catch((error) => expect(error.code).toBe("DETACH_NOT_MEMBER"));
     if (how === "attach") await convert("detach", disk);
-    await needCountAlone(disk, how === "attach" ? 120 : 7);
+    await requireCountAlone(disk, how === "attach" ? 120 : 7);
   }
 });

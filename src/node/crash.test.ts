@@ -92,7 +92,7 @@ const fates: readonly ((random: () => number) => CrashVariant)[] = [
 ];
 
 /** Runs a node repeatedly on one data directory, and crashes it at random operations. */
-async function lives(seed: number, rounds: number): Promise<void> {
+async function incarnations(seed: number, rounds: number): Promise<void> {
   const random = chooser(seed);
   let disk = new MemoryDisk();
   const oracle = new Oracle();
@@ -130,7 +130,7 @@ async function lives(seed: number, rounds: number): Promise<void> {
 test.each(sized([1, 2], [1, 2, 3, 4, 5, 6, 7, 8]))(
   "crash: acknowledged writes are neither lost nor applied twice (seed %i)",
   async (seed) => {
-    await lives(seed, 25);
+    await incarnations(seed, 25);
   },
 );
 

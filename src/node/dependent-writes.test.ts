@@ -1,9 +1,9 @@
-// Goal: no damaged page halts the node, although a write may reach other pages than its dry run.
-// Method: each scenario runs on copies of one disk, each with another damaged page.
+// Goal: no corrupted page halts the node, although a write may reach other pages than its dry run.
+// Method: each scenario runs on copies of one disk, each with another corrupted page.
 import { beforeAll, expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { openTestNode, type TestNode } from "./testing/harness.ts";
-import { damagePages } from "./testing/page-audit.ts";
+import { corruptPages } from "./testing/page-audit.ts";
 
 const options = { segmentBytes: 16 << 20, flushIntervalMs: 60_000, flushBytes: 1 << 20 };
 const values = Array.from({ length: 200 }, (_, n) => `${n}`.padStart(100, "0"));
@@ -76,14 +76,14 @@ const scenarios: [name: string, filledBy: string, (node: TestNode) => Promise<un
 
 async function withEachPage(
   filledBy: string,
-  scenario: (node: TestNode, damage: () => Promise<void>) => Promise<unknown>,
+  scenario: (node: TestNode, corrupt: () => Promise<void>) => Promise<unknown>,
 ) {
   for (let page = 0, pages = 1; page < pages; page++) {
     const disk = (disks.get(filledBy) as MemoryDisk).fork({ kind: "kept" });
     const node = await openTestNode(disk, options);
     await scenario(node, async () => {
       await node.node.engine.evictAll();
-      pages = damagePages(node.node, disk, (n) => n === page);
+      pages = corruptPages(node.node, disk, (n) => n === page);
     });
     expect(node.node.status().state, `page ${page}`).toBe("serving");
     expect(await run(node, "del k")).toMatch(/^:/);
@@ -91,27 +91,27 @@ async function withEachPage(
   }
 }
 
-test.each(scenarios)("damage: no page halts the node through %s", (_name, filledBy, scenario) =>
-  withEachPage(filledBy, async (node, damage) => {
-    await damage();
+test.each(scenarios)("corruption: no page halts the node through %s", (_name, filledBy, scenario) =>
+  withEachPage(filledBy, async (node, corrupt) => {
+    await corrupt();
     await scenario(node);
   }),
 );
 
 test.each(["rpush from a b", "copy new from", "rename new from", "sort new alpha store from"])(
-  "damage: no page halts the node through the destination of a waiting BLMOVE: %s",
+  "corruption: no page halts the node through the destination of a waiting BLMOVE: %s",
   (line) =>
-    withEachPage("rpush", async (node, damage) => {
+    withEachPage("rpush", async (node, corrupt) => {
       await wait(node, "rpush new a b", "blmove from k left right 0", "blmove from k left left 0");
-      await damage();
+      await corrupt();
       await run(node, line);
     }),
 );
 
-test("damage: a write that does not need the damaged page succeeds when it is alone", async () => {
+test("corruption: a write that does not need the bad page succeeds on its own", async () => {
   let done = 0;
-  await withEachPage("rpush", async (node, damage) => {
-    await damage();
+  await withEachPage("rpush", async (node, corrupt) => {
+    await corrupt();
     await together(node, "lpop k", "lpop k");
     if ((await run(node, "lset k 100 v")) === "+OK\r\n") done++;
   });

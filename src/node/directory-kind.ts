@@ -41,7 +41,7 @@ export function refuseUnfinished(disk: Disk, dataDir: string): void {
  * For commands that read a stopped node.
  * @throws DATA_DIR_EMPTY, DATA_DIR_INCOMPLETE, RESTORE_UNFINISHED.
  */
-export function needData(disk: Disk, dataDir: string): void {
+export function requireData(disk: Disk, dataDir: string): void {
   refuseUnfinished(disk, dataDir);
   if (!holdsData(disk, dataDir)) throw new StrongroomError("DATA_DIR_EMPTY", dataDir);
   if (disk.status(`${dataDir}/${folders.incoming}`) !== null)

@@ -115,7 +115,8 @@ test("everysec: a failing disk halts the node, and its close reports the loss", 
 });
 
 test("everysec: the backup gets no entry that the log can still lose", async () => {
-  const [disk, destination] = [new MemoryDisk(), new MemoryObjects()];
+  const disk = new MemoryDisk();
+  const destination = new MemoryObjects();
   const { clock, pass } = movableClock();
   const options = { ...everysec, flushIntervalMs: 3_600_000 };
   const { node, run } = await openWithBackup(disk, destination, options, { clock });
@@ -139,7 +140,8 @@ test("everysec: each crash leaves a beginning of the writes, and a new session",
   const crashes: { disk: MemoryDisk; durable: number; sent: number }[] = [];
   const first = await opened(disk, { flushBytes: 1024 });
   const variants = (seed: number): CrashVariant[] => [{ kind: "dropped" }, { kind: "torn", seed }];
-  let [durable, sent] = [0, 0];
+  let durable = 0;
+  let sent = 0;
   const { step } = disk;
   // The disk is copied before some of its operations.
   vi.spyOn(disk, "step").mockImplementation((...args) => {

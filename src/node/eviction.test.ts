@@ -30,7 +30,10 @@ async function start(name: string, disk = new MemoryDisk(), options = {}) {
   const each = (count: number, step: (n: number) => Promise<string>): Promise<string[]> =>
     Promise.all(Array.from({ length: count }, (_, n) => step(n)));
   return {
-    ...{ ...opened, engine, each, limitTo },
+    ...opened,
+    engine,
+    each,
+    limitTo,
     fill: (prefix: string, count: number, ...options: string[]) =>
       each(count, (n) => run("set", `${prefix}${n}`, value, ...options)),
     left: async (prefix: string, count: number): Promise<number> =>

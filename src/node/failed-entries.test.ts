@@ -146,7 +146,7 @@ test("a progress file that misses a change is deleted before the reply", async (
   await node.node.close();
 });
 
-test("a damaged progress file drops nothing, and does not refuse the start", async () => {
+test("a corrupted progress file drops nothing, and does not refuse the start", async () => {
   const twice = await killedInReplay(await killedWhileServing(boot(new MemoryDisk())));
   twice.rot(progressPath, 100);
   expect(await outcome(twice)).toMatchObject({ keys: ["kept", poisonKey], drops: [] });

@@ -13,7 +13,7 @@ import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { commandNamed } from "../state/commands/table.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
-import { damagedDisk } from "./testing/damage.ts";
+import { corruptedDisk } from "./testing/corruption.ts";
 import { openTestNode, type TestNode, testClient } from "./testing/harness.ts";
 
 /** An opcode that no version knows. Its entry halts the node. */
@@ -66,8 +66,8 @@ test("faults: a batch that halts the node answers each command once", async () =
   await node.node.close();
 });
 
-test("faults: a damaged record fails only its own reads; SCAN finds the other keys", async () => {
-  const node = await openTestNode(await damagedDisk());
+test("faults: a corrupted record fails only its own reads; SCAN finds the other keys", async () => {
+  const node = await openTestNode(await corruptedDisk());
   for (let n = 0; n < 20; n++) await node.run("set", `k${n}`, "v");
   await node.node.engine.evictAll();
   for (let n = 0; n < 2; n++) {
@@ -85,7 +85,7 @@ test("faults: a damaged record fails only its own reads; SCAN finds the other ke
   }
   expect(await node.run("get", "k7")).toBe("$1\r\nv\r\n");
   expect(node.alarms.filter((text) => text.startsWith("record-damaged"))).toHaveLength(1);
-  expect(node.node.engine.counters().damagedRecords).toBe(1);
+  expect(node.node.engine.counters().corruptedRecords).toBe(1);
   await node.node.close();
 });
 

@@ -62,14 +62,14 @@ async function valueIn(disk: MemoryDisk): Promise<string> {
   }
 }
 
-async function threeLives(): Promise<{ disk: MemoryDisk; entries: Buffer[] }> {
+async function threeIncarnations(): Promise<{ disk: MemoryDisk; entries: Buffer[] }> {
   let disk = new MemoryDisk();
-  for (let life = 0; life < 3; life++) disk = await live(disk);
+  for (let incarnation = 0; incarnation < 3; incarnation++) disk = await live(disk);
   return { disk, entries: entriesOf(logOf(disk)) };
 }
 
 test("integrity: only the last entries can be removed from the log", async () => {
-  const { disk, entries } = await threeLives();
+  const { disk, entries } = await threeIncarnations();
   expect(await valueIn(await withLog(disk, entries))).toBe("3");
   expect(await valueIn(await withLog(disk, entries.slice(0, -1)))).toBe("2");
   for (let at = 0; at < entries.length - 1; at++) {
@@ -81,10 +81,11 @@ test("integrity: only the last entries can be removed from the log", async () =>
 });
 
 test("integrity: repeated, swapped and renumbered entries are refused", async () => {
-  const { disk, entries } = await threeLives();
+  const { disk, entries } = await threeIncarnations();
   const last = entries.length - 1;
   const swapped = [...entries];
-  [swapped[last - 1], swapped[last]] = [entries[last], entries[last - 1]];
+  swapped[last - 1] = entries[last];
+  swapped[last] = entries[last - 1];
   const repeated = [...entries, entries[last]];
   for (const changed of [swapped, repeated])
     expect(await valueIn(await withLog(disk, changed))).toBe("LOG_HISTORY_BROKEN");
@@ -106,8 +107,8 @@ test("integrity: the session of a cloned node is refused behind newer entries", 
   expect(await valueIn(await withLog(own, merged))).toBe("LOG_HISTORY_BROKEN");
 });
 
-test("integrity: a log that begins with copied wraps is refused", async () => {
-  const { disk, entries } = await threeLives();
+test("integrity: a log that begins with copied wrapped keys is refused", async () => {
+  const { disk, entries } = await threeIncarnations();
   const first = entries[0];
   const bootstrap = bootstrapIn(first);
   if (bootstrap === null) throw new Error("no bootstrap");

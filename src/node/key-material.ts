@@ -14,13 +14,13 @@ import {
   encodeDocument,
   isOutdated,
   isRefusal,
-  needPeerKey,
   peekDocument,
+  requirePeerKey,
   withoutEpochs,
 } from "../cluster/document.ts";
 import { foundingEntry } from "../cluster/recovery/first-entries.ts";
 import { awaitDocument } from "../cluster/recovery/founding.ts";
-import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import { type Kek, moveToKeystore, type RawDek, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import {
   activeKey,
   firstGeneration,
@@ -192,7 +192,7 @@ export async function openKeyMaterial(
     if (plan.kind === "open") {
       const { document } = plan.keyringFile;
       const { store, log } = keyringGroup(dataDir);
-      needCluster(options, document);
+      requireCluster(options, document);
       checkCluster(document, clusterOfStore(disk, store));
       checkCluster(document, clusterOfLog(disk, log));
       await unwrapInto(keystore, document, deps);
@@ -241,7 +241,7 @@ async function withLineage(
 }
 
 /** @param found - Null: the node would create a database. @throws CLUSTER_OTHER. */
-function needCluster({ clusterId }: NodeOptions, found: KeyringFileDocument | null): void {
+function requireCluster({ clusterId }: NodeOptions, found: KeyringFileDocument | null): void {
   const id = found === null ? "none" : Buffer.from(found.cluster).toString("hex");
   if (clusterId !== undefined && id !== clusterId)
     throw new StrongroomError("CLUSTER_OTHER", `expected ${clusterId}, found ${id}`);
@@ -252,7 +252,7 @@ async function makeKeys(
   { random, keks, waiting, broken = null, mayCreate, root }: KeyMaterialDeps,
   keystore: Keystore,
 ): Promise<KeyringFileDocument> {
-  needCluster(options, null);
+  requireCluster(options, null);
   await mayCreate?.().catch(async (error) => {
     // Another founder may have been faster. Its database counts then, with its backup.
     if (root === undefined || (await root.keyring()) === null) throw error;
@@ -316,7 +316,7 @@ async function joinKeyring(
 async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promise<Buffer> {
   const { joining, known, primitives } = deps;
   assert(joining !== undefined);
-  needCluster(options, null);
+  requireCluster(options, null);
   const { peerAddress, root, groups } = joining.cluster;
   const create = async (): Promise<{ document: Buffer; entry: Buffer }> => {
     const problem = groups?.foundingProblem ?? null;
@@ -351,7 +351,7 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
  */
 async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
   const shared = await sharedDocument(options, own, deps);
-  needPeerKey(activeKey(shared ?? own, "peer"), options);
+  requirePeerKey(activeKey(shared ?? own, "peer"), options);
   return shared;
 }
 
@@ -377,7 +377,7 @@ async function sharedDocument(
     return await accept(bytes, known, options, deps);
   } catch (error) {
     if (!isRefusal(error)) throw error;
-    if (bytes !== null && (await isStranger(bytes, options, own, deps)))
+    if (bytes !== null && (await isUnrelated(bytes, options, own, deps)))
       throw new StrongroomError("RECOVERY_OTHER_DATABASE");
     const mayBeLost = bytes === null || isOutdated(error);
     if (mayBeLost && awaitsRecovery(await deps.root.recovery.inspect())) return null;
@@ -414,7 +414,7 @@ async function isEnrolled(own: KeyringFileDocument, { root }: MemberDeps): Promi
  * True if the group belongs to another database, whose log this node must not disturb: its document
  * is authentic, or the node was never a member here. Otherwise the document was tampered with.
  */
-async function isStranger(
+async function isUnrelated(
   bytes: Buffer,
   options: NodeOptions,
   own: KeyringFileDocument,
@@ -442,7 +442,7 @@ export async function unwrapInto(
   if (document.clear !== null)
     keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
   if (document.keys.size === 0) return;
-  const keys = wrappedKeys(document.keys);
+  const keys = wrappedDeks(document.keys);
   const open = (): Promise<RawDek[]> => unwrapAll(keys, document.cluster, keks);
   moveToKeystore(await waitForKek(open, waiting), keystore);
 }

@@ -51,8 +51,8 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
   const path = recordFile(folder);
   const status = disk.status(path);
   if (status === null) return null;
-  const damaged = new StrongroomError("STATE_DIR_UNUSABLE", `${path} is damaged`);
-  if (status.kind !== "file" || status.bytes > recordBytesMax) throw damaged;
+  const corrupted = new StrongroomError("STATE_DIR_UNUSABLE", `${path} is corrupted`);
+  if (status.kind !== "file" || status.bytes > recordBytesMax) throw corrupted;
   try {
     const read = JSON.parse(disk.readFile(path).toString("utf8"));
     const { version, cluster, nodeId, new: fresh, encrypted } = read;
@@ -63,7 +63,7 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
   }
-  throw damaged;
+  throw corrupted;
 }
 
 function checkSame(record: KnownRecord | null, dataDir: string, database: CheckedDatabase): void {

@@ -52,7 +52,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const place = { cluster: document.cluster, group };
   const encrypted = bornEncrypted(document);
   const port = new StorageKeyProvider(keystore, group, identity.node16, encrypted);
-  needLevel(node.build, document.featureLevel);
+  requireLevel(node.build, document.featureLevel);
   const store = openStore(node, at, port);
   closers.push(() => store.close());
   const records = [...store.controls()];
@@ -60,7 +60,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const deps = { sha256, group, featureLevelMax: node.build.levelMax };
   const state = fromRecords(controlRows(records), deps, document.cluster);
   // A snapshot of another node may be newer than the keyring file.
-  needLevel(node.build, Math.max(state.featureLevel, document.featureLevel));
+  requireLevel(node.build, Math.max(state.featureLevel, document.featureLevel));
   port.state = state;
   const reconciled = reconcile(document, state, options.encryption);
   const cluster = await joinLog(node);
@@ -79,7 +79,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
 }
 
 /** Runs before the store opens, whose format may be unknown. @throws FEATURE_LEVEL_UNSUPPORTED. */
-function needLevel({ levelMin, levelMax }: Build, level: number): void {
+function requireLevel({ levelMin, levelMax }: Build, level: number): void {
   if (level >= levelMin && level <= levelMax) return;
   const detail = `the level is ${level}, and this version supports ${levelMin} to ${levelMax}`;
   throw new StrongroomError("FEATURE_LEVEL_UNSUPPORTED", detail);
@@ -127,7 +127,7 @@ export async function joinLog({
   if (cluster === null || trust === null) return null;
   const { peerAddress, clientAddress, tlsPort } = cluster;
   const self = { nodeId: identity.id, peerAddress, clientAddress, tlsPort };
-  return cluster.root.openLog(self, trust.lifeKeys);
+  return cluster.root.openLog(self, trust.livenessKeys);
 }
 
 function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: GroupPlace) {

@@ -4,10 +4,10 @@
  * back a running node that could not follow the log any more.
  * @module
  */
-import { needNoNewerBackup } from "../backup/write/recovery.ts";
+import { requireNoNewerBackup } from "../backup/write/recovery.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { needPeerKey, peerKeyIdOf } from "../cluster/document.ts";
+import { peerKeyIdOf, requirePeerKey } from "../cluster/document.ts";
 import { Membership } from "../cluster/membership.ts";
 import { PeerService } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
@@ -28,7 +28,7 @@ import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
 
 /** After this many failure timeouts, an earlier process of this node that has ended is silent. */
-const formerLifeTimeouts = 3;
+const formerLivenessTimeouts = 3;
 const pollMs = 50;
 /** If a poll takes longer, the process was paused. */
 const pollMsMax = 500;
@@ -62,7 +62,7 @@ export class MemberOpening {
   private readonly system: NodeSystem;
   private readonly trust: ClusterTrust;
   private readonly closers: Close[];
-  /** Number of the closers that belong to the whole life of the node. */
+  /** Number of the closers that belong to the whole lifetime of the node. */
   private readonly kept: number;
   /**
    * A second membership after a snapshot. Without it, the others would delete the entries after the
@@ -126,15 +126,15 @@ export class MemberOpening {
     // Other nodes may still take this one for the leader, and ask it to propose.
     replica.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
     const waiting = new Waiting(replica, new SharedDocument(node), () =>
-      needNoNewerBackup(replica),
+      requireNoNewerBackup(replica),
     );
     this.view.entered(log);
     // The group may have rotated its peer key while this node was away.
     this.trust.reread();
     await this.trust.settled();
-    needPeerKey(this.trust.keysOf()?.active ?? 0, node.options);
+    requirePeerKey(this.trust.keysOf()?.active ?? 0, node.options);
     await log.refresh();
-    await needOwnId(node, log);
+    await requireOwnId(node, log);
     await node.cluster?.root.enroll(log.self);
     await this.connect(replica, waiting);
     let isShown = false;
@@ -151,7 +151,11 @@ export class MemberOpening {
     assert(log !== null);
     const shared = new SharedDocument(node);
     const to = {
-      ...{ disk, primitives, dataDir: options.dataDir, ...place, position },
+      disk,
+      primitives,
+      dataDir: options.dataDir,
+      ...place,
+      position,
       cluster: node.keeper.document.cluster,
       secret: snapshotSecretOf(node),
       // The new store may use keys that the cluster got while this node was away.
@@ -186,13 +190,13 @@ export class MemberOpening {
     assert(node.cluster !== null && cluster !== null && service !== null);
     const { encryption } = node.options;
     // Only the keys in the file bind the log to the history in which the old log key is fenced.
-    needPeerKey(peerKeyIdOf(node.keeper.document), node.options);
+    requirePeerKey(peerKeyIdOf(node.keeper.document), node.options);
     this.onGroup(replica);
     const parts = { ...node.cluster, trust: this.trust };
     const membership = new Membership(replica, cluster, parts, encryption, changed);
     this.closers.push(() => membership.stop());
     service.waiting = null;
-    service.slotMoves = membership.slotMoves;
+    service.slotMigrations = membership.slotMigrations;
     await membership.join();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     await membership.meetGroups();
@@ -203,10 +207,11 @@ export class MemberOpening {
 
 /**
  * Refuses a second process with the id of a live node: a clone, or the same `--node-id` twice.
- * Hazard: the life of a process that has ended looks alive for a moment whenever this node sees it
- * anew, as in a restored etcd or after a pause. So only a life that stays alive counts.
+ * Hazard: the liveness record of a process that has ended looks alive for a moment whenever this
+ * node sees it anew, as in a restored etcd or after a pause. So only a liveness record that stays
+ * alive counts.
  */
-export async function needOwnId(
+export async function requireOwnId(
   { scheduler, clock }: Pick<NodeContext, "scheduler" | "clock">,
   log: Pick<ClusterLog, "self" | "members" | "failureTimeoutMs">,
 ): Promise<void> {
@@ -220,7 +225,7 @@ export async function needOwnId(
     const rivals = log.members.filter(isRival).map((one) => one.incarnation);
     if (rivals.length === 0) return;
     aliveMs = new Map(rivals.map((one) => [one, (aliveMs.get(one) ?? -stepMs) + stepMs]));
-    if (Math.max(...aliveMs.values()) > formerLifeTimeouts * log.failureTimeoutMs)
+    if (Math.max(...aliveMs.values()) > formerLivenessTimeouts * log.failureTimeoutMs)
       throw new StrongroomError("NODE_ID_TAKEN", nodeId);
     const beganMs = clock.monotonicMs();
     await scheduler.delay(pollMs);

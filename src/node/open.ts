@@ -9,10 +9,10 @@ import { hostname } from "node:os";
 import { type Audit, noAudit } from "../audit/event.ts";
 import { keepMsDefault } from "../backup/write/retention.ts";
 import {
-  needNoTimeline,
-  needOwnHead,
-  needRequiredDestination,
   openDestination,
+  requireNoTimeline,
+  requireOwnHead,
+  requireRequiredDestination,
 } from "../backup/write/start.ts";
 import type { AlarmListener } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
@@ -58,7 +58,7 @@ import {
   resumeAtStore,
 } from "./checks.ts";
 import { attach, detach, type StoppedNode } from "./convert.ts";
-import { needData, refuseMember, refuseOwnLog, refuseUnfinished } from "./directory-kind.ts";
+import { refuseMember, refuseOwnLog, refuseUnfinished, requireData } from "./directory-kind.ts";
 import {
   type KeyMaterial,
   type KeyMaterialDeps,
@@ -129,7 +129,7 @@ export function convertDirectory(
   deps: Omit<NodeDeps, "cluster"> = {},
 ): Promise<Position> {
   return withOpening(options, deps, async (opening, closers) => {
-    needData(deps.disk ?? new NodeDisk(), options.dataDir);
+    requireData(deps.disk ?? new NodeDisk(), options.dataDir);
     const position = await { attach, detach }[how](await opening.stopped(deps));
     await closeAll(closers);
     return position;
@@ -199,7 +199,7 @@ class Opening {
   private trust: ClusterTrust | null = null;
   private served = false;
   private backupAnswers = false;
-  /** The node is closing. An opening that is under way then ends. */
+  /** The node is closing. An opening that is in progress then ends. */
   private cancelled = false;
 
   constructor(system: NodeSystem, closers: Close[]) {
@@ -242,7 +242,7 @@ class Opening {
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
     const mayCreate = async (): Promise<void> => {
-      this.backupAnswers = await needNoTimeline(system);
+      this.backupAnswers = await requireNoTimeline(system);
     };
     return { deps: { ...own, known, mayCreate }, kekSet };
   }
@@ -282,7 +282,7 @@ class Opening {
       return this.openSingle(deps, kekSet);
     }
     // The start of a new database has checked the destination already.
-    if (whole && !opened.material.first) this.backupAnswers = await needOwnHead(replica);
+    if (whole && !opened.material.first) this.backupAnswers = await requireOwnHead(replica);
     const complete = (): Promise<void> => this.complete(opened);
     if (whole && !full) await complete();
     this.served = true;
@@ -296,7 +296,7 @@ class Opening {
   private async openMember(deps: KeyMaterialDeps, kekSet: KekSet): Promise<StrongroomNode> {
     const { closers, system } = this;
     refuseOwnLog(system.disk, system.options.dataDir);
-    await needRequiredDestination(system);
+    await requireRequiredDestination(system);
     this.trust = new ClusterTrust(system, kekSet);
     const opening = new MemberOpening(system, this.trust, closers);
     const open = async (): Promise<Replica> => {

@@ -8,7 +8,7 @@ import { pause, until } from "../platform/testing/wait.ts";
 import { Replica } from "../replica/replica.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 import { contents, hset, rpush, sadd, texts, zadd } from "./testing/large-collections.ts";
-import { countPages, damagePages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
+import { corruptPages, countPages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
 
 const old = 1;
 
@@ -57,7 +57,7 @@ test("pages: after a rewrite, a key can be retired and all collections are compl
   await again.node.close();
 });
 
-test("pages: verification finds a damaged page", async () => {
+test("pages: verification finds a corrupted page", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);
   await node.run(...(hset("h") as [string]));
@@ -72,7 +72,8 @@ test("pages: verification finds a damaged page", async () => {
   await again.node.close();
 });
 
-const [one, other] = [texts[5], texts[150]] as [string, string];
+const one = texts[5];
+const other = texts[150];
 const refused = [
   ["hset", "h", one, "v"],
   ["hdel", "h", one, other],
@@ -97,12 +98,12 @@ const refused = [
   ["sunionstore", "other", "s"],
 ];
 
-test("pages: a write that needs a damaged page is refused, and the node serves", async () => {
+test("pages: a write that needs a corrupted page is refused, and the node serves", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk, { segmentBytes: 16 << 20 });
   await fill(node);
   await node.node.engine.evictAll();
-  damagePages(node.node, disk);
+  corruptPages(node.node, disk);
   for (const command of refused)
     expect(await node.run(...(command as [string])), command.join(" ")).toContain(
       "[NODE_RECORD_NEEDED]",
@@ -116,12 +117,12 @@ test("pages: a write that needs a damaged page is refused, and the node serves",
   await node.node.close();
 });
 
-test("pages: a damaged page refuses a write to a key that has just been renamed", async () => {
+test("pages: a corrupted page refuses a write to a key that has just been renamed", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk, { segmentBytes: 16 << 20 });
   await fill(node);
   await node.node.engine.evictAll();
-  damagePages(node.node, disk);
+  corruptPages(node.node, disk);
   const needed = expect.stringContaining("[NODE_RECORD_NEEDED]");
   expect(await node.exec(["rename", "s", "t"], ["sadd", "t", one])).toEqual(needed);
   const script = "redis.call('rename', 's', 't') return redis.call('sadd', 't', ARGV[1])";

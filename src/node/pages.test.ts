@@ -147,7 +147,8 @@ test("pages: a run has room for the list of all collections that it replaces", a
   await node.node.engine.evictAll();
   for (const key of keys) await node.run("set", key, "v");
   const { flush } = SegmentStore.prototype;
-  let [bytes, expected] = [0, 0];
+  let bytes = 0;
+  let expected = 0;
   const spy = vi.spyOn(SegmentStore.prototype, "flush");
   spy.mockImplementation(function (this: SegmentStore, run, commit) {
     ({ bytes, expected } = run as SegmentRun);
@@ -198,25 +199,26 @@ test("pages: none leaks and none is lost after a crash at any moment", async () 
   }
   await node.node.close();
   const problems: string[] = [];
-  let lives = 0;
-  for (let stop = 1; stop < whole.operations; stop += stride, lives++) {
+  let incarnations = 0;
+  for (let stop = 1; stop < whole.operations; stop += stride, incarnations++) {
     const disk = fresh.fork({ kind: "kept" });
     disk.stopAfter(stop);
     const done = await runUntilCrash(disk, steps);
-    const after = disk.fork(fates[lives % fates.length]);
+    const after = disk.fork(fates[incarnations % fates.length]);
     const again = await openTestNode(after, calm);
     const found = await judge(again, states.slice(done, done + 2));
     problems.push(...found.map((problem) => `${problem}: stop ${stop}, step ${done}`));
     await again.node.close();
   }
-  expect(lives).toBeGreaterThan(30);
+  expect(incarnations).toBeGreaterThan(30);
   expect(problems.join("\n")).toBe("");
 });
 
 /** A random command on a few keys. Most of them delete, replace or copy collections. */
 function randomStep(random: () => number, payload: Buffer): Step {
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)];
-  const [key, other] = [pick(["a", "b", "c", "d"]), pick(["a", "b", "c", "d"])];
+  const key = pick(["a", "b", "c", "d"]);
+  const other = pick(["a", "b", "c", "d"]);
   const from = Math.floor(random() * 150);
   return pick<Step>([
     hset(key),
@@ -253,9 +255,10 @@ test.each(sized([1], [1, 2, 3, 4]))(
     const random = chooser(seed);
     const payload = await payloadOf(...zadd("z"));
     let disk = new MemoryDisk();
-    for (let life = 0; life < 8; life++) {
+    for (let incarnation = 0; incarnation < 8; incarnation++) {
       const node = await openTestNode(disk);
-      if (life > 0) expect(await judge(node, [contents(node)]), `life ${life}`).toEqual([]);
+      if (incarnation > 0)
+        expect(await judge(node, [contents(node)]), `incarnation ${incarnation}`).toEqual([]);
       disk.stopAfter(100 + Math.floor(random() * 900));
       try {
         for (let n = 0; n < 150 && !disk.crashed; n++) {
@@ -268,7 +271,7 @@ test.each(sized([1], [1, 2, 3, 4]))(
       } catch (error) {
         if (!disk.crashed) throw error;
       }
-      const fate = fates[life % fates.length];
+      const fate = fates[incarnation % fates.length];
       const after = disk.fork(fate);
       disk.stopAfter(0);
       void node.node.close().catch(() => {});

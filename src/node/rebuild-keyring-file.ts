@@ -1,8 +1,8 @@
 /**
  * Rebuilds a lost keyring file from the store. The store's control records name every key, with its
- * wraps in readable form. The KEKs open these wraps. With the keys the store is opened and every
- * MAC verified, and only then open.ts writes the file. Before the first flush, the first log entry
- * contains the same data.
+ * wrapped copies in readable form. The KEKs open these wrapped keys. With the keys the store is
+ * opened and every MAC verified, and only then open.ts writes the file. Before the first flush, the
+ * first log entry contains the same data.
  *
  * Hazard: an epoch that was used before. The lost file counted the epochs. The rebuild takes them
  * from the writer registry, which has every incarnation that ever sealed anything, because a
@@ -15,7 +15,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
-import { type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import { type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import {
   beforeFirstEntry,
   type KeyringFileDocument,
@@ -32,7 +32,7 @@ import type { Keystore } from "../crypto/keystore.ts";
 import { type Bootstrap, bootstrapIn, controlOpcodes } from "../formats/codec/control.ts";
 import { decodeKeyChange } from "../formats/codec/key-change.ts";
 import { entryHeaderBytes } from "../formats/codec/log-entry.ts";
-import { purposes } from "../formats/codec/wraps.ts";
+import { purposes } from "../formats/codec/wrapped-keys.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { keyringGroup } from "../replica/api/data-directory.ts";
@@ -64,7 +64,8 @@ export interface RebuildInput {
 
 /**
  * Returns the document, and adds its keys to the keystore. Writes nothing. Verifies only that the
- * KEKs open the wraps. The caller must open the store with the document, and compare the two.
+ * KEKs open the wrapped keys. The caller must open the store with the document, and compare the
+ * two.
  * @throws SIDECAR_MISSING, NODE_ID_UNKNOWN, NODE_ID_CHANGED, CONTROL_RECORDS_DAMAGED, STORE_*,
  *   FILE_*, FORMAT_*, LOG_*, KEK_*, KEY_WRAP_DAMAGED, ENCRYPTION_*.
  */
@@ -76,7 +77,7 @@ export async function rebuildDocument(
   if (document.clear !== null)
     keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
   if (document.keys.size === 0) return document;
-  const keys = wrappedKeys(document.keys);
+  const keys = wrappedDeks(document.keys);
   const open = () => unwrapAll(keys, document.cluster, input.keks);
   moveToKeystore(await waitForKek(open, input.waiting), keystore);
   return document;
@@ -168,10 +169,10 @@ function fromLog(input: RebuildInput, stored: string | null): KeyringFileDocumen
 function keysOf(bootstrap: Bootstrap): Map<number, KeyringFileKey> {
   const keys = new Map<number, KeyringFileKey>();
   for (const purpose of purposes) {
-    const { keyId, wraps } = bootstrap[purpose];
+    const { keyId, wrappedKeys } = bootstrap[purpose];
     const registered = bootstrap.registrations.find(({ dek }) => dek === keyId);
     const localEpoch = beyond(registered?.epoch ?? 0);
-    keys.set(keyId, { purpose, wraps, created: 0, localEpoch, state: "active" });
+    keys.set(keyId, { purpose, wrappedKeys, created: 0, localEpoch, state: "active" });
   }
   return keys;
 }

@@ -4,7 +4,7 @@
 // would, with correct checksums.
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
-import { moveToKeystore, unwrapAll, wrappedKeys } from "../control/deks.ts";
+import { moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import { decodeKeyringFile, encodeKeyringFile } from "../control/keyring-file.ts";
 import { macSource } from "../control/macs.ts";
 import { openKeks } from "../crypto/kek/kek-set.ts";
@@ -216,7 +216,7 @@ test("authentic keyring file of another node: refused, and rebuilt on demand", a
   const keks = await openKeks(["env:STRONGROOM_TEST_KEK"]);
   const keystore = new Keystore(loadPrimitives());
   moveToKeystore(
-    await unwrapAll(wrappedKeys(document.keys), document.cluster, keks.keks),
+    await unwrapAll(wrappedDeks(document.keys), document.cluster, keks.keks),
     keystore,
   );
   const macs = macSource(keystore, loadPrimitives());

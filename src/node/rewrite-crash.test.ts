@@ -90,12 +90,12 @@ test("rewrite: resumes after a crash at any operation, and loses nothing", async
   expect(operations).toBeGreaterThan(30);
   const problems: string[] = [];
   for (let n = 1; n < operations; n += sized(7, 1)) {
-    const life = disk.fork({ kind: "kept" });
-    life.stopAfter(n);
-    const answered = await rewrite(life);
+    const incarnation = disk.fork({ kind: "kept" });
+    incarnation.stopAfter(n);
+    const answered = await rewrite(incarnation);
     const fate = fates[n % fates.length];
     const where = `stop at ${n} of ${operations}, ${JSON.stringify(fate)}`;
-    problems.push(...(await judge(life.fork(fate), answered, where)));
+    problems.push(...(await judge(incarnation.fork(fate), answered, where)));
   }
   expect(problems).toEqual([]);
 });

@@ -83,7 +83,7 @@ const proposedBytesMax = 32 << 20;
 /** Measures one read in 256: measuring would cost as much as a short read itself. */
 const sampleMask = 255;
 
-/** Work of reads and rehearsals after which other clients get their turn: about 0.1 seconds. */
+/** Work of reads and dry runs after which other clients get their turn: about 0.1 seconds. */
 const turnUnitsMax = 20_000_000;
 
 /** Share of the limit up to which the set may grow within a command, and for pending writes. */
@@ -297,7 +297,7 @@ export class GroupEngine implements Engine {
   private beginScripts(user: string | null): void {
     this.loader.user = user;
     const { machine, memoryLoader, catalog } = this.deps;
-    // A rehearsal may run between the commands of an entry. Each script of it sets this again.
+    // A dry run may run between the commands of an entry. Each script of it sets this again.
     machine.databases.scriptCatalog.indexRecords = catalog.indexRecords;
     if (machine.databases.resident.holds !== "all") memoryLoader.step();
   }
@@ -680,7 +680,7 @@ export class GroupEngine implements Engine {
       evictedKeys: machine.evictedKeys - this.before.evicted,
       stalePercent,
       expiryLimited: limited - this.before.limited,
-      damagedRecords: this.deps.source.damagedRecords,
+      corruptedRecords: this.deps.source.corruptedRecords,
       keyspaceHits: machine.databases.hits - this.before.hits,
       keyspaceMisses: machine.databases.misses - this.before.misses,
     };

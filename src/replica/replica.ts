@@ -53,7 +53,7 @@ import { SharedSpace } from "./prepare/shared-space.ts";
 import { ClockGuard } from "./propose/clock-guard.ts";
 import type { LogSession } from "./propose/log-session.ts";
 import { Proposer } from "./propose/proposer.ts";
-import { QueueUpkeep } from "./queue-upkeep.ts";
+import { QueueMaintenance } from "./queue-maintenance.ts";
 import { ExpiryCycle } from "./read/active-expiry.ts";
 import { BackgroundFetch } from "./read/background-fetch.ts";
 import { NodeKeyCatalog } from "./read/key-catalog.ts";
@@ -117,7 +117,7 @@ export class Replica implements ApplyObserver {
   readonly reclaimer: PageReclaimer;
   private readonly reclaiming: BackgroundFetch;
   readonly erasures: ErasureRows;
-  readonly queues: QueueUpkeep;
+  readonly queues: QueueMaintenance;
   private readonly pacing: ReplayPacing;
   /** The monotonic time at which the keyring file last learned of the store's progress. */
   private notedMs: number | null = null;
@@ -146,7 +146,7 @@ export class Replica implements ApplyObserver {
   shareKeyring: () => Promise<void> = () => Promise.resolve();
   /** Null without `--backup`, and until the node serves. */
   backup: GroupBackup | null = null;
-  /** The move of slots that this node drives. */
+  /** The slot migration that this node drives. */
   move: { readonly scannedShare: number } | null = null;
   /** The end of a shared log when this node began to follow it. */
   joinsAt = 0;
@@ -227,7 +227,7 @@ export class Replica implements ApplyObserver {
     this.memory = this.makeMemoryLimit(source);
     this.engine = this.makeEngine(source);
     const isActive = (): boolean => this.writes && this.hasQueues;
-    this.queues = new QueueUpkeep({ node, engine: this.engine, isActive });
+    this.queues = new QueueMaintenance({ node, engine: this.engine, isActive });
     const timer = new CommandTimer({ probe, clock });
     const { keyEvents, blocked } = this.engine;
     const replies = new BatchReplies(this.engine, timer, keyEvents, blocked, node.progress);
@@ -314,7 +314,13 @@ export class Replica implements ApplyObserver {
   private makeMemoryLimit(source: RecordLoader): MemoryLimit {
     const { databases, store, keys, flusher, machine, proposer, guard, node } = this;
     return new MemoryLimit({
-      ...{ databases, store, keys, flusher, machine, proposer, source },
+      databases,
+      store,
+      keys,
+      flusher,
+      machine,
+      proposer,
+      source,
       clock: guard.steady,
       scheduler: node.scheduler,
       slots: () => this.engine.slots.table,

@@ -12,7 +12,8 @@ test("scripts: a node that has some creates the interpreter after its start", as
   await first.run("script", "load", "return 1");
   await first.node.close();
   const prepare = vi.spyOn(ScriptRuntime.prototype, "prepare");
-  const [second, empty] = [await openTestNode(disk), await openTestNode(new MemoryDisk())];
+  const second = await openTestNode(disk);
+  const empty = await openTestNode(new MemoryDisk());
   await until(() => prepare.mock.calls.length > 0);
   await pause(300);
   expect(prepare).toHaveBeenCalledOnce();

@@ -70,6 +70,7 @@ function withPoint(digits: string, at: number): string {
 function roundsToEven(n: number): string | null {
   if (n > Number.MAX_SAFE_INTEGER || !Number.isInteger(n * halfwayUnit)) return null;
   const exact = n.toExponential(50);
-  const [kept, rest] = [exact.slice(0, digitsMax + 1), exact.slice(digitsMax + 1)];
+  const kept = exact.slice(0, digitsMax + 1);
+  const rest = exact.slice(digitsMax + 1);
   return /[02468]$/.test(kept) && /^50*e/.test(rest) ? kept : null;
 }

@@ -19,7 +19,8 @@ interface Power {
   readonly binary: number;
 }
 
-const [firstPower, powerStep] = [-348, 8];
+const firstPower = -348;
+const powerStep = 8;
 const powers: Power[] = [];
 
 function powerAt(index: number): Power {
@@ -73,7 +74,8 @@ export function shortDigits(n: number): Decimal {
  * @param distance - From the double to the upper edge, in the same units.
  */
 function digitsOfUpper(bits: number, width: number, distance: number): Decimal {
-  const [highOne, one] = [1 << (bits - 32), (1 << (bits - 32)) * word];
+  const highOne = 1 << (bits - 32);
+  const one = (1 << (bits - 32)) * word;
   const whole = view.getUint32(0) >>> (bits - 32);
   let high = view.getUint32(0) % highOne;
   let low = view.getUint32(4);

@@ -124,7 +124,8 @@ test("a FLUSHALL is found and undone, and the directory passes its own check", a
 });
 
 test("a drill changes nothing, leaves nothing, and its node reports it", async () => {
-  const [workDir, copy] = [temporaryFolder(), join(temporaryFolder(), "backup")];
+  const workDir = temporaryFolder();
+  const copy = join(temporaryFolder(), "backup");
   const node = await new Server({ flags: ["--backup", copy] }).start();
   await replies(await node.client(), [["SET", "a", "1"]]);
   await until(async () => (await node.run("status")).output.includes("restores"));
@@ -149,7 +150,8 @@ test("a drill changes nothing, leaves nothing, and its node reports it", async (
 });
 
 test("nothing is restored or exported to where others can read or redirect it", async () => {
-  const [shared, own] = [temporaryFolder(), temporaryFolder()];
+  const shared = temporaryFolder();
+  const own = temporaryFolder();
   symlinkSync(destination, join(shared, "mount"));
   symlinkSync(own, join(shared, "linked.rdb.restoring"));
   const refused = [
@@ -227,8 +229,9 @@ test("the formats are enough to read a backup", { tags: "python" }, () => {
   expect(output).toContain('"greeting", "hello"');
 });
 
-test("an old timeline gets another KEK, reports its damage, and is deleted", async () => {
-  const [copy, kek] = [join(folder, "copy"), join(folder, "kek")];
+test("an old timeline gets another KEK, reports its corruption, and is deleted", async () => {
+  const copy = join(folder, "copy");
+  const kek = join(folder, "kek");
   cpSync(destination, copy, { recursive: true });
   writeKek(kek);
   const there = ["--backup", copy, "--kek", `file:${kek}`];
@@ -240,11 +243,11 @@ test("an old timeline gets another KEK, reports its damage, and is deleted", asy
   const data = `0/${flush.timeline}/data`;
   const part = `${data}/${readdirSync(join(copy, data))[0]}`;
   writeFileSync(join(copy, part), "STRMPART\x01x", { flag: "r+" });
-  const damage = await backup("verify", "--full", ...there);
-  expect(damage).toMatchObject({ status: 1, output: expect.stringContaining(part) });
-  const stranger = join(folder, "stranger");
-  writeKek(stranger);
-  const wrongKek = ["--backup", copy, "--kek", `file:${stranger}`, "--yes"];
+  const corruption = await backup("verify", "--full", ...there);
+  expect(corruption).toMatchObject({ status: 1, output: expect.stringContaining(part) });
+  const outsider = join(folder, "outsider");
+  writeKek(outsider);
+  const wrongKek = ["--backup", copy, "--kek", `file:${outsider}`, "--yes"];
   expect((await backup("delete", flush.timeline, ...wrongKek)).output).toContain("KEK_WRONG");
   const unconfirmed = await backup("delete", flush.timeline, ...there);
   expect(unconfirmed.status).not.toBe(0);

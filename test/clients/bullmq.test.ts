@@ -75,7 +75,10 @@ test("bullmq: all jobs complete although the node is killed", { timeout: 2 * msM
     return [...expected].every((id) => ids.has(id)) && repeated.length >= 3;
   });
   expect(await queue.getJobCounts("waiting", "active", "delayed", "failed")).toEqual({
-    ...{ waiting: 0, active: 0, delayed: 0, failed: 0 },
+    waiting: 0,
+    active: 0,
+    delayed: 0,
+    failed: 0,
   });
   expect(Object.values(await flow.job.getChildrenValues())).toEqual(["child", "child"]);
   const order = started.map(({ name }) => name);

@@ -104,7 +104,8 @@ test("pub/sub: the library, clients, scripts and keyspace events share the chann
   const news = await db.subscribe(["nëws", "other"], note);
   const events = await db.psubscribe("__keyevent@0__:*", note);
   const { port } = await db.listen({ port: 0 });
-  const [sender, receiver] = [ioredis({ port }), ioredis({ port })];
+  const sender = ioredis({ port });
+  const receiver = ioredis({ port });
   await receiver.subscribe("nëws");
   const received = once(receiver, "message");
   const [, count] = await Promise.all([db.execute("SET", "k", 1), db.publish("nëws", "één")]);
@@ -229,7 +230,7 @@ test.each([
   expect(readdirSync(folder)).toEqual([]);
 });
 
-test("backup: a restore gives the state of a time, and verify finds damage", async () => {
+test("backup: a restore gives the state of a time, and verify finds corruption", async () => {
   const folder = temporaryFolder();
   writeKek(join(folder, "kek"));
   const source = { backup: join(folder, "backup"), kek: `file:${join(folder, "kek")}` };

@@ -153,7 +153,7 @@ test("library: a read-only transaction is answered after the writes before it", 
   await db.close();
 });
 
-test("library: commands that need a damaged record fail with its code, others work", async () => {
+test("library: commands that need a corrupted record fail with its code, others work", async () => {
   const where = place();
   const first = await open(where);
   await first.execute("SET", "bad", "x".repeat(20_000));

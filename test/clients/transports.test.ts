@@ -40,7 +40,8 @@ test("transports: TLS with client certificates, for redis-cli and ioredis", asyn
   expect(cli(...at, ...own, "set", "k", "over tls")).toBe("OK");
   expect(cli(...at, "--tls", "--cacert", cert, "get", "k")).not.toBe("over tls");
   expect(cli(...at, "get", "k")).not.toBe("over tls");
-  const [ca, keyText] = [readFileSync(cert), readFileSync(key)];
+  const ca = readFileSync(cert);
+  const keyText = readFileSync(key);
   const options = { host: "localhost", port: tlsPort, maxRetriesPerRequest: 1 };
   const client = new Redis({ ...options, tls: { ca, cert: ca, key: keyText } });
   expect(await client.get("k")).toBe("over tls");

@@ -157,7 +157,8 @@ test("cluster: no acknowledged write is lost or repeated when processes die", as
   const other = cluster.nodes.find(({ name }) => name !== first.name) ?? first;
   const sentinels = cluster.nodes.map(({ port }) => ({ host: "127.0.0.1", port }));
   const guided = new Redis({ sentinels, name: "any", maxRetriesPerRequest: null });
-  const [listener, switches] = [new Redis({ port: other.port }), [] as string[]];
+  const listener = new Redis({ port: other.port });
+  const switches = [] as string[];
   guided.on("error", () => {});
   listener.on("message", (_, text) => switches.push(text));
   await listener.subscribe("+switch-master");

@@ -125,7 +125,7 @@ test("groups: a lockout replaces the keys of all groups, once the KEK is out of 
   const asked = cluster.named("node-2") as ListedProcess;
   const lockout = (kek: string) => administer(asked, "keys", "lockout", "--leaked", kek);
   const inUse = `file:${join(cluster.folder, "state/kek")}`;
-  await expect(lockout(inUse)).rejects.toThrow(/LOCKOUT_REFUSED.* wraps key/);
+  await expect(lockout(inUse)).rejects.toThrow(/LOCKOUT_REFUSED.* wrapped keys key/);
   const [accessKey] =
     /SRAK\w+/.exec(await administer(asked, "access-keys", "create", "default")) ?? [];
   const output = await lockout("local:0123456789abcdef");
@@ -181,7 +181,8 @@ test("groups: a node joins with a token, and a node of another group removes it"
 
 test("groups: a blocked client learns of a move, also during CLIENT PAUSE", async () => {
   const leader = await cluster.leader(cluster.nodes.filter(({ name }) => name.startsWith("node")));
-  const [waiting, other] = [new Redis(leader.port), new Redis(leader.port)];
+  const waiting = new Redis(leader.port);
+  const other = new Redis(leader.port);
   const reply = waiting.blpop("bar", 0).catch((error: Error) => error.message);
   await expect.poll(() => other.info("clients")).toMatch(/blocked_clients:1/);
   await other.client("PAUSE", 4000);

@@ -13,7 +13,9 @@ import { freePort, Server, temporaryFolder, writeKek } from "../support/server.t
 
 const folder = temporaryFolder();
 const kek = join(folder, "kek");
-let [own, other, alone] = [] as Server[];
+let own: Server;
+let other: Server;
+let alone: Server;
 let etcd: EtcdCluster;
 let operator: Visitor;
 let data: DataPage;

@@ -20,7 +20,8 @@ import { Process, runProgram, Server, stateDir, writeKek } from "../support/serv
 
 const server = new Server();
 const inFolder = (name: string): string => join(server.folder, name);
-const [backup, spare] = [inFolder("the backup"), inFolder("spare")];
+const backup = inFolder("the backup");
+const spare = inFolder("spare");
 let redis: Client;
 let admin: AdminClient;
 let operator: Visitor;
@@ -105,12 +106,12 @@ test("encryption: a key is rotated, rewritten and retired, and its proof is vali
   const proof = await server.run("keys", "proof", "--verify", await saved("Proof of key 1"));
   expect(proof.output).toMatch(/retired[\s\S]*The signature is valid/);
   await operator.press("Verify");
-  await operator.sees("No damage was found.");
+  await operator.sees("No corruption was found.");
   const audited = () => readFileSync(join(stateDir, "audit.jsonl"), "utf8");
   await expect.poll(audited).toMatch(/"what":"RetireKey".*"who":"console"/);
 });
 
-test("backups: a gap is shown, the command restores a moment, and damage is found", async () => {
+test("backups: a gap is shown, a point in time is restored, corruption is found", async () => {
   const { page } = operator;
   await operator.go("Backups");
   await operator.sees("Gap of");
@@ -131,7 +132,7 @@ test("backups: a gap is shown, the command restores a moment, and damage is foun
   await restored.kill();
 
   await operator.press("Verify in full");
-  await operator.sees("No damage was found.");
+  await operator.sees("No corruption was found.");
   const part = readdirSync(backup, { recursive: true, encoding: "utf8" })
     .map((name) => join(backup, name))
     .find((path) => /\/data\/[^/]+$/.test(path.slice(backup.length)) && statSync(path).isFile());

@@ -1,6 +1,6 @@
 /**
  * A connection that sends many commands at once. It finds the ends of the replies in one pass over
- * the bytes, so the comparison of millions of replies takes little processor time.
+ * the bytes, so the comparison of millions of replies takes little CPU time.
  * @module
  */
 import { once } from "node:events";

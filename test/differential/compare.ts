@@ -47,7 +47,8 @@ const described = new RegExp(
 function near(one: Tree, other: Tree, drift: number): boolean {
   if (typeof one !== "string" || typeof other !== "string") return false;
   if (!one.startsWith(":") || !other.startsWith(":")) return one === other;
-  const [first, second] = [Number(one.slice(1)), Number(other.slice(1))];
+  const first = Number(one.slice(1));
+  const second = Number(other.slice(1));
   // -1 and -2 have special meanings.
   if (first < 0 || second < 0) return first === second;
   // Strongroom stores no expiry after 2^53 ms.

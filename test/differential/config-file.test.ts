@@ -196,7 +196,8 @@ test("maxmemory: the flags of scripts count as in Redis", { tags: "redis8" }, as
 test("streams: an approximate trim follows the size of the nodes", { tags: "redis8" }, async () => {
   const redis = await startPeer("redis8");
   onTestFinished(() => redis.stop());
-  const [theirs, ours] = [await clientOf(redis), (await startedWith("")).send];
+  const theirs = await clientOf(redis);
+  const ours = (await startedWith("")).send;
   const sizes = ["1 4096", "2 4096", "7 0", "0 200", "0 0", "1000 1kb", "100 4096"];
   const lines = sizes.flatMap((size, round) => {
     const [entries, bytes] = size.split(" ");

@@ -9,7 +9,9 @@ import type { RawClient } from "./client.ts";
 import { notInRedis, table } from "./known.ts";
 import { nodeOfTests, redisOfTests, valkeyOfTests } from "./redis.ts";
 
-const [redis, valkey, node] = [redisOfTests(), valkeyOfTests(), nodeOfTests()];
+const redis = redisOfTests();
+const valkey = valkeyOfTests();
+const node = nodeOfTests();
 
 async function namesOf(client: RawClient): Promise<string[]> {
   const lines = String(await client.call("COMMAND", "LIST")).toLowerCase();
@@ -63,7 +65,8 @@ xreadgroup group g c streams x >;xnack x g fail ids 1 99999999999999-1;xcfgset x
     const dump = await node.client.call("dump", key);
     const payload = dump.subarray(dump.indexOf("\n") + 1, -2);
     const state = ["xinfo", "stream", "x", "full"];
-    const [before, expected] = [await node.client.call(...state), await node.client.call(...read)];
+    const before = await node.client.call(...state);
+    const expected = await node.client.call(...read);
     for (const { client } of [redis, valkey, node]) {
       expect(String(await client.call("restore", key, "0", payload, "replace"))).toBe("+OK\r\n");
       expect(String(await client.call(...read))).toBe(String(expected));

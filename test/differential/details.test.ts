@@ -81,7 +81,8 @@ function added(one: LongDouble | null, other: LongDouble | null): string {
 test.each(seeds(31, 32))("floats: sums are the same, seed %i", async (seed) => {
   const choices = new Choices(seed);
   for (let n = 0; n < 4000; n++) {
-    const [one, other] = [randomNumber(choices), randomNumber(choices)];
+    const one = randomNumber(choices);
+    const other = randomNumber(choices);
     const fresh = choices.once(3);
     const [, reply] = await Promise.all([
       fresh ? redis.client.call("DEL", "k") : redis.client.call("SET", "k", one),

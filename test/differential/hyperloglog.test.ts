@@ -23,7 +23,8 @@ test.each(["0", "17", "100", "3000", "20000"])(
       replies.push(client.call("PFMERGE", `${key} merged`, key), client.call("GET", key));
       return (await Promise.all(replies)).map((reply) => reply.toString("latin1"));
     };
-    const [expected, found] = [await states(redis.client), await states(node.client)];
+    const expected = await states(redis.client);
+    const found = await states(node.client);
     for (const [n, reply] of found.entries()) expect(reply, `reply ${n}`).toBe(expected[n]);
   },
 );

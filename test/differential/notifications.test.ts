@@ -42,7 +42,8 @@ class Observed {
   }
 
   static async open(port: number, classes: string): Promise<Observed> {
-    const [client, subscriber] = [await RawClient.open(port), await RawClient.open(port)];
+    const client = await RawClient.open(port);
+    const subscriber = await RawClient.open(port);
     await client.call("FLUSHALL");
     await client.call("CONFIG", "SET", "notify-keyspace-events", classes);
     await subscriber.call("PSUBSCRIBE", "*");

@@ -49,7 +49,9 @@ test("script answers: SCAN returns pages, and its cursor survives tonumber", asy
   await both(async (open) => {
     const client = open();
     await client.mset(Array.from({ length: 1000 }, (_, n) => [`k${n}`, "v"]).flat());
-    let [cursor, count, most] = ["0", 0, 0];
+    let cursor = "0";
+    let count = 0;
+    let most = 0;
     do {
       [cursor, count] = (await client.eval(step, 0, cursor)) as [string, number];
       most = Math.max(most, count);

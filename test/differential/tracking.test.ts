@@ -129,7 +129,8 @@ async function compare(steps: string): Promise<void> {
   for (const talk of talks) await talk.open();
   for (const step of steps.split(/[;\n]/)) {
     // Without ASYNC, Redis replies when another thread has freed the keys.
-    const [name, line] = [step.slice(0, 1), step.slice(2).replace(/^flush(all|db)$/, "$& async")];
+    const name = step.slice(0, 1);
+    const line = step.slice(2).replace(/^flush(all|db)$/, "$& async");
     const expected = await talks[0].say(name, line);
     const found = await talks[1].say(name, line, expected);
     expect(found, step).toBe(expected);

@@ -1,5 +1,6 @@
 // Goal: SIGKILL at any moment (under load, or during a flush, compaction, rotation, truncation or
-// start) loses no acknowledged write, repeats none, splits no transaction, and leaves no damage.
+// start) loses no acknowledged write, repeats none, splits no transaction, and leaves no
+// corruption.
 // Method: random writers with an oracle.
 
 import { readdirSync } from "node:fs";

@@ -80,19 +80,19 @@ async function makesRoom(subject: Subject): Promise<void> {
 }
 
 /** A node on a simulated disk. Its commands wait while it is busy, as those of a connection do. */
-async function openPatient(disk: MemoryDisk) {
+async function openRetrying(disk: MemoryDisk) {
   const options = { cacheBytes: 4 << 20, segmentBytes: 2 << 20, logFileBytes: 1 << 20 };
   const { node, run } = await openTestNode(disk, options);
-  const patiently: typeof run = async (...words) => {
+  const withRetries: typeof run = async (...words) => {
     await until(() => !node.engine.busy);
     return run(...words);
   };
-  return { node, run: patiently };
+  return { node, run: withRetries };
 }
 
 async function inMemory(): Promise<Subject> {
   const disk = new MemoryDisk();
-  let { node, run } = await openPatient(disk);
+  let { node, run } = await openRetrying(disk);
   const used = (): number =>
     [...disk.contents().values()].reduce((sum, bytes) => sum + bytes.length, 0);
   return {
@@ -105,7 +105,7 @@ async function inMemory(): Promise<Subject> {
     },
     async restart() {
       await node.close();
-      ({ node, run } = await openPatient(disk));
+      ({ node, run } = await openRetrying(disk));
     },
     close: () => node.close(),
   };
@@ -191,7 +191,7 @@ test("full disk, simulated: deletes and restarts work, and make room for writes"
 test("full disk, simulated: keys can be overwritten while their data fits", async () => {
   const disk = new MemoryDisk();
   disk.capacityBytes = 24 << 20;
-  const { node, run } = await openPatient(disk);
+  const { node, run } = await openRetrying(disk);
   const value = "x".repeat(9000);
   for (let n = 0; n < 2500; n++) expect(await run("set", `k${n % 900}`, value)).toBe("+OK\r\n");
   await node.close();

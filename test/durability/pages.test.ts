@@ -39,11 +39,15 @@ test("pages: those of deleted collections disappear despite repeated kills", asy
   await server.kill();
   const counts = [pagesOf(server)];
   expect(counts[0]).toBeGreaterThan(keptPages * 10);
-  for (let life = 0; life < 8 && (counts.at(-1) as number) > keptPages; life++) {
+  for (
+    let incarnation = 0;
+    incarnation < 8 && (counts.at(-1) as number) > keptPages;
+    incarnation++
+  ) {
     await server.start();
-    await pause(100 + life * 300);
-    // The first lives end before a flush.
-    if (life > 1) await (await server.client()).call("SAVE");
+    await pause(100 + incarnation * 300);
+    // The first incarnations end before a flush.
+    if (incarnation > 1) await (await server.client()).call("SAVE");
     await server.kill();
     counts.push(pagesOf(server));
   }

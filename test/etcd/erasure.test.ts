@@ -1,6 +1,6 @@
 // Goal: after a cycle and the replacement of the KEK, nothing in etcd's files opens a retired key.
-// Method: a node on a real etcd. The test tries both KEKs on every wrap in etcd's files, as bytes
-// and as base64. The old KEK must open the retired keys, or the search would prove nothing.
+// Method: a node on a real etcd. The test tries both KEKs on every wrapped key in etcd's files, as
+// bytes and as base64. The old KEK must open the retired keys, or the search would prove nothing.
 // @module-tag etcd
 import { createDecipheriv } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
@@ -16,22 +16,25 @@ import { temporaryFolder, writeKek } from "../support/server.ts";
 
 const wrapBytes = 60;
 
-/** Each wrap follows the id of its KEK: in a log entry after its length, in a document as text. */
-function wrapsIn(folder: string): Buffer[] {
+/**
+ * Each wrapped key follows the id of its KEK: in a log entry after its length, in a document as
+ * text.
+ */
+function wrappedKeysIn(folder: string): Buffer[] {
   const paths = readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) =>
     join(folder, name),
   );
-  const wraps = new Map<string, Buffer>();
+  const wrappedKeys = new Map<string, Buffer>();
   for (const path of paths.filter((one) => statSync(one).isFile())) {
     const bytes = readFileSync(path);
     for (let at = bytes.indexOf("local:"); at >= 0; at = bytes.indexOf("local:", at + 1)) {
       const rest = bytes.subarray(at + 22, at + 200);
       const text = /[A-Za-z0-9+/]{80}/.exec(rest.toString("latin1"))?.[0] ?? "";
       for (const wrap of [rest.subarray(2, 2 + wrapBytes), Buffer.from(text, "base64")])
-        if (wrap.length === wrapBytes) wraps.set(wrap.toString("hex"), Buffer.from(wrap));
+        if (wrap.length === wrapBytes) wrappedKeys.set(wrap.toString("hex"), Buffer.from(wrap));
     }
   }
-  return [...wraps.values()];
+  return [...wrappedKeys.values()];
 }
 
 function opens(kek: Buffer, wrap: Buffer, binding: Buffer): boolean {
@@ -47,7 +50,8 @@ function opens(kek: Buffer, wrap: Buffer, binding: Buffer): boolean {
 test("erasure: with the new KEK, etcd's files open no retired key", async () => {
   const etcd = await EtcdCluster.start();
   const [oldPath, newPath] = ["old", "new"].map((name) => join(temporaryFolder(), name));
-  const [oldKek, newKek] = [writeKek(oldPath), writeKek(newPath)];
+  const oldKek = writeKek(oldPath);
+  const newKek = writeKek(newPath);
   const node = await new EtcdNodes(etcd).open("a", { keks: [`file:${oldPath}`] });
   const { keys } = node.node;
   await node.node.rotate("log");
@@ -60,12 +64,12 @@ test("erasure: with the new KEK, etcd's files open no retired key", async () => 
   const { keys: all, clusterId } = keys.keyring();
   await node.node.close();
   await etcd.stop();
-  const wraps = wrapsIn(etcd.folder);
+  const wrappedKeys = wrappedKeysIn(etcd.folder);
   const openedBy = (kek: Buffer, state: KeyInfo["state"]): number[] =>
     all
       .filter((key) => key.state === state)
       .filter(({ id, purpose }) =>
-        wraps.some((wrap) =>
+        wrappedKeys.some((wrap) =>
           opens(kek, wrap, wrapBinding(Buffer.from(clusterId, "hex"), purpose, id)),
         ),
       )

@@ -7,7 +7,7 @@ import { formatSlots } from "../../src/base/slots.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
-import type { LifeKeys } from "../../src/storage/log/cluster-log.ts";
+import type { LivenessKeys } from "../../src/storage/log/cluster-log.ts";
 import { type EtcdGroups, openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { newRoot, openTestLog, type TestLog } from "../support/etcd-log.ts";
@@ -15,7 +15,7 @@ import { newRoot, openTestLog, type TestLog } from "../support/etcd-log.ts";
 let etcd: EtcdCluster;
 const root = newRoot();
 const opened: EtcdGroups[] = [];
-const patient = { timeout: 20_000 };
+const generous = { timeout: 20_000 };
 
 beforeAll(async () => {
   etcd = await EtcdCluster.start();
@@ -25,7 +25,7 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-const anyLife: LifeKeys = {
+const anyLiveness: LivenessKeys = {
   sign: () => ({ keyId: 1, tag: Buffer.alloc(32) }),
   isValid: () => true,
   report: () => {},
@@ -34,8 +34,8 @@ const anyLife: LifeKeys = {
 async function open(group: number, count: number): Promise<EtcdGroups> {
   const servers = { connect: (url: string) => new GrpcConnection(url), endpoints: etcd.endpoints };
   const groups = await openEtcdGroups({ servers, root, clock, scheduler, group, count });
-  // Every life is accepted. hostile.test.ts has the real keys.
-  groups.trust({ lifeKeysOf: () => anyLife, listed: [] });
+  // Every liveness record is accepted. hostile.test.ts has the real keys.
+  groups.trust({ livenessKeysOf: () => anyLiveness, listed: [] });
   opened.push(groups);
   return groups;
 }
@@ -44,7 +44,7 @@ async function open(group: number, count: number): Promise<EtcdGroups> {
 async function lead(group: number): Promise<TestLog> {
   const found = await openTestLog(etcd, `node-${group}`, {
     root: `${root}/${group}`,
-    lifeKeys: anyLife,
+    livenessKeys: anyLiveness,
   });
   for await (const _ of found.log.follow(found.log.first));
   return found;
@@ -54,7 +54,8 @@ const seen = ({ all }: EtcdGroups): unknown =>
   all.map(({ group, slots, leader }) => [group, formatSlots(slots), leader?.nodeId]);
 
 test("groups: all nodes see the slots and the leader of each group", async () => {
-  const [zero, one] = [await open(0, 2), await open(1, 2)];
+  const zero = await open(0, 2);
+  const one = await open(1, 2);
   expect([zero.firstSlots, one.firstSlots]).toEqual(["0-8191", "8192-16383"]);
   // The number in etcd gives slots only to a node whose setting confirms it.
   expect(await open(2, 3)).toMatchObject({ firstSlots: "none", foundingProblem: null });
@@ -71,7 +72,7 @@ test("groups: all nodes see the slots and the leader of each group", async () =>
     [0, "0-8191", "node-0"],
     [1, "8192-16383", "node-1"],
   ];
-  for (const groups of [zero, one]) await expect.poll(() => seen(groups), patient).toEqual(both);
+  for (const groups of [zero, one]) await expect.poll(() => seen(groups), generous).toEqual(both);
 
   // A node that does not lead has old knowledge.
   zero.publish("none", "somebody else");
@@ -84,10 +85,10 @@ test("groups: all nodes see the slots and the leader of each group", async () =>
     [0, "0-7999", "node-0"],
     [1, "8000-16383", "node-1"],
   ];
-  await expect.poll(() => seen(zero), patient).toEqual(moved);
+  await expect.poll(() => seen(zero), generous).toEqual(moved);
 
   logs[1].network.cut = true;
-  await expect.poll(() => zero.all[1]?.leader, patient).toBeNull();
+  await expect.poll(() => zero.all[1]?.leader, generous).toBeNull();
   logs[1].network.cut = false;
   for (const { log } of logs) await log.close();
 });

@@ -20,7 +20,8 @@ const page = ({ node }: TestNode, path: string) => healthPages(node, () => true)
 
 /** `leader`, `ready` or `unready` if pages, view and metrics agree on it. */
 async function healthOf(one: TestNode): Promise<string> {
-  const [view, metrics] = [one.node.cluster, one.node.metrics().cluster];
+  const view = one.node.cluster;
+  const metrics = one.node.metrics().cluster;
   const signs = [view?.isMaster, metrics?.leads, view?.reachesLeader, metrics?.hasLeader];
   for (const path of ["/leaderz", "/readyz"]) signs.push((await page(one, path)).status === 200);
   const known: Record<string, string> = {

@@ -17,7 +17,7 @@ import { AttackedCluster, replicaOf } from "../support/hostile.ts";
 
 let etcd: EtcdCluster;
 let cluster: AttackedCluster;
-const stranger = "ab".repeat(16);
+const outsider = "ab".repeat(16);
 
 beforeAll(async () => {
   etcd = await EtcdCluster.start();
@@ -35,7 +35,7 @@ const hasValue = (name: string, value: string | Buffer): Promise<void> =>
 const groupsOf = ({ node }: TestNode) => node.cluster?.groups?.all ?? [];
 const membersOf = ({ node }: TestNode) => node.cluster?.members.map(({ nodeId }) => nodeId).sort();
 
-function lifeOf(fields: object = {}): string {
+function livenessOf(fields: object = {}): string {
   const addresses = { peerAddress: "evil:1", clientAddress: "evil:2" };
   return JSON.stringify({ nodeId: "evil", ...addresses, validMs: 1, clockMs: 0, ...fields });
 }
@@ -62,7 +62,7 @@ test("hostile etcd: no node takes a forged document, and the leader rewrites it"
   await until(async () => /"applied_index": 1,/.test(`${await cluster.get("0/keyring")}`));
   const real = (await cluster.get("0/keyring")) as Buffer;
   const clear = clearDocument(first, 0);
-  const otherId = real.toString().replace(/(?<="cluster_id": ")\w+/, stranger);
+  const otherId = real.toString().replace(/(?<="cluster_id": ")\w+/, outsider);
   await cluster.delete("0/keyring");
   await hasValue("0/keyring", real);
   await alarmed(first, /^document-refused/);
@@ -104,21 +104,24 @@ test("hostile etcd: a node refuses to start in the group of another database", a
   expect(await cluster.get("1/lost")).toBeUndefined();
 });
 
-test("hostile etcd: a forged life is no member, and moves the clock by five minutes", async () => {
+test("hostile etcd: a forged liveness record adds no member and at most five minutes", async () => {
   const node = await cluster.open("a");
   await node.run("set", "lock", "1", "ex", "400");
   const own = `${await cluster.get(`0/life/${node.node.cluster?.self.incarnation}`)}`;
-  // A real life under another name, and one that is ten years ahead.
+  // A real liveness record under another name, and one that is ten years ahead.
   await cluster.put(`0/life/${"cd".repeat(16)}`, own);
-  await cluster.put(`0/life/${stranger}`, lifeOf({ clockMs: Date.now() + 315e9, validMs: 1e9 }));
+  await cluster.put(
+    `0/life/${outsider}`,
+    livenessOf({ clockMs: Date.now() + 315e9, validMs: 1e9 }),
+  );
   await alarmed(node, /^clock: .*CLUSTER_CLOCK_AHEAD/);
   await alarmed(node, /^life-refused/);
   expect(membersOf(node)).toEqual(["a"]);
-  await cluster.put("0/leader", stranger);
+  await cluster.put("0/leader", outsider);
   await until(() => node.node.cluster?.leads === false);
   expect(node.node.cluster?.leader).toBeNull();
   expect(await node.run("set", "k", "v")).not.toContain("evil");
-  await forceTakeover(node, () => cluster.delete(`0/life/${stranger}`));
+  await forceTakeover(node, () => cluster.delete(`0/life/${outsider}`));
   for (let round = 0; round < 3; round++)
     await forceTakeover(node, () => cluster.put("0/leader", ""));
   expect(await node.run("set", "k", "v")).toBe("+OK\r\n");
@@ -130,14 +133,14 @@ test("hostile etcd: junk in any other key stops nobody for long", async () => {
   const node = await cluster.open("a");
   const own = node.node.cluster?.self.incarnation;
   const names = ["e/!", "e/0000000000000001x", "e/ffffffffffffffff", "e/zz", `life/x/${own}`];
-  for (const name of [...names, "life/evil", `life/>${stranger}`, `held/${stranger}`])
+  for (const name of [...names, "life/evil", `life/>${outsider}`, `held/${outsider}`])
     await cluster.put(`0/${name}`, "junk");
-  await cluster.put(`0/life/${stranger}`, "junk");
+  await cluster.put(`0/life/${outsider}`, "junk");
   for (const name of ["slots/0", "slots/1e3", "slots/x", "groups"]) await cluster.put(name, "junk");
   await cluster.put("0/node/\x1b[2J", "address");
   await cluster.put("0/node/gone", "\x1b[2J");
   await hasValue("slots/0", "0-16383");
-  for (const leader of ["evil", stranger, `>${stranger}`])
+  for (const leader of ["evil", outsider, `>${outsider}`])
     await forceTakeover(node, () => cluster.put("0/leader", leader));
   await forceTakeover(node, () => cluster.delete("0/leader"));
   expect(await node.run("incr", "n")).toBe(":1\r\n");
@@ -202,14 +205,17 @@ function untilSkipped(keys: TestNode["node"]["keys"], index: number): Promise<vo
   );
 }
 
-test("hostile etcd: a replaced peer key opens no link, no life and no group", async () => {
-  const [a, b] = [await cluster.open("a"), await cluster.open("b")];
+test("hostile etcd: a replaced peer key opens no link, liveness record or group", async () => {
+  const a = await cluster.open("a");
+  const b = await cluster.open("b");
   const other = await cluster.open("c", { group: 1 });
   const listed = () => a.node.engine.slots.rows.get("group:1");
   await until(() => listed()?.endsWith(" 5001") === true);
   // The thief has the old keys of group 1, and everything that was in etcd.
   const thief = replicaOf(other).node;
-  const oldLife = (await cluster.get(`1/life/${other.node.cluster?.self.incarnation}`)) as Buffer;
+  const oldLiveness = (await cluster.get(
+    `1/life/${other.node.cluster?.self.incarnation}`,
+  )) as Buffer;
   const oldName = `1/life/${other.node.cluster?.self.incarnation}`;
   const stolen = { ...thief.keeper.document, appliedIndex: 1000, generation: 1000 };
   const [replay, twin] = [1, 2].map((group) =>
@@ -234,12 +240,12 @@ test("hostile etcd: a replaced peer key opens no link, no life and no group", as
   await Promise.all([added, back].map(({ node }) => node.close()));
   await until(() => groupsOf(a).flatMap(({ members }) => members).length === 1);
   await cluster.put("1/keyring", replay);
-  await cluster.put(oldName, oldLife);
+  await cluster.put(oldName, oldLiveness);
   await cluster.put("2/keyring", twin);
   await cluster.put("3/keyring", clearDocument(a, 3));
   for (const group of [2, 3]) {
-    await cluster.put(`${group}/life/${stranger}`, lifeOf({ validMs: 1e9 }));
-    await cluster.put(`${group}/leader`, stranger);
+    await cluster.put(`${group}/life/${outsider}`, livenessOf({ validMs: 1e9 }));
+    await cluster.put(`${group}/leader`, outsider);
     await cluster.put(`slots/${group}`, "0-16383");
   }
   await cluster.delete("slots/1");

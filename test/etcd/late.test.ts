@@ -37,12 +37,12 @@ async function transact(transaction: EtcdTransaction): Promise<TransactionResult
   return decodeTransaction(await raw.unary({ path: method.transaction, message }, 5000));
 }
 
-/** All keys of a group except lives, with the revisions that wrote them. */
+/** All keys of a group except liveness records, with the revisions that wrote them. */
 async function contents(root: string): Promise<string[]> {
   const range = { key: Buffer.from(`${root}/`), end: Buffer.from(`${root}0`) };
   const { ranges } = await transact({ success: [{ kind: "get", ...range }] });
   return (ranges[0]?.found ?? [])
-    .filter(({ key }) => !/\/(life|held)\//.test(key.toString()))
+    .filter(({ key }) => !/\/(liveness record|held)\//.test(key.toString()))
     .map(({ key, modRevision }) => `${key} ${modRevision}`);
 }
 

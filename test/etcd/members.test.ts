@@ -39,7 +39,7 @@ test("members: appends continue while each etcd member is killed once", async ()
   await log.close();
 });
 
-test("members: the leader and all lives stay when etcd answers nobody for a while", async () => {
+test("members: the leader and all members stay when etcd answers nobody for a while", async () => {
   const options = { root: newRoot(), limits: { validMs: 2000 } };
   const a = await openTestLog(etcd, "A", options);
   await new ListNode(a.log).follow();

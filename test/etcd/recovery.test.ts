@@ -43,7 +43,7 @@ async function count(nodes: readonly TestNode[], times: number): Promise<void> {
 }
 
 /** All nodes serve the same data, and the counter has this value. */
-async function needCount(nodes: readonly TestNode[], value: number): Promise<void> {
+async function requireCount(nodes: readonly TestNode[], value: number): Promise<void> {
   await until(() => nodes.every(({ node }) => node.cluster?.mayReadLocally === true));
   expect(await (await leaderOf(nodes)).run("get", "n")).toBe(bulk(String(value)));
   await inStep(nodes);
@@ -81,10 +81,10 @@ test("etcd lost: running nodes keep unflushed writes, and continue without a res
   // Two operators at once.
   const ends = await Promise.all([0, 1].map((at) => recover(nodes[at], { nodes: 3 })));
   expect(ends.map(({ phase }) => phase)).toContain("done");
-  await needCount(nodes, 40);
+  await requireCount(nodes, 40);
   nodes.push(await cluster.open("d", { founders: undefined }));
   await count(nodes, 1);
-  await needCount(nodes, 41);
+  await requireCount(nodes, 41);
   await closeAll(nodes);
 });
 
@@ -101,7 +101,7 @@ test("etcd restored and closed: an outdated node does not lead, and the newest w
   nodes.push(...(await startAll(cluster, "bc")));
   const { phase, chosen } = await recover(nodes[0], { nodes: 3 });
   expect([phase, chosen]).toEqual(["done", expect.stringMatching(/[bc]/)]);
-  await needCount(nodes, 50);
+  await requireCount(nodes, 50);
   await closeAll(nodes);
 });
 
@@ -146,7 +146,7 @@ test("etcd restored: no snapshot of another history replaces the newest store", 
   await untilWaiting(others, "LOG_REPLACED");
   const nodes = [b, await cluster.open("c")];
   await count(nodes, 1);
-  await needCount(nodes, 51);
+  await requireCount(nodes, 51);
   for (const { run } of others) expect(await run("get", "n")).toBe(bulk("120"));
   await closeAll([...nodes, ...others]);
 });
@@ -165,7 +165,7 @@ test("recovery: it refuses while etcd has entries that no running node has", asy
   expect(await recover(nodes[0], { nodes: 1 })).toMatchObject({ phase: "later-entries" });
   nodes.push(await cluster.start("b"));
   expect(await recover(nodes[0], { nodes: 2 })).toMatchObject({ phase: "done", chosen: "b" });
-  await needCount(nodes, 10);
+  await requireCount(nodes, 10);
   await closeAll(nodes);
 });
 
@@ -184,7 +184,7 @@ test("recovery: entries that only etcd has stay, and no node adopts before the w
   });
   expect(waited).toMatchObject({ phase: "closed", chosen: "" });
   expect(await recover(nodes[1], { nodes: 3 })).toMatchObject({ phase: "done" });
-  await needCount(nodes, 25);
+  await requireCount(nodes, 25);
   await closeAll(nodes);
 });
 
@@ -199,7 +199,7 @@ test("recovery: keys whose entries are lost give way to new keys with the same i
   await etcd.interrupt("lose");
   const nodes = await startAll(cluster, "ab");
   expect(await recover(nodes[0], { nodes: 2 })).toMatchObject({ phase: "done" });
-  await needCount(nodes, 5);
+  await requireCount(nodes, 5);
   const again = await (await leaderOf(nodes)).node.keys.rotate(fresh(), "storage", 0);
   expect(again.keyId).toBe(lost.keyId);
   await count(nodes, 5);
@@ -209,7 +209,7 @@ test("recovery: keys whose entries are lost give way to new keys with the same i
   });
   nodes.push(await cluster.open("c"));
   expect(nodes[2].alarms.join()).toContain("snapshot-received");
-  await needCount(nodes, 10);
+  await requireCount(nodes, 10);
   await closeAll(nodes);
 });
 
@@ -224,7 +224,7 @@ test("recovery: a node that has missed a rotation of the peer key takes part", a
   await etcd.interrupt("lose");
   const nodes = await startAll(cluster, "abc");
   expect(await recover(nodes[0], { nodes: 3 })).toMatchObject({ phase: "done" });
-  await needCount(nodes, 10);
+  await requireCount(nodes, 10);
   await closeAll(nodes);
 });
 
@@ -252,13 +252,13 @@ test("recovery: entries that an earlier recovery has given up are no objection",
   await etcd.interrupt("lose");
   const a = await cluster.start("a");
   expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done" });
-  await needCount([a], 10);
+  await requireCount([a], 10);
   await a.node.close();
   await etcd.interrupt("restore");
   await cluster.operate((recovery) => recovery.close());
   const again = await cluster.start("a");
   expect(await recover(again, { nodes: 1 })).toMatchObject({ phase: "done" });
-  await needCount([again], 10);
+  await requireCount([again], 10);
   await again.node.close();
 });
 
@@ -281,25 +281,26 @@ test("founding: empty nodes create no database while one disk has the old one", 
   starting.push(cluster.open("g", { founders: 1 }));
   expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done" });
   const nodes = [a, ...(await Promise.all(starting))];
-  await needCount(nodes, 3);
+  await requireCount(nodes, 3);
   await closeAll(nodes);
 });
 
 test("recovery: a node at the root of another database does not stop that one", async () => {
-  const [mine, other] = [new EtcdNodes(etcd), new EtcdNodes(etcd)];
+  const mine = new EtcdNodes(etcd);
+  const other = new EtcdNodes(etcd);
   const a = await mine.open("a");
   await count([a], 30);
   await a.node.close();
-  const stranger = await other.open("b");
+  const outsider = await other.open("b");
   mine.root = other.root;
   await expect(mine.start("a")).rejects.toMatchObject({ code: "RECOVERY_OTHER_DATABASE" });
-  await count([stranger], 1);
+  await count([outsider], 1);
   // An unused root is like an empty etcd.
   mine.root = `${newRoot()}/0`;
   const moved = await mine.start("a");
   expect(await recover(moved, { nodes: 1 })).toMatchObject({ phase: "done" });
-  await needCount([moved], 30);
-  await closeAll([moved, stranger]);
+  await requireCount([moved], 30);
+  await closeAll([moved, outsider]);
 });
 
 test("recovery: after a second loss, a node tells the position of its store", async () => {
@@ -314,7 +315,7 @@ test("recovery: after a second loss, a node tells the position of its store", as
   expect(await a.run("get", "n")).toBe(bulk("10"));
   await etcd.interrupt("lose");
   expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done" });
-  await needCount([a], 5);
+  await requireCount([a], 5);
   await a.node.close();
 });
 
@@ -337,7 +338,7 @@ test("recovery: each group is closed and recovered, and the groups meet again", 
   await etcd.interrupt("lose");
   for (const node of nodes) {
     expect(await recover(node, { nodes: 1 })).toMatchObject({ phase: "done" });
-    await needCount([node], 3);
+    await requireCount([node], 3);
   }
   await until(haveMet);
   expect(nodes.map(({ node }) => node.engine.slots.text)).toEqual(["0-8191", "8192-16383"]);
@@ -349,7 +350,8 @@ test("recovery: late copies of its transactions have no effect", async () => {
     const before = await recovery.inspect();
     const closure = await recovery.close();
     expect(await recovery.close()).toBe(closure);
-    const [entry, document] = [Buffer.from("entry"), Buffer.from("keys")];
+    const entry = Buffer.from("entry");
+    const document = Buffer.from("keys");
     const adoption = { closure, index: 9, entry, document, keepsEarlier: false };
     await recovery.found(Buffer.from("new"), entry);
     expect([await recovery.adopt(adoption), await recovery.adopt(adoption)]).toEqual([true, true]);

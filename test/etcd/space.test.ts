@@ -43,7 +43,8 @@ const isWritten = async (node: TestNode): Promise<boolean> => (await write(node)
 
 test("half full: a lone node refuses writes, until a second one joins", async () => {
   const etcd = await smallEtcd();
-  const [lone, other] = [groupIn(etcd), groupIn(etcd, 1)];
+  const lone = groupIn(etcd);
+  const other = groupIn(etcd, 1);
   const a = await leaderOf([await lone.open("a", options)]);
   const x = await leaderOf([await other.open("x", options)]);
   await until(() => a.node.metrics().cluster?.usedShare !== 0);

@@ -36,8 +36,8 @@ logSuite(
     kill: async (log) => {
       (log as EtcdLog).abandon();
       // Another process would wait until this one has been silent for long enough.
-      const lives = new GroupKeys(prefix()).lives;
-      const range = new MessageWriter().data(1, lives.key).data(2, lives.end);
+      const livenessRecords = new GroupKeys(prefix()).livenessRecords;
+      const range = new MessageWriter().data(1, livenessRecords.key).data(2, livenessRecords.end);
       await etcd.call("/etcdserverpb.KV/DeleteRange", range);
     },
     reset: async () => {

@@ -93,7 +93,8 @@ export class Faults {
   }
 
   private async kill(from: readonly string[]): Promise<void> {
-    const [name, ms] = [this.choices.of(from), this.duration()];
+    const name = this.choices.of(from);
+    const ms = this.duration();
     this.note(`${name}: killed for ${ms} ms`);
     const start = await this.cluster.switchOff(name);
     await delay(ms);
@@ -117,13 +118,15 @@ export class Faults {
 
   /** An operator changes a key while other faults last. */
   private async rotateKey(): Promise<void> {
-    const [name, purpose] = [this.choices.of(nodes), this.choices.of(["storage", "log"])];
+    const name = this.choices.of(nodes);
+    const purpose = this.choices.of(["storage", "log"]);
     this.note(`${name}: asked to rotate the ${purpose} key`);
     await this.cluster.administer(name, ["keys", "rotate", purpose]);
   }
 
   private async pause(from: readonly string[]): Promise<void> {
-    const [name, ms] = [this.choices.of(from), this.duration()];
+    const name = this.choices.of(from);
+    const ms = this.duration();
     this.note(`${name}: paused for ${ms} ms`);
     this.cluster.signal(name, "SIGSTOP");
     await delay(ms);
@@ -162,7 +165,8 @@ export class Faults {
 
   private async slowLinks(): Promise<void> {
     const { choices } = this;
-    const [name, ms] = [choices.of(all), 2 * this.duration()];
+    const name = choices.of(all);
+    const ms = 2 * this.duration();
     const state = { delayMs: choices.below(300), lossPercent: choices.below(10) };
     this.note(`${name}: ${state.delayMs} ms away, ${state.lossPercent} % loss, for ${ms} ms`);
     const others = all.filter((other) => other !== name);
@@ -178,7 +182,8 @@ export class Faults {
   }
 
   private async fullDisk(): Promise<void> {
-    const [name, ms] = [this.choices.of(nodes), this.duration()];
+    const name = this.choices.of(nodes);
+    const ms = this.duration();
     this.note(`${name}: disk full for ${ms} ms`);
     const file = join(this.cluster.disk(name), "filler");
     try {
@@ -193,7 +198,8 @@ export class Faults {
   private async wipe(from: readonly string[]): Promise<void> {
     if (this.wiping) return;
     this.wiping = true;
-    const [name, ms] = [this.choices.of(from), this.duration()];
+    const name = this.choices.of(from);
+    const ms = this.duration();
     this.note(`${name}: disk replaced by an empty one, off for ${ms} ms`);
     const start = await this.cluster.switchOff(name);
     this.cluster.wipe(name);

@@ -99,7 +99,8 @@ export const kinds: Readonly<Record<string, Kind>> = {
       ? simple("get", [], ["LRANGE", key, 0, -1], list)
       : simple("push", [value], ["RPUSH", key, value]),
   accounts: (key, _, choices) => {
-    const [one, other] = [`${key}:a`, `${key}:b`];
+    const one = `${key}:a`;
+    const other = `${key}:b`;
     if (choices.once(3)) return simple("transfer", ["0"], ["MGET", one, other], balances);
     const amount = 1 + choices.below(100);
     const commands = [

@@ -93,7 +93,9 @@ async function replay(path: string): Promise<number> {
 /** @returns the number of findings. */
 async function fuzz(): Promise<number> {
   const { seed, minutes, rounds, steps, only, keepGoing } = options;
-  let [done, findings, shownSeconds] = [0, 0, 0];
+  let done = 0;
+  let findings = 0;
+  let shownSeconds = 0;
   const state = (): string => `${done} rounds of ${steps} steps in ${seconds()} s`;
   console.log(`first seed ${seed}`);
   while (rounds === undefined ? seconds() < minutes * 60 : done < rounds) {

@@ -90,20 +90,26 @@ export class Nodes {
     const { found, smallCache, isLarge, onDisk } = this.options;
     const peerPort = await freePort();
     const peers = new PeerConnections({ host: "127.0.0.1", port: peerPort });
-    const [nodeId, peerAddress] = [`node-${number}`, `127.0.0.1:${peerPort}`];
+    const nodeId = `node-${number}`;
+    const peerAddress = `127.0.0.1:${peerPort}`;
     const place = `${this.folder ?? ""}/${nodeId}`;
     // A node removes the variable when it has read it.
     process.env.STRONGROOM_TEST_KEK = "07".repeat(32);
     const node = await openNode(
       {
         ...smallOptions,
-        ...{ nodeId, dataDir: `${place}-data`, stateDir: `${place}-state`, worker: onDisk },
+        nodeId,
+        dataDir: `${place}-data`,
+        stateDir: `${place}-state`,
+        worker: onDisk,
         cacheBytes: number === smallCache ? cacheBytes.small : cacheBytes.large,
         founders: 1,
         compress: number === 1,
         valueBytesMax: 512 << 20,
         workBudget: isLarge ? budgets.large : budgets.usual,
-        ...{ flushBytes: 256 << 10, flushIntervalMs: 200, segmentBytes: 1 << 20 },
+        flushBytes: 256 << 10,
+        flushIntervalMs: 200,
+        segmentBytes: 1 << 20,
       },
       {
         ...(onDisk ? {} : { disk: this.disks[number] }),
@@ -135,7 +141,8 @@ export class Nodes {
   /** Each request must stay within its budget, and cost the same on both nodes. */
   private measure(machine: Replica["machine"]): void {
     const { found } = this.options;
-    let [index, place] = [0, 0];
+    let index = 0;
+    let place = 0;
     machine.budget.measured = (units, budget) => {
       place = machine.appliedIndex + 1 === index ? place + 1 : 0;
       index = machine.appliedIndex + 1;

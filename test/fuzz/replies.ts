@@ -59,7 +59,8 @@ export class ReplyChecker {
       this.ended(0);
       return line === "";
     }
-    const [type, rest] = [line.slice(0, 1), line.slice(1)];
+    const type = line.slice(0, 1);
+    const rest = line.slice(1);
     if (this.open === 0) {
       this.open = 1;
       this.isPush = type === ">";

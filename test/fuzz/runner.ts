@@ -85,7 +85,9 @@ class Child {
   /** Sends an order, and waits for the answer. Without an order, waits for the start. */
   async follow(order: Order | null, cpuMax: number): Promise<Finding | null> {
     if (this.finding !== null) return this.finding;
-    let [first, last, idle] = [-1, 0, 0];
+    let first = -1;
+    let last = 0;
+    let idle = 0;
     const timer = setInterval(() => {
       if (this.process.exitCode !== null || this.process.signalCode !== null) return;
       const now = this.cpuSeconds();

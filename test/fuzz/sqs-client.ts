@@ -11,7 +11,7 @@ import type { Nodes, NodesOptions } from "./nodes.ts";
 import { type HttpRequest, type NodeNumber, type Step, sqsMarks } from "./steps.ts";
 
 /** A client leaves after this time if its request may wait, or may be incomplete. */
-const patienceMs = 40;
+const replyTimeoutMs = 40;
 
 interface Answer {
   /** 0: there is no reply, and `body` has the reason. */
@@ -78,7 +78,7 @@ export class SqsClient {
 
   private async check(node: NodeNumber, request: HttpRequest): Promise<void> {
     const mayWait = `${request.path}${request.body}`.includes("WaitTime");
-    const { status, body } = await this.send(node, request, mayWait ? patienceMs : 0);
+    const { status, body } = await this.send(node, request, mayWait ? replyTimeoutMs : 0);
     if (status === 0 && mayWait) return;
     const isWellFormed = request.headers["x-amz-target"]
       ? isJson(body)
@@ -93,7 +93,7 @@ export class SqsClient {
   private async bytes(node: NodeNumber, pieces: readonly string[]): Promise<void> {
     const socket = connect({ port: this.nodes.all[node].sqs.port, host: "127.0.0.1" });
     const ended = new Promise((resolve) => socket.on("error", () => {}).once("close", resolve));
-    socket.setNoDelay().setTimeout(patienceMs, () => socket.destroy());
+    socket.setNoDelay().setTimeout(replyTimeoutMs, () => socket.destroy());
     socket.on("data", (data: Buffer) => {
       if (data.includes("HTTP/1.1 500")) this.found({ kind: "internal error", detail: `${data}` });
     });

@@ -36,7 +36,7 @@ import {
 
 /** A client leaves after so many bytes. Some replies have no end. */
 const receivedBytesMax = 16 << 20;
-const patienceMs = 300;
+const replyTimeoutMs = 300;
 /** The fuzzer gives this process a temporary folder of its own. */
 const importPath = join(tmpdir(), "dump.rdb");
 
@@ -163,7 +163,7 @@ export class Target {
     // A node reads only some input behind a command that waits, and cannot see the end then.
     const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
     const isHidden = mayWait && bytes > blockedBytesMax;
-    const timer = isHidden ? setTimeout(() => socket.destroy(), patienceMs) : undefined;
+    const timer = isHidden ? setTimeout(() => socket.destroy(), replyTimeoutMs) : undefined;
     for (const piece of pieces) {
       await new Promise((resolve) => socket.write(piece, resolve));
       await nextTurn();

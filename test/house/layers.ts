@@ -43,7 +43,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["removal.ts"],
     ["implied-events.ts"],
     ["types", "slots"],
-    ["rehearsal"],
+    ["dry-run"],
     [""],
   ],
   "src/storage": [["log", "store"]],
@@ -93,7 +93,8 @@ export function mayImport(from: string, to: string): boolean {
   return orderedFoldersOf(from)
     .filter((folder) => to.startsWith(`${folder}/`))
     .every((folder) => {
-      const [importer, imported] = [placeIn(folder, from), placeIn(folder, to)];
+      const importer = placeIn(folder, from);
+      const imported = placeIn(folder, to);
       return importer.member === imported.member || imported.layer < importer.layer;
     });
 }

@@ -65,6 +65,21 @@ test("tidy: the source contains no open tasks", () => {
   expect(lines(code, (line) => later.test(line))).toEqual([]);
 });
 
+test("tidy: no spreads of object literals, and no tuple assignments except swaps", () => {
+  const files = code.filter((file) => /\.tsx?$/.test(file.path) && !isData(file.path));
+  const spread = /\.\.\.\{/;
+  const tuple = /(?:^\s*|const |let )\[([^=;]+,[^=;]+)\](?:: [^=]+)? = \[(?!\.\.\.)(.*)/;
+  const isSwap = ([, left, right]: string[]): boolean =>
+    left.split(", ").every((name) => right.includes(name)) && !right.includes("(");
+  const isDense = (line: string): boolean => {
+    const assignment = tuple.exec(line);
+    if (assignment === null) return spread.test(line);
+    // A method may follow the array literal, as in `const [a, b] = [1, 2].map(…)`.
+    return assignment[2] !== "" && !assignment[2].includes("].") && !isSwap(assignment);
+  };
+  expect(lines(files, isDense)).toEqual([]);
+});
+
 // Only a tag of test/support/needs.ts may skip a test.
 test("tidy: no test is skipped, focused, missing or retried", () => {
   const skipped =

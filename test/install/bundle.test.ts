@@ -27,7 +27,7 @@ test("bundle: follows the sources, spares a running node, and names source lines
   expect(first).toMatch(/\.bundle\/.*\/strongroom\.js$/);
   expect(await programPath()).toBe(first);
 
-  // A damaged bundle does not run, and the next build replaces it.
+  // A corrupted bundle does not run, and the next build replaces it.
   writeFileSync(join(dirname(first), "store-worker.js"), "");
   expect(await programPath()).toBe(main);
   expect(await programPath("--build")).toBe(first);

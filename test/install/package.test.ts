@@ -51,7 +51,8 @@ async function run(...argv: string[]): Promise<Process> {
 }
 
 async function useIt(environment: Record<string, string>): Promise<Record<string, unknown>> {
-  const [place, kek] = [temporaryFolder(), join(temporaryFolder(), "kek")];
+  const place = temporaryFolder();
+  const kek = join(temporaryFolder(), "kek");
   writeKek(kek);
   const argv = [process.execPath, "installed.ts", join(place, "data"), kek];
   const used = new Process(argv, { folder: project, environment });
@@ -61,9 +62,18 @@ async function useIt(environment: Record<string, string>): Promise<Record<string
 }
 
 const expected = {
-  ...{ done: "OK", greeting: "hello", count: 41, wrong: "41", kept: "hello", next: 42, script: 2 },
-  ...{ bytes: true, refused: true, closed: "NODE_STOPPING" },
-  ...{ heard: ["127.0.0.1"], scores: [["a", 1.5]] },
+  done: "OK",
+  greeting: "hello",
+  count: 41,
+  wrong: "41",
+  kept: "hello",
+  next: 42,
+  script: 2,
+  bytes: true,
+  refused: true,
+  closed: "NODE_STOPPING",
+  heard: ["127.0.0.1"],
+  scores: [["a", 1.5]],
 };
 
 test("package: contains only product files, and leaves the clone unchanged", () => {

@@ -1,6 +1,6 @@
 // Goal: a node works with a KEK of each cloud: it starts, restarts after a kill, gets a second KEK
-// while it serves, and survives the permanent loss of the first one, with no wrap of it left in any
-// file.
+// while it serves, and survives the permanent loss of the first one, with no wrapped copy of it
+// left in any file.
 // Method: real node processes. moto emulates AWS.
 // Google and Azure are emulated by servers that follow the documented protocols.
 // @module-tag moto

@@ -23,7 +23,10 @@ async function open(which: 1 | 2): Promise<KekProvider> {
   const kek = await openKek(spec, { ...systemDeps(), environment });
   const { id, provider } = kek;
   return {
-    ...{ id, provider, wrap: kek.wrap.bind(kek), close: () => kek.close() },
+    id,
+    provider,
+    wrap: kek.wrap.bind(kek),
+    close: () => kek.close(),
     // AWS returns IncorrectKeyException here; moto returns AccessDeniedException without a text.
     unwrap: (wrapped, place) =>
       kek.unwrap(wrapped, place).catch((error: unknown) => {

@@ -52,7 +52,7 @@ interface Tally {
 }
 
 /** A data directory that survives many kills. */
-class Lives {
+class Incarnations {
   readonly server: Server;
   readonly writers: Writer[];
   private readonly tallies: Map<string, Tally>;
@@ -231,12 +231,12 @@ test(`mutators: kill -9 in each change of an encrypted node (seed ${seed})`, {
 }, async () => {
   const tallies = new Map<string, Tally>();
   for (let from = 0; from < moments; from += roundsMax) {
-    const lives = new Lives(restless, tallies, from);
-    lives.server.flags = [...restless, ...kekFlags(lives.server)];
-    await lives.server.start();
+    const incarnations = new Incarnations(restless, tallies, from);
+    incarnations.server.flags = [...restless, ...kekFlags(incarnations.server)];
+    await incarnations.server.start();
     for (let nth = from; nth < Math.min(moments, from + roundsMax); nth++)
-      for (const mutator of chosen(mutators)) await lives.trial(mutator, nth);
-    await lives.end();
+      for (const mutator of chosen(mutators)) await incarnations.trial(mutator, nth);
+    await incarnations.end();
   }
   printTallies(tallies);
 });
@@ -246,16 +246,16 @@ test(`mutators: kill -9 in each step to encryption (seed ${seed})`, {
 }, async () => {
   const tallies = new Map<string, Tally>();
   for (let nth = 0; nth < moments; nth++) {
-    const lives = new Lives([...inClear, ...restless], tallies, nth);
-    await lives.server.start();
-    for (const mutator of chosen(cutovers)) await lives.trial(mutator, nth);
-    await lives.end();
+    const incarnations = new Incarnations([...inClear, ...restless], tallies, nth);
+    await incarnations.server.start();
+    for (const mutator of chosen(cutovers)) await incarnations.trial(mutator, nth);
+    await incarnations.end();
   }
   printTallies(tallies);
 });
 
 /** Starts a node that may be halted afterwards. */
-async function startHalted({ server }: Lives): Promise<AdminClient> {
+async function startHalted({ server }: Incarnations): Promise<AdminClient> {
   // A halted node also replies to PING.
   await server.start();
   return connectAdmin(findNode(disk, stateDir, server.dataDir));
@@ -263,14 +263,14 @@ async function startHalted({ server }: Lives): Promise<AdminClient> {
 
 test(`mutators: kill -9 in the skip of an entry (seed ${seed})`, { timeout: limit }, async () => {
   const tallies = new Map<string, Tally>();
-  const lives = new Lives(restless, tallies);
-  await lives.server.start();
+  const incarnations = new Incarnations(restless, tallies);
+  await incarnations.server.start();
   for (let nth = 0; nth < moments; nth++) {
-    await lives.write();
+    await incarnations.write();
     await pause(100);
-    await lives.kill();
-    const index = await spoilLog(lives.server.dataDir, logFileBytes);
-    const halted = await startHalted(lives);
+    await incarnations.kill();
+    const index = await spoilLog(incarnations.server.dataDir, logFileBytes);
+    const halted = await startHalted(incarnations);
     expect((await halted.status()).keyring.state).toBe("halted");
     const step: Step = {
       ask: (to, request) =>
@@ -283,18 +283,18 @@ test(`mutators: kill -9 in the skip of an entry (seed ${seed})`, { timeout: limi
       },
     };
     const request = randomBytes(16).toString("hex");
-    const first = await lives.killed("skip", step, request, nth);
-    await startHalted(lives);
-    await lives.repeated("skip", step, request, first);
-    if ((await lives.admin().status()).keyring.state === "halted") {
-      await lives.kill();
-      await lives.server.start();
-      expect((await step.ask(lives.admin(), request)).changed).toBe(false);
-      await step.check(lives.admin());
+    const first = await incarnations.killed("skip", step, request, nth);
+    await startHalted(incarnations);
+    await incarnations.repeated("skip", step, request, first);
+    if ((await incarnations.admin().status()).keyring.state === "halted") {
+      await incarnations.kill();
+      await incarnations.server.start();
+      expect((await step.ask(incarnations.admin(), request)).changed).toBe(false);
+      await step.check(incarnations.admin());
     }
-    await lives.check();
-    await lives.verified();
+    await incarnations.check();
+    await incarnations.verified();
   }
-  await lives.end();
+  await incarnations.end();
   printTallies(tallies);
 });

@@ -242,7 +242,8 @@ test("import: files name the keys of refused commands", { tags: "redis" }, async
 });
 
 test("import: a wrong address changes nothing, and stops no other import", async () => {
-  const [source, other] = [await startSource("redis8"), await startSource("redis8")];
+  const source = await startSource("redis8");
+  const other = await startSource("redis8");
   await source.run("SET a 1");
   expect(await ends(1, source.url, "--flush", "--to", source.url)).toContain("_TARGET_FOREIGN");
   const first = await following(source.url, "--flush");

@@ -160,9 +160,9 @@ test("import: an RDB file arrives, and a truncated one changes nothing", async (
   await expectEqual();
   const before = String(await target.call("DEBUG", "DIGEST"));
   truncateSync(file, statSync(file).size >> 1);
-  const damaged = await importer(file, "--flush").ended;
-  expect(damaged).toMatchObject({ status: 1 });
-  expect(damaged.output).toContain("IMPORT_DATA_DAMAGED");
+  const corrupted = await importer(file, "--flush").ended;
+  expect(corrupted).toMatchObject({ status: 1 });
+  expect(corrupted.output).toContain("IMPORT_DATA_DAMAGED");
   expect(String(await target.call("DEBUG", "DIGEST"))).toBe(before);
 });
 

@@ -20,7 +20,8 @@ async function printed(server: Server, text: RegExp): Promise<void> {
 
 test("reload: after SIGHUP, KEKs from the configuration can be added, and no others", async () => {
   const server = new Server();
-  const [file, spare] = [join(server.folder, "strongroom.conf"), join(server.folder, "spare")];
+  const file = join(server.folder, "strongroom.conf");
+  const spare = join(server.folder, "spare");
   writeKek(spare);
   writeFileSync(file, "# KEKs\n", { mode: 0o600 });
   server.flags = ["--config", file];

@@ -45,10 +45,14 @@ async function runPython(...all: Parameters<typeof startPython>): Promise<string
 test("clients: sqs-consumer deletes what it has handled, and gets a failure again", async () => {
   const sqs = sqsAt(port, key);
   const { QueueUrl = "" } = await sqs.createQueue({ QueueName: "consumer" });
-  const [handled, errors]: string[][] = [[], []];
+  const handled: string[] = [];
+  const errors: string[] = [];
   let deleted = 0;
   const consumer = Consumer.create({
-    ...{ sqs, queueUrl: QueueUrl, batchSize: 10, terminateVisibilityTimeout: true },
+    sqs,
+    queueUrl: QueueUrl,
+    batchSize: 10,
+    terminateVisibilityTimeout: true,
     attributeNames: ["All"],
     async handleMessage(message) {
       if (message.Body === "flaky" && message.Attributes?.ApproximateReceiveCount === "1")

@@ -117,7 +117,8 @@ test("rollback: a record from another segment, and one of a deleted key, is refu
   await write(server, ["SET", "a", "new"], ["SET", "kept", "now"]);
   await server.stop();
   const all = puts(server);
-  const [old, newer] = [all[0], all.findLast((one) => areVersions(one, all[0]!))!];
+  const old = all[0];
+  const newer = all.findLast((one) => areVersions(one, all[0]!))!;
   expect(newer.path).not.toBe(old.path);
   copyOver(old, newer);
   copyOver(all[1], all.at(-1) as Placed);

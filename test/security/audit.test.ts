@@ -52,8 +52,8 @@ function audited(options: ServerOptions = {}): { server: Server; path: string } 
 
 async function callAdmin(server: Server): Promise<void> {
   const target = findNode(new NodeDisk(), stateDir, server.dataDir);
-  const stranger = connectAdmin({ ...target, token: "wrong" });
-  await expect(stranger.rotateKey({ purpose: "log" })).rejects.toMatchObject({
+  const outsider = connectAdmin({ ...target, token: "wrong" });
+  await expect(outsider.rotateKey({ purpose: "log" })).rejects.toMatchObject({
     code: "ADMIN_UNAUTHENTICATED",
   });
   const token = readFileSync(join(stateFolderOf(stateDir, server.dataDir), "read.token"), "utf8");
@@ -78,14 +78,14 @@ test("audit: each event is recorded once, with source and result, no user data",
   ].map(canary) as [string, string, string, string, string, string];
   const { server, path } = audited({ password });
   await server.start();
-  const stranger = await Client.open({ port: server.port });
+  const outsider = await Client.open({ port: server.port });
   for (const command of [
     ["AUTH", wrong],
     ["HELLO", "3", "AUTH", name, password, "SETNAME", name],
     ["FLUSHALL"],
     [unknown, value],
   ])
-    await stranger.send(...command);
+    await outsider.send(...command);
   const client = await server.client();
   for (const command of [
     ["CLIENT", "SETNAME", name],

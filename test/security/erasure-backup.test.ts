@@ -28,7 +28,8 @@ const none = "*0\r\n";
 const indexOf = ({ node }: TestNode): number => node.status().appliedIndex;
 
 async function begin(seed: number, count: number, objects: ObjectStore = new MemoryObjects()) {
-  const [rig, markers] = [new BackupRig(objects, openMarkersKek), new Markers(chooser(seed))];
+  const rig = new BackupRig(objects, openMarkersKek);
+  const markers = new Markers(chooser(seed));
   const node = await rig.open(new MemoryDisk());
   await shipped(node);
   await markers.write(node.run, count);

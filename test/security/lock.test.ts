@@ -43,7 +43,8 @@ test("lock: the library closes only the database of that KEK, and emits `locked`
     });
   };
   for (const name of ["a", "b"]) writeKek(join(folder, `${name}.kek`));
-  const [a, b] = [await openTenant("a"), await openTenant("b")];
+  const a = await openTenant("a");
+  const b = await openTenant("b");
   await a.execute("SET", "k", "v");
   renameSync(join(folder, "a.kek"), join(folder, "away"));
   expect(await once(a as never, "locked")).toMatchObject([{ code: "KEK_REVOKED" }]);

@@ -36,7 +36,7 @@ function attack(run: (target: Target, cluster: Cluster) => void, only?: string):
   };
 }
 
-function damaged({ world }: Cluster, value: Buffer | null): Buffer {
+function corrupted({ world }: Cluster, value: Buffer | null): Buffer {
   const copy = Buffer.from(value ?? "");
   const at = Math.floor(world.between(0, copy.length));
   if (world.chance() < 0.2) return copy.subarray(0, at);
@@ -50,7 +50,7 @@ export const attacks: Readonly<Record<string, Action>> = {
   }),
   "edit a value": attack(({ store, present }, cluster) => {
     const { key, value } = cluster.world.pick(present);
-    store.write(key, damaged(cluster, value));
+    store.write(key, corrupted(cluster, value));
   }),
   "replay a value": attack(({ store, seen }, { world }) => {
     const { key, value } = world.pick(seen);
@@ -63,16 +63,21 @@ export const attacks: Readonly<Record<string, Action>> = {
     const last = Number.parseInt(present[present.length - 1].key.slice(-16), 16);
     const index = last + cluster.world.pick([1, 1, 1, 2, 5]);
     const { value } = cluster.world.pick(seen);
-    const planted = cluster.world.pick([value, damaged(cluster, value)]);
+    const planted = cluster.world.pick([value, corrupted(cluster, value)]);
     store.write(`${prefix}e/${index.toString(16).padStart(16, "0")}`, planted);
   }, "e/"),
-  "invent a life": attack(({ store, prefix }, { world }) => {
+  "invent a liveness record": attack(({ store, prefix }, { world }) => {
     const name = world.random.bytes(16).toString("hex");
     const addresses = { peerAddress: "attacker:1", clientAddress: "attacker:2" };
-    const life = { nodeId: "x", ...addresses, validMs: 2000, clockMs: Math.floor(world.wallMs) };
+    const liveness = {
+      nodeId: "x",
+      ...addresses,
+      validMs: 2000,
+      clockMs: Math.floor(world.wallMs),
+    };
     store.write(
       `${prefix}life/${name}`,
-      Buffer.from(JSON.stringify({ ...life, clockMs: life.clockMs + world.pick(aheadMs) })),
+      Buffer.from(JSON.stringify({ ...liveness, clockMs: liveness.clockMs + world.pick(aheadMs) })),
     );
     store.write(`${prefix}held/${name}`, Buffer.from("999999"));
     if (world.chance() < 0.5) store.write(`${prefix}leader`, Buffer.from(name));

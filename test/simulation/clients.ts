@@ -19,7 +19,7 @@ import { Finding, NoAnswer } from "./world.ts";
 export const secret = "s3cr3t";
 /** Hash tags of slots that the first and the second of two groups own. */
 const tags = ["{b}", "{a}"];
-const patienceMs = 4000;
+const replyTimeoutMs = 4000;
 
 export class Clients {
   private readonly group: Group;
@@ -51,7 +51,7 @@ export class Clients {
       return replyOf(write, late);
     };
     try {
-      return await this.group.cluster.world.ask(process, run, patienceMs);
+      return await this.group.cluster.world.ask(process, run, replyTimeoutMs);
     } catch (error) {
       if (error instanceof NoAnswer || error instanceof StrongroomError) return undefined;
       throw error;
@@ -135,7 +135,7 @@ export class Clients {
     const { mayFork, cluster } = this.group;
     const witness = this.witnesses.get(push);
     if (mayFork) return true;
-    if (cluster.lossMs < push.beganMs - patienceMs) return false;
+    if (cluster.lossMs < push.beganMs - replyTimeoutMs) return false;
     if (witness === undefined) return true;
     const isShipped = witness.index <= witness.process.shippedIndex;
     if (isShipped && cluster.destination?.wasIgnored === false) return false;

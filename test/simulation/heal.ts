@@ -54,7 +54,7 @@ export async function endFaults(cluster: Cluster): Promise<void> {
 }
 
 /** With one node that has current data, reads work. So do writes, unless etcd is short of space. */
-export async function needLoneSurvivor(group: Group, clients: Clients): Promise<void> {
+export async function requireLoneSurvivor(group: Group, clients: Clients): Promise<void> {
   const [newest, ...others] = group.machines.toSorted((a, b) => b.stored.index - a.stored.index);
   for (const other of others) other.kill({ kind: "kept" });
   const kind = group.cluster.plan.mode === "space" ? "read" : "push";
@@ -65,7 +65,7 @@ export async function needLoneSurvivor(group: Group, clients: Clients): Promise<
 }
 
 /** A follower on a slow link catches up, and a leader on a slow link does not block the group. */
-export async function needSlowProgress(group: Group, clients: Clients): Promise<void> {
+export async function requireSlowProgress(group: Group, clients: Clients): Promise<void> {
   const { network, world } = group.cluster;
   const slow = world.pick(group.machines);
   const fill = () => group.leaders.length > 0 && clients.fill(group.leaders[0]);
@@ -138,7 +138,7 @@ async function operate(group: Group): Promise<void> {
 }
 
 /** All nodes serve, a write succeeds, and all nodes apply it. */
-export async function needHealth(group: Group, clients: Clients): Promise<void> {
+export async function requireHealth(group: Group, clients: Clients): Promise<void> {
   const { machines, cluster } = group;
   const areInStep = (): boolean =>
     group.leaders.length === 1 &&

@@ -175,7 +175,8 @@ export class Machine {
   private observeEntries(root: EtcdRoot): void {
     const { lineage } = this.group;
     const { recovery } = root;
-    const [found, adopt] = [recovery.found.bind(recovery), recovery.adopt.bind(recovery)];
+    const found = recovery.found.bind(recovery);
+    const adopt = recovery.adopt.bind(recovery);
     const openLog = root.openLog.bind(root);
     recovery.found = (document, entry) => {
       lineage.add(entry);

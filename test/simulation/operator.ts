@@ -14,7 +14,7 @@ import { Actor, Finding, NoAnswer } from "./world.ts";
 /** Does something to a machine, its group or the cluster. */
 export type Action = (machine: Machine, cluster: Cluster) => unknown;
 
-const patienceMs = 20_000;
+const retryDeadlineMs = 20_000;
 const pollMs = 400;
 
 /** @returns undefined if the command has failed. */
@@ -26,7 +26,7 @@ export async function command<T>(
   const { process, node, group } = machine;
   if (process === null || node === null) return undefined;
   try {
-    const result = await group.cluster.world.ask(process, async () => run(node), patienceMs);
+    const result = await group.cluster.world.ask(process, async () => run(node), retryDeadlineMs);
     group.cluster.count(`${name} done`);
     return result;
   } catch (error) {
@@ -43,7 +43,7 @@ export async function closeLogs(cluster: Cluster, only: Group | null): Promise<b
   const place = { servers: etcd.serversOf(actor), root: etcdRoot, count: groups.length };
   for (const group of only === null ? groups : [only]) group.mayNeedRecovery = true;
   const close = () => closeEtcdLogs({ ...world.portsOf(actor), ...place }, only?.number ?? null);
-  const isClosed = await world.ask(actor, close, patienceMs).then(Boolean, () => false);
+  const isClosed = await world.ask(actor, close, retryDeadlineMs).then(Boolean, () => false);
   actor.kill();
   return isClosed;
 }

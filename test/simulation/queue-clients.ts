@@ -13,10 +13,12 @@ import { need } from "./heal.ts";
 import { checkMessages, type Tracked } from "./queue-history.ts";
 import { Finding, NoAnswer } from "./world.ts";
 
-const [fifo, plain, dead] = [`${secret}.fifo`, `${secret}-plain`, `${secret}-dead`];
+const fifo = `${secret}.fifo`;
+const plain = `${secret}-plain`;
+const dead = `${secret}-dead`;
 const queues = [fifo, plain, dead];
 /** Longer than a node waits for a leader. */
-const patienceMs = 7000;
+const replyTimeoutMs = 7000;
 const waitSeconds = 1;
 /** The share of the sends that kill the leader. */
 const killShare = 0.03;
@@ -47,7 +49,7 @@ export class QueueClients {
     const exchange = new Exchange();
     const request = requestOf(action, { QueueUrl, ...input });
     const reply = await world
-      .ask(process, () => sqs.answer(request, exchange), patienceMs)
+      .ask(process, () => sqs.answer(request, exchange), replyTimeoutMs)
       .catch((error) => (error instanceof NoAnswer ? null : Promise.reject(error)));
     world.after(0, exchange.close, process);
     world.detail(`${name}: ${action} ${QueueUrl} ${reply?.status} ${reply?.body.slice(0, 200)}`);
@@ -191,6 +193,6 @@ export class QueueClients {
     for (const queue of queues) await need(groups[0], "an empty queue", () => this.drain(queue));
     // The loss of etcd may have undone any write that began before it.
     const all = [...this.messages.values()];
-    checkMessages(all.filter(({ beganMs }) => lossMs < beganMs - patienceMs));
+    checkMessages(all.filter(({ beganMs }) => lossMs < beganMs - replyTimeoutMs));
   }
 }

@@ -9,7 +9,7 @@ import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
-import { endFaults, needHealth, needLoneSurvivor, needSlowProgress } from "./heal.ts";
+import { endFaults, requireHealth, requireLoneSurvivor, requireSlowProgress } from "./heal.ts";
 import type { Machine } from "./machine.ts";
 import { type Action, commands, riskyCommands } from "./operator.ts";
 import { drawPlan, type Mode, modeOf } from "./plan.ts";
@@ -101,21 +101,21 @@ async function inject(cluster: Cluster, clients: Clients[]): Promise<Promise<unk
   return running;
 }
 
-function needSecrecy(place: string, bytes: Buffer): void {
+function requireSecrecy(place: string, bytes: Buffer): void {
   if (bytes.includes(secret)) throw new Finding("plaintext", place);
 }
 
 async function script(cluster: Cluster): Promise<void> {
   const { world, plan, groups, etcd } = cluster;
   const clients = groups.map((group) => new Clients(group));
-  const inAll = <T>(work: (...of: Parameters<typeof needHealth>) => Promise<T>): Promise<T[]> =>
+  const inAll = <T>(work: (...of: Parameters<typeof requireHealth>) => Promise<T>): Promise<T[]> =>
     Promise.all(groups.map((group, n) => work(group, clients[n])));
   world.note(JSON.stringify(plan));
   etcd.onRequest = (request) => {
     if (request.includes(secret)) world.fail(new Finding("plaintext", "a request to etcd"));
   };
   for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
-  await inAll(needHealth);
+  await inAll(requireHealth);
   const queues = plan.hasQueues ? new QueueClients(cluster) : null;
   await queues?.create();
   if (plan.hasBackup) await inAll(addGuests);
@@ -134,22 +134,22 @@ async function script(cluster: Cluster): Promise<void> {
   if (!isIntact) cluster.poison.cure();
   if (isIntact && world.chance() < 0.4) {
     // One node alone cannot get past an entry that only the others can finish or drop.
-    if (cluster.poison.hasStruck) await inAll(needHealth);
+    if (cluster.poison.hasStruck) await inAll(requireHealth);
     cluster.poison.cure();
-    await inAll(needLoneSurvivor);
+    await inAll(requireLoneSurvivor);
   }
   if (isIntact && plan.hasPoison && world.chance() < 0.5) {
-    await inAll(needHealth);
+    await inAll(requireHealth);
     const [name, race] = world.pick(Object.entries(cluster.poison.races));
     world.note(name.toUpperCase());
     await race(groups[0].leaders[0] ?? groups[0].machines[0], clients[0]);
   }
   if (plan.mode === "slow") {
-    await inAll(needHealth);
-    await needSlowProgress(groups[0], clients[0]);
+    await inAll(requireHealth);
+    await requireSlowProgress(groups[0], clients[0]);
   }
   await inAll(async (group, own) => {
-    await needHealth(group, own);
+    await requireHealth(group, own);
     for (const machine of group.machines) machine.compareState();
     await own.check();
   });
@@ -159,7 +159,7 @@ async function script(cluster: Cluster): Promise<void> {
   }
   if (plan.hasBackup) await inAll(checkBackups);
   for (const { name, disk } of cluster.machines)
-    for (const [path, bytes] of disk.contents()) needSecrecy(`${name}:${path}`, bytes);
+    for (const [path, bytes] of disk.contents()) requireSecrecy(`${name}:${path}`, bytes);
 }
 
 /** Only one simulation at a time may run in a process, because it replaces the global timers. */

@@ -16,7 +16,7 @@ const etcd = "storage/log/etcd/";
 export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   /** A leader serves reads only while its renewal is valid. */
   "read-window": [[`${etcd}log.ts`, " && this.heartbeat.isValid", ""]],
-  /** No life raises a clock by more than five minutes. */
+  /** No liveness record raises a clock by more than five minutes. */
   "clock-limit": [[`${etcd}group/view.ts`, "clockAheadMsMax = 300_000", "clockAheadMsMax = 1e15"]],
   /** A node takes a snapshot only from a node that contains its position. */
   "snapshot-position": [
@@ -58,7 +58,7 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
       "await this.truncate(",
       "if (stores.length < 2) return; await this.truncate(",
     ],
-    [`${etcd}client/patience.ts`, "isFull(error) && !hasReclaimed", "false"],
+    [`${etcd}client/retry.ts`, "isFull(error) && !hasReclaimed", "false"],
   ],
   /** A follower asks for a smaller page after a time-out, and waits longer. */
   "smaller-pages": [[`${etcd}follow.ts`, "if (timeout.failed(error)) timedOut();", ""]],
@@ -85,7 +85,7 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   /** A copy does not advise to delete the timeline of a running database. */
   "live-timeline": [["key-management/erasure/backups.ts", "advice = isLive", "advice = false"]],
   /** A clone does not continue the timeline that its original still writes. */
-  "clone-waits": [["backup/write/start.ts", "await needSilence(node, other);", "{}"]],
+  "clone-waits": [["backup/write/start.ts", "await requireSilence(node, other);", "{}"]],
   /** A recovery compares the chosen node with the backup. */
   "backup-ahead": [[`${recovery}waiting.ts`, "await this.checkBackup();", "{}"]],
   /** A leader uploads its last writes before it hands over. */

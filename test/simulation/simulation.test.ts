@@ -17,7 +17,8 @@ function simulate(...flags: (string | number)[]): Promise<string> {
 const fingerprintIn = (output: string) => /^fingerprint.*: (\w{8})$/m.exec(output)?.[1];
 
 test("simulation: fixed seeds find nothing, and a seed alone repeats its run exactly", async () => {
-  const [first, count] = [1, sized(10, 1000)];
+  const first = 1;
+  const count = sized(10, 1000);
   const all = await simulate("--seed", first, "--count", count);
   expect(all).toContain(`${count} runs, 0 findings`);
   const last = await simulate("--seed", first + count - 1, "--trace");

@@ -252,7 +252,9 @@ export class World {
         });
         return this.enqueue(event, ms);
       },
-      ...{ clearTimeout: clear, clearInterval: clear, clearImmediate: clear },
+      clearTimeout: clear,
+      clearInterval: clear,
+      clearImmediate: clear,
     };
     const real = Object.keys(timers).map((name) => [name, Reflect.get(globalThis, name)]);
     Object.assign(globalThis, timers);

@@ -15,7 +15,9 @@ const hashes = ["h", "i"];
 type Line = readonly [string, ...string[]];
 
 function randomChange(choices: Choices): Line[] {
-  const [key, other, hash] = [choices.of(strings), choices.of(strings), choices.of(hashes)];
+  const key = choices.of(strings);
+  const other = choices.of(strings);
+  const hash = choices.of(hashes);
   const value = String(choices.below(1000));
   const lines: Line[] = [
     ["SET", key, value],
@@ -68,7 +70,9 @@ export async function checkCaches(
   const caches = readers.map(() => new BasicClientSideCache({ ttl: 0, maxEntries: 0 }));
   const clients = readers.map(({ port, readonly }, n) =>
     createClient({
-      ...{ url: `redis://127.0.0.1:${port}`, RESP: 3, readonly },
+      url: `redis://127.0.0.1:${port}`,
+      RESP: 3,
+      readonly,
       clientSideCache: caches[n],
     }),
   );

@@ -7,7 +7,7 @@ import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
 import { until } from "../../src/platform/testing/wait.ts";
-import type { LifeKeys } from "../../src/storage/log/cluster-log.ts";
+import type { LivenessKeys } from "../../src/storage/log/cluster-log.ts";
 import type { EtcdServers } from "../../src/storage/log/etcd/client/channel.ts";
 import type { EtcdLog } from "../../src/storage/log/etcd/log.ts";
 import {
@@ -32,7 +32,7 @@ export interface TestLog {
 
 export type TestLogOptions = Partial<Omit<EtcdRootOptions, "servers">> & {
   readonly servers?: Partial<EtcdServers>;
-  readonly lifeKeys?: LifeKeys;
+  readonly livenessKeys?: LivenessKeys;
 };
 
 export function openTestRoot(
@@ -53,7 +53,7 @@ export async function openTestLog(
 ): Promise<TestLog> {
   const { root, network } = openTestRoot(etcd, options);
   const self = { nodeId, peerAddress: "", clientAddress: "" };
-  const log = await root.openLog(self, options.lifeKeys ?? null);
+  const log = await root.openLog(self, options.livenessKeys ?? null);
   await root.close();
   return { log, network };
 }

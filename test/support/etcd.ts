@@ -45,7 +45,8 @@ export class EtcdCluster {
       throw new Error("etcd is missing: run scripts/etcd.sh, which says what it needs");
     const cluster = new EtcdCluster(options);
     for (let n = 0; n < (options.members ?? 1); n++) {
-      const [port, peerPort] = [await freePort(), await freePort()];
+      const port = await freePort();
+      const peerPort = await freePort();
       cluster.members.push({ name: `m${n}`, port, peerPort, process: null });
     }
     for (const n of cluster.members.keys()) cluster.startMember(n);

@@ -39,7 +39,16 @@ let scores: [string, number][];
 
 console.log(
   JSON.stringify({
-    ...{ done, greeting, script, count, wrong, kept, next, primitives, heard, scores },
+    done,
+    greeting,
+    script,
+    count,
+    wrong,
+    kept,
+    next,
+    primitives,
+    heard,
+    scores,
     bytes: Buffer.isBuffer(bytes),
     refused: refused instanceof ReplyError,
     closed: closed instanceof StrongroomError && closed.code,

@@ -84,10 +84,8 @@ export class Markers {
   private command(): string[] {
     const luck = this.random();
     if (luck < 0.12 || this.names.size < kinds.length) {
-      const [key, kind] = [
-        `${this.random() < 0.3 ? "tenant:" : ""}${this.next()}`,
-        kinds[this.names.size % kinds.length],
-      ];
+      const key = `${this.random() < 0.3 ? "tenant:" : ""}${this.next()}`;
+      const kind = kinds[this.names.size % kinds.length];
       this.names.set(key, kind);
       return kind[0](key, this.next(), this.count);
     }
@@ -98,7 +96,8 @@ export class Markers {
     if (luck < 0.165) return ["EVAL", `return #"${this.next()}"`, "1", any];
     if (luck < 0.4 && this.removals.length > 0)
       return this.removals.splice(Math.floor(this.random() * this.removals.length), 1)[0];
-    const [key, text] = [this.pick(all), this.next()];
+    const key = this.pick(all);
+    const text = this.next();
     const [add, remove] = this.names.get(key) as Kind;
     this.removals.push(remove(key, text, this.count));
     return add(key, text, this.count);

@@ -99,7 +99,7 @@ const wrapping = async (client: AdminClient): Promise<string[]> => {
 };
 
 /**
- * Ensures that only the first KEK and this one wrap keys.
+ * Ensures that only the first KEK and this one wrapped key keys.
  * @returns the id of this KEK.
  */
 async function besideFirst(client: AdminClient, server: Server, name: string): Promise<string> {

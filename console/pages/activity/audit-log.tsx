@@ -28,7 +28,7 @@ function lineOf(json: string, n: number): Line {
     const fields = Object.entries(JSON.parse(json)).map(([name, value]) => [name, shown(value)]);
     return { ...Object.fromEntries(fields), key: String(n) };
   } catch {
-    return { what: "A damaged line", code: "unreadable", key: String(n) };
+    return { what: "A corrupted line", code: "unreadable", key: String(n) };
   }
 }
 

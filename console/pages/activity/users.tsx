@@ -74,7 +74,9 @@ function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
     <ChangeDialog
       verb="Save"
       typed={locksOut ? typedFor(own) : undefined}
-      {...{ title, run, onClose }}
+      title={title}
+      run={run}
+      onClose={onClose}
     >
       {user === null && <Field mono required label="Name" value={name} onValue={setName} />}
       <Field
@@ -124,7 +126,13 @@ function UserActions(props: Omit<EditProps, "onClose"> & { user: UserInfo; mayEd
         label={title}
         disabled={name === "default" || !redis.permits("ACL DELUSER")}
         dialog={(onClose) => (
-          <ChangeDialog verb="Delete" typed={typedFor(name)} {...{ title, run, onClose }}>
+          <ChangeDialog
+            verb="Delete"
+            typed={typedFor(name)}
+            title={title}
+            run={run}
+            onClose={onClose}
+          >
             <p>All connections of the user are closed. This cannot be undone.</p>
           </ChangeDialog>
         )}

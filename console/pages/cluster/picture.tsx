@@ -107,7 +107,8 @@ function GroupBox({ group, done }: { group: Group; done(): void }) {
       .map((one) => (
         <Node key={one.nodeId + one.incarnation} member={one} group={group} done={done} />
       ));
-  const [leaders, followers] = [list(true), list(false)];
+  const leaders = list(true);
+  const followers = list(false);
   const slots = plural(sizeOf(members[0]?.slots ?? "none"), "slot");
   const data = group.answers ? ` · ${compact(group.keys)} keys · ${bytes(group.storeBytes)}` : "";
   return (

@@ -73,7 +73,12 @@ function Browser({ info }: Pick<Redis, "info">) {
     <Page title="Data" note={`${total.data ?? ""} ${note}`} actions={actions}>
       <div key={database} class="browser">
         <Keys
-          {...{ redis, selected, edits, version, round, onRefresh }}
+          redis={redis}
+          selected={selected}
+          edits={edits}
+          version={version}
+          round={round}
+          onRefresh={onRefresh}
           onSelect={(name) => setView({ ...view, selected: name })}
         />
         {selected === null ? (
@@ -86,7 +91,9 @@ function Browser({ info }: Pick<Redis, "info">) {
           <KeyView
             key={selected}
             name={selected}
-            {...{ redis, version, onChange }}
+            redis={redis}
+            version={version}
+            onChange={onChange}
             onMoved={(to) => moved(selected, to)}
           />
         )}

@@ -116,7 +116,7 @@ function Pages(props: Editing & { collection: Collection; enter: (row: Row) => v
           />
         )}
       </Loaded>
-      <Pager {...{ path, next, setPath }}>
+      <Pager path={path} next={next} setPath={setPath}>
         <Select
           label="Page size"
           value={view.size}

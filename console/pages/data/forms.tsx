@@ -127,7 +127,7 @@ export function FormDialog({ redis, form, onDone, onClose, children }: FormProps
   };
   const typed = destroys === undefined ? undefined : typedFor(destroys);
   return (
-    <ChangeDialog {...{ title, verb, typed, run, onClose }}>
+    <ChangeDialog title={title} verb={verb} typed={typed} run={run} onClose={onClose}>
       {children}
       {fields}
     </ChangeDialog>
@@ -152,7 +152,9 @@ export function ActionButton(
       <Button small disabled={!redis.permits(...action.needs)} onClick={open} {...button}>
         {action.title}
       </Button>
-      {form !== null && <FormDialog {...{ redis, form, onDone }} onClose={() => setForm(null)} />}
+      {form !== null && (
+        <FormDialog redis={redis} form={form} onDone={onDone} onClose={() => setForm(null)} />
+      )}
     </>
   );
 }

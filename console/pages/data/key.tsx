@@ -73,7 +73,9 @@ function actionsOf(redis: Redis, name: Bytes): Record<"expire" | "move" | "remov
     },
   });
   const renaming = (): Form => ({
-    ...{ title: "Rename key", verb: "Rename", inputs: [{ ...nameInput, initial: name }] },
+    title: "Rename key",
+    verb: "Rename",
+    inputs: [{ ...nameInput, initial: name }],
     change: ([to]) => rename(redis, name, to),
   });
   return {
@@ -164,7 +166,9 @@ export function NewKey(props: {
   const [type, setType] = useState("string");
   const { inputs, create } = keyTypes[type] as KeyType;
   const form: Form = {
-    ...{ title: "New key", verb: "Create", inputs: [nameInput, ...inputs, timeToLive()] },
+    title: "New key",
+    verb: "Create",
+    inputs: [nameInput, ...inputs, timeToLive()],
     change: ([name, ...values]) => {
       const seconds = secondsOf(values.at(-1) as Bytes);
       const expiry = seconds === null ? [] : [["EXPIRE", name, seconds]];

@@ -175,7 +175,10 @@ function DeleteFound(props: KeysProps & { search: Search; names: readonly Bytes[
       <Button small icon="trash" label="Delete the found keys" onClick={() => setAsked(names)} />
       {asked !== null && (
         <ChangeDialog
-          {...{ title, run, verb: "Delete", typed: typedFor(search.text) }}
+          title={title}
+          run={run}
+          verb="Delete"
+          typed={typedFor(search.text)}
           onClose={() => setAsked(null)}
         >
           <p>The keys that the search has found will be deleted. This cannot be undone.</p>
@@ -229,7 +232,17 @@ export function Keys(props: KeysProps) {
         <Button icon="refresh" label="Refresh keys" onClick={onRefresh} />
       </div>
       <Loaded poll={poll}>
-        {() => <Tree key={props.round} {...{ ...props, names, isFlat, shown, setShown, narrow }} />}
+        {() => (
+          <Tree
+            key={props.round}
+            {...props}
+            names={names}
+            isFlat={isFlat}
+            shown={shown}
+            setShown={setShown}
+            narrow={narrow}
+          />
+        )}
       </Loaded>
       {scan !== undefined && (
         <footer class="row">

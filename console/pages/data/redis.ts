@@ -9,7 +9,7 @@ import { type Bytes, escaped, fromArray, toArray } from "./bytes.ts";
 export const dataService = clientOf(proto.DataService);
 
 /** The node answers within 16 s, also while it waits for a leader. */
-const patience = { timeoutMs: 30_000 };
+const callOptions = { timeoutMs: 30_000 };
 
 export type Words = readonly (Bytes | number)[];
 
@@ -74,7 +74,7 @@ export class Redis {
     for (let at = 0; at < commands.length; at += 1000) {
       const part = commands.slice(at, at + 1000).map(commandOf);
       const request = { database: this.database, commands: part, ...options };
-      replies.push(...(await dataService.runCommands(request, patience)).replies.map(replyOf));
+      replies.push(...(await dataService.runCommands(request, callOptions)).replies.map(replyOf));
     }
     return replies;
   }
@@ -87,12 +87,16 @@ export class Redis {
   /** Runs a change that the user has confirmed. @throws the error reply. */
   async change({ commands, expect, otherwise }: Change): Promise<Reply[]> {
     const request = {
-      ...{ database: this.database, commands: commands.map(commandOf) },
-      ...{ atomic: commands.length > 1 || expect !== undefined, confirmed: true },
+      database: this.database,
+      commands: commands.map(commandOf),
+      atomic: commands.length > 1 || expect !== undefined,
+      confirmed: true,
       ...(expect && { expect: { command: commandOf(expect[0]), reply: toArray(expect[1]) } }),
     };
     try {
-      return (await dataService.runCommands(request, patience)).replies.map(replyOf).map(checked);
+      return (await dataService.runCommands(request, callOptions)).replies
+        .map(replyOf)
+        .map(checked);
     } catch (error) {
       const isOther = otherwise !== undefined && String(error).includes("[DATA_CHANGED]");
       throw isOther ? new Error(otherwise) : error;

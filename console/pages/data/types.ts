@@ -113,7 +113,8 @@ function elementActions(redis: Redis, key: Bytes, index: number, shown: Reply): 
   });
   // No command deletes by index, so the element first gets a value that no other one has.
   const remove = async (): Promise<Change> => {
-    const [mark, old] = [`deleted ${drawRequestId()}`, await whole()];
+    const mark = `deleted ${drawRequestId()}`;
+    const old = await whole();
     if (isCut(old)) throw new Error("The element is too long to be compared. Use LTRIM instead");
     const replace = ["LSET", key, index, mark];
     return { commands: [replace, ["LREM", key, 1, mark]], expect: [read, old.text] };

@@ -145,7 +145,7 @@ export function QueueView({ queue, onDone: reload }: { queue: Queue; onDone: () 
     return "The redrive was cancelled.";
   };
   const opener = (title: string, Change: typeof Send) => (
-    <Opener small dialog={(onClose) => <Change {...{ queue, onDone, onClose }} />}>
+    <Opener small dialog={(onClose) => <Change queue={queue} onDone={onDone} onClose={onClose} />}>
       {title}
     </Opener>
   );

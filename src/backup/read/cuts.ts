@@ -32,7 +32,8 @@ function targetFollows(all: StepsByGroup, source: number, { outgoing }: SlotStat
 /** False if a source has not begun a move that the target knows, or has not given its slots. */
 function sourcesLead(all: StepsByGroup, target: SlotState): boolean {
   return target.sources.every((group) => {
-    const [source, move] = [stateAt(all, group), target.incoming(group)];
+    const source = stateAt(all, group);
+    const move = target.incoming(group);
     if (source === undefined || move === null) return true;
     const { number = 0, state = "" } = source.outgoing ?? {};
     if (number !== move.number) return number > move.number;
@@ -64,7 +65,8 @@ export function ownershipOf(all: StepsByGroup, group: number): Ownership {
   let slots = own.rows.has("owned") || group === 0 ? own.owned : new Uint8Array(slotCount);
   const undone: number[] = [];
   for (const source of own.sources) {
-    const [move, out] = [own.incoming(source), stateAt(all, source)?.outgoing];
+    const move = own.incoming(source);
+    const out = stateAt(all, source)?.outgoing;
     if (!out || (move?.state !== "receiving" && move?.state !== "complete")) continue;
     if (out.number > move.number || out.state === "ended") undone.push(source);
     else if (out.state === "given") slots = union(slots, move.slots);

@@ -11,7 +11,7 @@ import type { TimelineName } from "../../formats/backup/names.ts";
 import { readListed } from "../../key-management/erasure/backups.ts";
 import { describeTimeline } from "./authorship.ts";
 import { authorOfHead, type Overview, overviewOf, renderMs } from "./overview.ts";
-import { isDamage, timelineNamed, timelinesAt } from "./source.ts";
+import { isCorruption, timelineNamed, timelinesAt } from "./source.ts";
 import type { Timelines } from "./timeline.ts";
 
 /** The operator's decisions, as ids of timelines. Each one covers that timeline's erasures. */
@@ -33,9 +33,9 @@ const idOf = (listed: Uint8Array): string => readListed(listed).order.id;
 async function readOther(timelines: Timelines, name: TimelineName) {
   try {
     const overview = await overviewOf(timelines.of(name));
-    return overview?.headDamage ?? overview?.baseDamage ?? overview;
+    return overview?.headCorruption ?? overview?.baseCorruption ?? overview;
   } catch (error) {
-    if (!isDamage(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
+    if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
     return error;
   }
 }

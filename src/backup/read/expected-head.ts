@@ -25,7 +25,7 @@ export function parseExpectedHead(text: string): ExpectedHead {
  * only in a timeline that the operator has named, because any other one might be older.
  * @throws BACKUP_HEAD_HIDDEN, BACKUP_OBJECT_*.
  */
-export async function needHead(
+export async function requireHead(
   overviews: readonly Overview[],
   { number, digest }: ExpectedHead,
   named: readonly string[],
@@ -35,7 +35,7 @@ export async function needHead(
     const { timeline } = reader.name;
     if (number > head.header.number)
       found.push(`timeline ${timeline} ends at record ${head.header.number}`);
-    else if (number < (base?.bases[0].claim ?? 1)) {
+    else if (number < (base?.bases[0].writerEpoch ?? 1)) {
       if (named.length === 1 && timeline.startsWith(named[0])) return;
       found.push(`timeline ${timeline} has pruned it: name the timeline with --timeline`);
     } else if ((await reader.record(number)).digest.toString("hex").startsWith(digest)) return;

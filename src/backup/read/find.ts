@@ -91,7 +91,8 @@ export async function findCommands(
           source.warn(`entry ${index} cannot be searched: ${error.message}`);
         }
       }
-      const part = (stretch.number - start.claim + 1) / (head.header.number - start.claim + 1);
+      const part =
+        (stretch.number - start.writerEpoch + 1) / (head.header.number - start.writerEpoch + 1);
       source.progress(`group ${name.group}: searching`, part);
     }
   }

@@ -32,14 +32,14 @@ export async function* historyAfter(
   last: number,
 ): AsyncGenerator<Stretch> {
   let applied = base.index;
-  for await (const { header, content } of reader.records(base.claim, last)) {
+  for await (const { header, content } of reader.records(base.writerEpoch, last)) {
     const { timeMs, sessions, lastIndex } = content;
     const count = content.kind === "entries" ? content.count : 0;
     if (lastIndex - count > applied) return;
     const hasNew = content.kind === "entries" && lastIndex > applied;
     const all = hasNew ? await reader.entries(header.number, content) : [];
     const entries = all.slice(all.length - (lastIndex - applied));
-    const keys = content.kind === "claim" ? content.keys : [];
+    const keys = content.kind === "writer-epoch" ? content.keys : [];
     yield { number: header.number, timeMs, sessions, keys, entries, dropped: droppedIn(entries) };
     if (all.length > 0) detachBuffer(all[0].entry);
     applied = Math.max(applied, lastIndex);
@@ -57,10 +57,10 @@ function droppedIn(entries: readonly ShippedEntry[]): Set<number> {
 /** The data keys of a base's store, among others. */
 export async function keysOfBase(reader: TimelineReader, base: BasePlace): Promise<DataKey[]> {
   const keys: DataKey[] = [];
-  for (let number = base.record; number >= base.claim; number--) {
-    number = (await reader.record(number)).header.claim;
+  for (let number = base.record; number >= base.writerEpoch; number--) {
+    number = (await reader.record(number)).header.writerEpoch;
     const { content } = await reader.record(number);
-    if (content.kind === "claim") keys.push(...content.keys);
+    if (content.kind === "writer-epoch") keys.push(...content.keys);
   }
   return keys;
 }

@@ -1,15 +1,18 @@
 /**
  * Finds out which states of a timeline can be restored. The head and the newest base tell it. If
- * one of them is damaged, the reader goes back to an older one, so that earlier times stay within
+ * one of them is corrupted, the reader goes back to an older one, so that earlier times stay within
  * reach.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 import type { Author, Base, BasePlace, Gap, Point } from "../../formats/backup/content.ts";
-import { orDamage } from "./source.ts";
+import { orCorruption } from "./source.ts";
 import type { OpenedRecord, TimelineReader } from "./timeline.ts";
 
-/** The key of the newest claim may be lost. A claim has a record for each second of an hour. */
+/**
+ * The key of the newest writer epoch may be lost. A writer epoch has a record for each second of an
+ * hour.
+ */
 const stepsBackMax = 10_000;
 
 export interface Overview {
@@ -17,46 +20,46 @@ export interface Overview {
   /** The newest record that can be read. */
   readonly head: OpenedRecord;
   /** The error of a newer record; null if there is none. */
-  readonly headDamage: StrongroomError | null;
+  readonly headCorruption: StrongroomError | null;
   /** The newest base that can be read; null if the timeline has none. */
   readonly base: Base | null;
   /** The error of a newer base; null if there is none. */
-  readonly baseDamage: StrongroomError | null;
+  readonly baseCorruption: StrongroomError | null;
   /** All states from one end of a period to the other can be restored. Oldest first. */
   readonly periods: readonly Gap[];
 }
 
 /** The newest record up to `number` that can be read. @throws the error of `number` if none can. */
 async function newestFrom(reader: TimelineReader, number: number) {
-  const damage = await orDamage(reader.record(number));
-  if (!(damage instanceof StrongroomError)) return { record: damage, damage: null };
+  const corruption = await orCorruption(reader.record(number));
+  if (!(corruption instanceof StrongroomError)) return { record: corruption, corruption: null };
   // A forged name may be far ahead of the others.
   const older = (await reader.numbers()).filter((one) => one < number).slice(0, stepsBackMax);
   for (const at of older) {
-    const record = await orDamage(reader.record(at));
-    if (!(record instanceof StrongroomError)) return { record, damage };
+    const record = await orCorruption(reader.record(at));
+    if (!(record instanceof StrongroomError)) return { record, corruption };
   }
-  throw damage;
+  throw corruption;
 }
 
 async function newestBase(reader: TimelineReader, head: OpenedRecord) {
-  let damage: StrongroomError | null = null;
+  let corruption: StrongroomError | null = null;
   for (let number = head.content.base; number !== 0; ) {
-    const record = await orDamage(reader.base(number));
+    const record = await orCorruption(reader.base(number));
     if (!(record instanceof StrongroomError))
-      return { base: await withoutDeleted(reader, record.content), damage };
-    damage ??= record;
-    const before = await orDamage(newestFrom(reader, number - 1));
+      return { base: await withoutDeleted(reader, record.content), corruption };
+    corruption ??= record;
+    const before = await orCorruption(newestFrom(reader, number - 1));
     number = before instanceof StrongroomError ? 0 : before.record.content.base;
   }
-  if (damage !== null) throw damage;
-  return { base: null, damage };
+  if (corruption !== null) throw corruption;
+  return { base: null, corruption };
 }
 
 /** A node whose destination is full deletes the oldest bases before a record can say so. */
 async function withoutDeleted(reader: TimelineReader, base: Base): Promise<Base> {
-  const isDeleted = async ({ claim }: BasePlace): Promise<boolean> =>
-    (await reader.keysOf(claim)).length === 0 && !(await reader.has(claim));
+  const isDeleted = async ({ writerEpoch }: BasePlace): Promise<boolean> =>
+    (await reader.keysOf(writerEpoch)).length === 0 && !(await reader.has(writerEpoch));
   let { bases } = base;
   while (bases.length > 1 && (await isDeleted(bases[0]))) bases = bases.slice(1);
   return { ...base, bases, gaps: base.gaps.filter(({ to }) => to.index > bases[0].index) };
@@ -80,17 +83,21 @@ function periodsOf({ bases, gaps }: Base, { content }: OpenedRecord): Gap[] {
 export async function overviewOf(reader: TimelineReader): Promise<Overview | null> {
   const number = await reader.headNumber();
   if (number === 0) return null;
-  const { record: head, damage: headDamage } = await newestFrom(reader, number);
-  const { base, damage: baseDamage } = await newestBase(reader, head);
+  const { record: head, corruption: headCorruption } = await newestFrom(reader, number);
+  const { base, corruption: baseCorruption } = await newestBase(reader, head);
   const periods = base === null ? [] : periodsOf(base, head);
-  return { reader, head, headDamage, base, baseDamage, periods };
+  return { reader, head, headCorruption, base, baseCorruption, periods };
 }
 
-/** The node that has written the head; null if its claim is damaged. @throws as `overviewOf`. */
+/**
+ * The node that has written the head; null if its writer epoch is corrupted. @throws as
+ * `overviewOf`.
+ */
 export async function authorOfHead({ reader, head }: Overview): Promise<Author | null> {
-  const claim = await orDamage(reader.record(head.header.claim));
-  if (claim instanceof StrongroomError || claim.content.kind !== "claim") return null;
-  return claim.content.author;
+  const writerEpoch = await orCorruption(reader.record(head.header.writerEpoch));
+  if (writerEpoch instanceof StrongroomError || writerEpoch.content.kind !== "writer-epoch")
+    return null;
+  return writerEpoch.content.author;
 }
 
 /** The newest state; the state at a time, in ms since 1970; or that after a log entry. */
@@ -106,16 +113,16 @@ export const renderMs = (ms: number): string => new Date(ms).toISOString();
  * @throws BACKUP_NOT_FOUND, BACKUP_TIME_UNAVAILABLE, BACKUP_OBJECT_*.
  */
 export function locate(overview: Overview, target: Target) {
-  const { base, periods, headDamage, reader } = overview;
+  const { base, periods, headCorruption, reader } = overview;
   const about = `timeline ${reader.name.timeline} of group ${reader.name.group}`;
   if (base === null) throw new StrongroomError("BACKUP_NOT_FOUND", `${about} has no base yet`);
   const end = periods[periods.length - 1].to;
   const { by, value } =
     target.by === "newest" ? ({ by: "index", value: end.index } as const) : target;
-  if (headDamage !== null && (target.by === "newest" || value > end[by]))
+  if (headCorruption !== null && (target.by === "newest" || value > end[by]))
     throw new StrongroomError(
-      headDamage.code,
-      `${headDamage.detail}; the newest state before it is that of --time ${renderMs(end.timeMs)}`,
+      headCorruption.code,
+      `${headCorruption.detail}; the newest earlier state is at --time ${renderMs(end.timeMs)}`,
     );
   if (!periods.some(({ from, to }) => from[by] <= value && value <= to[by])) {
     const show = (point: Point) => (by === "index" ? point.index : renderMs(point.timeMs));

@@ -10,7 +10,7 @@ import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { firstMisfit, misowned, type Ownership, ownershipOf, type StepsByGroup } from "./cuts.ts";
 import { deviate } from "./deviations.ts";
 import { type ErasureChoices, erasuresFor, erasuresMissed, noChoices } from "./erasures.ts";
-import { type ExpectedHead, needHead } from "./expected-head.ts";
+import { type ExpectedHead, requireHead } from "./expected-head.ts";
 import { type Overview, overviewOf, renderMs, type Target } from "./overview.ts";
 import { timelineNamed, timelinesAt } from "./source.ts";
 import { type Survey, survey } from "./survey.ts";
@@ -154,14 +154,14 @@ async function fitWithEarlierMoves(surveys: Surveys, partial: boolean): Promise<
 }
 
 /** @throws RESTORE_DIFFERS. */
-function checkErasuresKnown({ headDamage, baseDamage, reader }: Overview): void {
-  const damage = baseDamage ?? headDamage;
-  if (damage === null) return;
-  const text = `group ${reader.name.group}: later erasures may be undone: ${damage.message}`;
+function checkErasuresKnown({ headCorruption, baseCorruption, reader }: Overview): void {
+  const corruption = baseCorruption ?? headCorruption;
+  if (corruption === null) return;
+  const text = `group ${reader.name.group}: later erasures may be undone: ${corruption.message}`;
   deviate(reader.source, "unknown-erasures", text);
 }
 
-/** @throws RESTORE_DIFFERS if the newest state is not that of the node's last sign of life. */
+/** @throws RESTORE_DIFFERS if the newest state is not that of the node's last heartbeat. */
 function checkNewest({ head, base, reader }: Overview): void {
   const { gapFrom, timeMs } = head.content;
   if (base === null || gapFrom === null) return;
@@ -200,7 +200,7 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
   const { target, expected, partial, foreignErasures = noChoices } = request;
   const ids = "by" in target ? request.timelines : [...target.keys()];
   const overviews = await chooseTimelines(timelines, ids, partial || !("by" in target));
-  for (const head of expected) await needHead(overviews, head, ids);
+  for (const head of expected) await requireHead(overviews, head, ids);
   if ("by" in target && target.by === "index" && overviews.length > 1)
     throw new StrongroomError(
       "CONFIG_INVALID",

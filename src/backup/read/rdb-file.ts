@@ -33,7 +33,7 @@ export class RdbFile implements RdbSink {
     this.write(headerOf(versionMin));
   }
 
-  needVersion(version: number): void {
+  requireVersion(version: number): void {
     this.version = Math.max(this.version, version);
   }
 

@@ -60,7 +60,8 @@ function largeHash(large: LargeKey, dialect: Dialect): RdbValue | null {
   const timed = firstExpireAt === 0 ? null : timedTable(dialect, firstExpireAt, length);
   const pieces = piecesOf(large, length, (from, count, add) =>
     db.hash(key).visit(from, count, (names, start, end, values, valueStart, valueEnd, at = 0) => {
-      const [field, value] = [names.subarray(start, end), values.subarray(valueStart, valueEnd)];
+      const field = names.subarray(start, end);
+      const value = values.subarray(valueStart, valueEnd);
       add(Buffer.concat(timed?.row(field, value, at) ?? [field, value].map(encodeString)));
     }),
   );

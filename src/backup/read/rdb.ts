@@ -25,7 +25,7 @@ const scanKeys = 256;
 export interface RdbSink {
   write(bytes: Uint8Array): void;
   /** The file has a value that needs this version of RDB. */
-  needVersion(version: number): void;
+  requireVersion(version: number): void;
 }
 
 export interface ExportedState {
@@ -88,7 +88,7 @@ export class RdbEncoder {
     const value = read(state, () => this.valueOf(state, db, key));
     if (value === null) return;
     this.keys++;
-    this.sink.needVersion(value.version);
+    this.sink.requireVersion(value.version);
     const expireAt = read(state, () => db.expireAt(key));
     if (expireAt > 0) {
       const expiry = Buffer.alloc(9, rdbOpcode.expiryMs);

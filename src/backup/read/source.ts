@@ -58,7 +58,7 @@ async function pause(source: BackupSource, ms: number): Promise<void> {
  * Repeats `work` while the destination or a KEK does not answer.
  * @throws its last error after `retryMs`; RESTORE_INTERRUPTED.
  */
-export async function patiently<T>(source: BackupSource, work: () => Promise<T>): Promise<T> {
+export async function withRetries<T>(source: BackupSource, work: () => Promise<T>): Promise<T> {
   const { retryMs = retryMsDefault, notify = source.warn } = source;
   const { clock = systemClock } = source;
   const call = {};
@@ -98,7 +98,7 @@ export function ask<T>(
 ): Promise<T> {
   // A signal of its own, because Node warns of a signal with many listeners.
   const options = () => ({ signal: AbortSignal.any([source.signal]) });
-  return patiently(source, () => call(source.objects, options()));
+  return withRetries(source, () => call(source.objects, options()));
 }
 
 /** Calls a function of `listing.ts`. @throws as `ask`. */
@@ -126,14 +126,14 @@ export async function fetchObject(source: BackupSource, name: string): Promise<B
 }
 
 /** True for an error about one object. Other objects may still be fine. */
-export function isDamage(error: unknown): error is StrongroomError {
+export function isCorruption(error: unknown): error is StrongroomError {
   return isStrongroomError(error, "BACKUP_OBJECT_DAMAGED", "BACKUP_OBJECT_MISSING");
 }
 
 /** The result of `work`, or its error if that is about one object. */
-export function orDamage<T>(work: Promise<T>): Promise<T | StrongroomError> {
+export function orCorruption<T>(work: Promise<T>): Promise<T | StrongroomError> {
   return work.catch((error: unknown) => {
-    if (!isDamage(error)) throw error;
+    if (!isCorruption(error)) throw error;
     return error;
   });
 }

@@ -8,7 +8,7 @@ import type { TimelineName } from "../../formats/backup/names.ts";
 import { type Activity, activityOf } from "./authorship.ts";
 import { bytesOfBase } from "./base-files.ts";
 import { authorOfHead, type Overview, overviewOf, renderMs } from "./overview.ts";
-import { isDamage, timelinesAt } from "./source.ts";
+import { isCorruption, timelinesAt } from "./source.ts";
 import type { Timelines } from "./timeline.ts";
 
 const pointOf = ({ index, timeMs }: Point) => ({ index, time: renderMs(timeMs) });
@@ -20,7 +20,7 @@ export function headOf({ head: { header, digest, content } }: Overview) {
 }
 
 async function summaryOf(overview: Overview, nowMs: number) {
-  const { head, base, periods, headDamage, baseDamage } = overview;
+  const { head, base, periods, headCorruption, baseCorruption } = overview;
   const { gapFrom, lastIndex, timeMs } = head.content;
   const open = gapFrom === null ? [] : [{ from: gapFrom, to: { index: lastIndex, timeMs } }];
   return {
@@ -30,7 +30,7 @@ async function summaryOf(overview: Overview, nowMs: number) {
     gaps: [...(base?.gaps ?? []), ...open].map(rangeOf),
     bases: (base?.bases ?? []).map(pointOf),
     bytes: base === null ? 0 : bytesOfBase(base),
-    problem: (headDamage ?? baseDamage)?.message ?? "",
+    problem: (headCorruption ?? baseCorruption)?.message ?? "",
     author: await authorOfHead(overview),
     activity: activityOf(head.content, nowMs) as Activity | "unknown",
   };
@@ -52,7 +52,7 @@ const unread: Summary = {
   activity: "unknown",
 };
 
-/** @returns all timelines, and the errors of those that are damaged or need another KEK. */
+/** @returns all timelines, and the errors of those that are corrupted or need another KEK. */
 export async function listTimelines(all: Timelines, nowMs: number) {
   const timelines: Listed[] = [];
   const errors: StrongroomError[] = [];
@@ -61,7 +61,7 @@ export async function listTimelines(all: Timelines, nowMs: number) {
       const overview = await overviewOf(all.of(name));
       timelines.push({ ...name, ...(overview ? await summaryOf(overview, nowMs) : unread) });
     } catch (error) {
-      if (!isDamage(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
+      if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
       errors.push(error);
       timelines.push({ ...name, ...unread, problem: error.message });
     }

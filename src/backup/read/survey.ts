@@ -1,6 +1,6 @@
 /**
- * Reads the entries between a base and the target before anything is written. This finds damage
- * early, the target's index, the steps of moves of slots, and the entries that an operator has
+ * Reads the entries between a base and the target before anything is written. This finds corruption
+ * early, the target's index, the steps of slot migrations, and the entries that an operator has
  * skipped. A skip stands behind its entry, perhaps behind the target, but before the next base.
  * @module
  */
@@ -14,7 +14,7 @@ import { CommandReader } from "./commands.ts";
 import { historyAfter, type Stretch } from "./history.ts";
 import { locate, type Overview, type Target } from "./overview.ts";
 import { SlotHistory, type SlotStep } from "./slot-history.ts";
-import { checkSignal, isDamage } from "./source.ts";
+import { checkSignal, isCorruption } from "./source.ts";
 
 /** The state of one group that a restore writes, and the way to it. */
 export interface Survey extends Point {
@@ -122,8 +122,8 @@ async function surveyFrom(
       if (walk.isPast && walk.lastIndex >= endIndex) break;
     }
   } catch (error) {
-    if (!isDamage(error) || !walk.isReached) throw error;
-    source.warn(`a later part of the backup is damaged: ${error.message}`);
+    if (!isCorruption(error) || !walk.isReached) throw error;
+    source.warn(`a later part of the backup is corrupted: ${error.message}`);
   }
   if (!walk.isReached) throw unavailable(`entries after ${walk.point.index} are missing`);
   return { ...walk.point, overview, base, skips: walk.skips, steps: slots.steps };

@@ -15,12 +15,12 @@ import {
 import { decodeEntries, type ShippedEntry } from "../../formats/backup/entries.ts";
 import { backupKeyBinding, decodeKeyObject, type KeyObject } from "../../formats/backup/key.ts";
 import {
-  claimPrefix,
   objectName,
   parseObjectName,
   recordName,
   type TimelineName,
   timelinePrefix,
+  writerEpochPrefix,
 } from "../../formats/backup/names.ts";
 import { openPart, type Part } from "../../formats/backup/part.ts";
 import { decodeObject } from "../../formats/backup/place.ts";
@@ -38,7 +38,7 @@ import {
   inOrder,
   listing,
   numbers,
-  patiently,
+  withRetries,
 } from "./source.ts";
 
 /** Objects that are loaded at a time. */
@@ -52,7 +52,7 @@ export interface OpenedRecord {
 }
 
 /** A key object. It has a key, or an error, or neither if its KEK is not configured. */
-export interface ClaimKey {
+export interface WriterEpochKey {
   readonly name: string;
   /** Null if it cannot be decoded. */
   readonly object: KeyObject | null;
@@ -60,14 +60,14 @@ export interface ClaimKey {
   readonly error: StrongroomError | null;
 }
 
-export const damaged = (name: string, why: string): StrongroomError =>
+export const corrupted = (name: string, why: string): StrongroomError =>
   new StrongroomError("BACKUP_OBJECT_DAMAGED", `${name}: ${why}`);
 
 export class TimelineReader {
   readonly source: BackupSource;
   readonly name: TimelineName;
-  private readonly claims = new Map<number, Promise<ClaimKey[]>>();
-  /** The decrypted claims, whose data keys `close` zeroes. */
+  private readonly writerEpochs = new Map<number, Promise<WriterEpochKey[]>>();
+  /** The decrypted writer epochs, whose data keys `close` zeroes. */
   private readonly secrets: Content[] = [];
 
   constructor(source: BackupSource, name: TimelineName) {
@@ -91,41 +91,42 @@ export class TimelineReader {
     return (await ask(this.source, (objects, options) => objects.get(name, options))) !== null;
   }
 
-  /** All key objects of a claim. The keys stay valid until `close`. */
-  keysOf(claim: number): Promise<ClaimKey[]> {
-    const keys = this.claims.get(claim) ?? this.loadKeys(claim);
-    this.claims.set(claim, keys);
+  /** All key objects of a writer epoch. The keys stay valid until `close`. */
+  keysOf(writerEpoch: number): Promise<WriterEpochKey[]> {
+    const keys = this.writerEpochs.get(writerEpoch) ?? this.loadKeys(writerEpoch);
+    this.writerEpochs.set(writerEpoch, keys);
     return keys;
   }
 
-  private async loadKeys(claim: number): Promise<ClaimKey[]> {
-    const prefix = claimPrefix(this.name, "keys", claim);
+  private async loadKeys(writerEpoch: number): Promise<WriterEpochKey[]> {
+    const prefix = writerEpochPrefix(this.name, "keys", writerEpoch);
     const listed = await ask(this.source, (objects, options) => objects.list(prefix, options));
     const names = listed.map(({ name }) => name).filter((name) => parseObjectName(name) !== null);
-    let keys: ClaimKey[] = [];
+    let keys: WriterEpochKey[] = [];
     const load = async (): Promise<void> => {
       keys = await Promise.all(names.map((name) => this.loadKey(name)));
       // One KEK that answers is enough.
       const waiting = keys.find(({ error }) => error?.code === "KEK_UNAVAILABLE");
       if (waiting !== undefined && keys.every(({ key }) => key === null)) throw waiting.error;
     };
-    await patiently(this.source, load).catch((error: unknown) => {
+    await withRetries(this.source, load).catch((error: unknown) => {
       if (!isStrongroomError(error, "KEK_UNAVAILABLE")) throw error;
     });
     return keys;
   }
 
-  private async loadKey(name: string): Promise<ClaimKey> {
+  private async loadKey(name: string): Promise<WriterEpochKey> {
     let object: KeyObject | null = null;
     try {
       object = decodeKeyObject(await fetchObject(this.source, name), name);
-      const { wrap, database, claim } = object;
+      const { wrap, database, writerEpoch } = object;
       const kek = this.source.keks.find(({ id }) => id === wrap.kekId);
-      const key = (await kek?.unwrap(wrap.bytes, backupKeyBinding(database, claim))) ?? null;
+      const key = (await kek?.unwrap(wrap.bytes, backupKeyBinding(database, writerEpoch))) ?? null;
       return { name, object, key, error: null };
     } catch (cause) {
       if (!isStrongroomError(cause) || !/^(KEK|BACKUP_OBJECT)_/.test(cause.code)) throw cause;
-      const error = cause.code === "KEK_WRONG" ? damaged(name, "its KEK does not open it") : cause;
+      const error =
+        cause.code === "KEK_WRONG" ? corrupted(name, "its KEK does not open it") : cause;
       return { name, object, key: null, error };
     }
   }
@@ -136,32 +137,41 @@ export class TimelineReader {
     const name = recordName(this.name, number);
     const bytes = await fetchObject(this.source, name);
     const header = readRecordHeader(bytes, this.name, number);
-    const keys = await this.keysOf(header.claim);
+    const keys = await this.keysOf(header.writerEpoch);
     for (const { key } of keys) {
       const content = key === null ? null : openRecord(primitives, key, header, bytes);
       if (content === null) continue;
-      if (content.kind === "claim") this.secrets.push(content);
+      if (content.kind === "writer-epoch") this.secrets.push(content);
       return { header, content, digest: recordDigest(primitives, bytes) };
     }
-    throw this.whyClosed(name, header.claim, keys);
+    throw this.whyClosed(name, header.writerEpoch, keys);
   }
 
-  private whyClosed(name: string, claim: number, keys: readonly ClaimKey[]): StrongroomError {
-    if (keys.some(({ key }) => key !== null)) return damaged(name, "it is not authentic");
+  private whyClosed(
+    name: string,
+    writerEpoch: number,
+    keys: readonly WriterEpochKey[],
+  ): StrongroomError {
+    if (keys.some(({ key }) => key !== null)) return corrupted(name, "it is not authentic");
     const failed = keys.find(({ error }) => error !== null)?.error ?? null;
     if (failed !== null) return failed;
-    const prefix = claimPrefix(this.name, "keys", claim);
+    const prefix = writerEpochPrefix(this.name, "keys", writerEpoch);
     if (keys.length === 0)
       return new StrongroomError("BACKUP_OBJECT_MISSING", `${prefix}*, the key of ${name}`);
     // The id comes from the destination.
-    const wraps = keys.map((one) => `${one.name} by ${printable(one.object?.wrap.kekId ?? "")}`);
-    return new StrongroomError("KEK_WRONG", `the backup key is wrapped in ${wraps.join(", ")}`);
+    const wrappedKeys = keys.map(
+      (one) => `${one.name} by ${printable(one.object?.wrap.kekId ?? "")}`,
+    );
+    return new StrongroomError(
+      "KEK_WRONG",
+      `the backup key is wrapped in ${wrappedKeys.join(", ")}`,
+    );
   }
 
   /** @throws as `record`, also if the record is no base. */
   async base(number: number): Promise<OpenedRecord & { readonly content: Base }> {
     const { content, ...rest } = await this.record(number);
-    if (content.kind !== "base") throw damaged(recordName(this.name, number), "it is no base");
+    if (content.kind !== "base") throw corrupted(recordName(this.name, number), "it is no base");
     return { ...rest, content };
   }
 
@@ -179,7 +189,7 @@ export class TimelineReader {
   checkLink(before: OpenedRecord, { header }: OpenedRecord): void {
     if (equalBytes(before.digest, header.previous)) return;
     const [one, next] = [before.header, header].map(({ number }) => recordName(this.name, number));
-    throw damaged(one, `${next} follows another record`);
+    throw corrupted(one, `${next} follows another record`);
   }
 
   /** The plaintext of a part. @throws BACKUP_OBJECT_*, DESTINATION_*. */
@@ -206,9 +216,9 @@ export class TimelineReader {
   /** Zeroes all keys. */
   async close(): Promise<void> {
     for (const content of this.secrets.splice(0)) zeroDataKeys(content);
-    for (const keys of this.claims.values())
+    for (const keys of this.writerEpochs.values())
       for (const { key } of await keys.catch(() => [])) key?.fill(0);
-    this.claims.clear();
+    this.writerEpochs.clear();
   }
 }
 

@@ -33,7 +33,7 @@ test("added objects are listed as unused, and do not hide the head", async () =>
   expect([Boolean(overview?.base), problems, unused]).toEqual([true, [], added]);
 });
 
-test("a forged record far ahead is the only damage, and earlier states are restored", async () => {
+test("a forged record far ahead is the only finding, and earlier states restore", async () => {
   const { rig, name, index, add, verify } = await written();
   const forged = recordName(name, recordNumberMax - 5);
   add(forged);
@@ -44,7 +44,7 @@ test("a forged record far ahead is the only damage, and earlier states are resto
   expect(value).toContain("value");
 });
 
-test("a group whose timeline is gone is damage", async () => {
+test("a group whose timeline is gone is corruption", async () => {
   const other = { group: 1, timeline: "1".repeat(32) };
   const list = vi.spyOn(OtherGroups.prototype, "list").mockReturnValue([other]);
   onTestFinished(() => list.mockRestore());

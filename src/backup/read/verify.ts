@@ -1,25 +1,26 @@
 /**
  * Checks a timeline without restoring it: the keys, the chain of records, and that each part exists
  * with its size. A full check also decrypts all parts, and follows the digest of the log. It goes
- * on after damage, to name every object that is affected, and every object that no record names.
+ * on after corruption, to name every object that is affected, and every object that no record
+ * names.
  * @module
  */
 import { detachBuffer, equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Base, Entries } from "../../formats/backup/content.ts";
 import {
-  claimPrefix,
   objectName,
   parseObjectName,
   recordName,
   timelinePrefix,
+  writerEpochPrefix,
 } from "../../formats/backup/names.ts";
 import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
 import { type Overview, overviewOf } from "./overview.ts";
-import { inOrder, isDamage, numbers, orDamage, sizesBelow, timelinesAt } from "./source.ts";
+import { inOrder, isCorruption, numbers, orCorruption, sizesBelow, timelinesAt } from "./source.ts";
 import {
-  damaged,
+  corrupted,
   type OpenedRecord,
   partsAhead,
   recordsAhead,
@@ -57,10 +58,10 @@ class Verification {
   private readonly isFull: boolean;
   /** The objects of the timeline. */
   private sizes = new Map<string, number>();
-  /** The claims of the records that were checked, and the number of the first record. */
-  private readonly claims = new Set<number>();
+  /** The writer epochs of the records that were checked, and the number of the first record. */
+  private readonly writerEpochs = new Set<number>();
   private first = 1;
-  /** The KEKs that wrap each claim's key. */
+  /** The KEKs that wrap each writer epoch's key. */
   private readonly wrappers = new Map<number, string[]>();
 
   constructor(reader: TimelineReader, isFull: boolean) {
@@ -70,7 +71,7 @@ class Verification {
 
   /** Notes the first error about each object. @throws any other error. */
   report(error: unknown): void {
-    if (!isDamage(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
+    if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
     const { code, detail } = error;
     const object = /\d+\/[0-9a-f]{32}\/[\w/*-]+/.exec(detail)?.[0] ?? "";
     if (!this.problems.has(object)) this.problems.set(object, { object, code, detail });
@@ -80,7 +81,7 @@ class Verification {
     const { reader } = this;
     const { source, name } = reader;
     this.sizes = await sizesBelow(source, timelinePrefix(name));
-    this.first = base?.bases[0].claim ?? 1;
+    this.first = base?.bases[0].writerEpoch ?? 1;
     // Only an authentic record tells how many must exist.
     const sure = head.header.number;
     const later = sure < last ? (await reader.numbers()).filter((one) => one > sure) : [];
@@ -102,7 +103,9 @@ class Verification {
       const parsed = parseObjectName(name);
       if (this.problems.has(name)) return false;
       if (parsed?.kind === "log") return parsed.number < this.first;
-      return parsed?.kind === "keys" ? !this.claims.has(parsed.claim) : !this.parts.has(name);
+      return parsed?.kind === "keys"
+        ? !this.writerEpochs.has(parsed.writerEpoch)
+        : !this.parts.has(name);
     });
   }
 
@@ -123,30 +126,33 @@ class Verification {
   /** @param kept - The record of the oldest base whose parts must exist. */
   private async check(record: OpenedRecord, before: OpenedRecord | undefined, kept: number) {
     const { header, content } = record;
-    this.claims.add(header.claim);
-    if (content.kind === "claim") await this.checkKeys(header.claim);
+    this.writerEpochs.add(header.writerEpoch);
+    if (content.kind === "writer-epoch") await this.checkKeys(header.writerEpoch);
     else if (content.kind === "entries") await this.checkEntries(header.number, content);
     else if (header.number >= kept)
       for (const { parts } of content.segments) await this.checkParts("data", parts, this.isFull);
     if (before !== undefined) this.reader.checkLink(before, record);
   }
 
-  private async checkKeys(claim: number): Promise<void> {
-    const keys = await this.reader.keysOf(claim);
+  private async checkKeys(writerEpoch: number): Promise<void> {
+    const keys = await this.reader.keysOf(writerEpoch);
     for (const { error } of keys) if (error !== null) this.report(error);
     const ids = keys.map(({ object }) => object?.wrap.kekId);
-    if (!ids.includes(undefined)) this.wrappers.set(claim, ids as string[]);
+    if (!ids.includes(undefined)) this.wrappers.set(writerEpoch, ids as string[]);
   }
 
-  /** A given KEK that opens some claims must open all. It may be the only one that is left. */
+  /**
+   * A given KEK that opens some writer epochs must open all. It may be the only one that is left.
+   */
   private async checkWrappers(): Promise<void> {
     const { source, name } = this.reader;
     const used = new Set([...this.wrappers.values()].flat());
     for (const { id } of source.keks.filter((kek) => used.has(kek.id)))
-      for (const [claim, ids] of this.wrappers) {
+      for (const [writerEpoch, ids] of this.wrappers) {
         if (ids.includes(id)) continue;
-        const names = (await this.reader.keysOf(claim)).map((key) => key.name).join(", ");
-        const detail = `${claimPrefix(name, "keys", claim)}*: no wrap by ${id} among ${names}`;
+        const names = (await this.reader.keysOf(writerEpoch)).map((key) => key.name).join(", ");
+        const prefix = writerEpochPrefix(name, "keys", writerEpoch);
+        const detail = `${prefix}*: no key wrapped by ${id} among ${names}`;
         this.report(new StrongroomError("BACKUP_OBJECT_MISSING", detail));
       }
   }
@@ -155,14 +161,14 @@ class Verification {
     const { reader } = this;
     await this.checkParts("entries", content.parts, false);
     if (!this.isFull) return;
-    const entries = await orDamage(reader.entries(number, content));
+    const entries = await orCorruption(reader.entries(number, content));
     if (entries instanceof StrongroomError) {
       this.report(entries);
       return this.openAll("entries", content.parts);
     }
     const last = entries.at(-1)?.entry;
     if (last && !equalBytes(logDigestOf(last, reader.source.primitives.sha256), content.logDigest))
-      throw damaged(recordName(reader.name, number), "its entries have another digest");
+      throw corrupted(recordName(reader.name, number), "its entries have another digest");
   }
 
   private async checkParts(kind: "data" | "entries", parts: readonly Part[], open: boolean) {
@@ -175,14 +181,14 @@ class Verification {
       const size = this.sizes.get(name);
       if (size === undefined) this.report(new StrongroomError("BACKUP_OBJECT_MISSING", name));
       else if (size !== sealedPartBytes(part.bytes))
-        this.report(damaged(name, `it has ${size} bytes, not ${sealedPartBytes(part.bytes)}`));
+        this.report(corrupted(name, `it has ${size} bytes, not ${sealedPartBytes(part.bytes)}`));
       else fresh.push(part);
     }
     if (open) await this.openAll(kind, fresh);
   }
 
   private async openAll(kind: "data" | "entries", parts: readonly Part[]): Promise<void> {
-    const open = (part: Part) => orDamage(this.reader.part(kind, part));
+    const open = (part: Part) => orCorruption(this.reader.part(kind, part));
     for await (const text of inOrder(parts, partsAhead, open))
       if (text instanceof StrongroomError) this.report(text);
       else detachBuffer(text);

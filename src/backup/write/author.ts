@@ -9,7 +9,13 @@ import type { TimelineName } from "../../formats/backup/names.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { readOrigin } from "../timeline-row.ts";
-import { isUnreadable, type Reader, type ReadRecord, readAuthor, readHead } from "./claims.ts";
+import {
+  isUnreadable,
+  type Reader,
+  type ReadRecord,
+  readAuthor,
+  readHead,
+} from "./writer-epochs.ts";
 
 /** A running writer's newest record is younger than this, with room for clocks that differ. */
 const freshMsMax = idleMsMax + 5000;

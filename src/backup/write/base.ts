@@ -1,5 +1,5 @@
 /**
- * One attempt to take a base: claim, link the store's files, upload the segments that the
+ * One attempt to take a base: writer epoch, link the store's files, upload the segments that the
  * destination lacks, and append the record. A failed attempt leaves its complete segments to the
  * next one.
  * @module
@@ -22,8 +22,8 @@ const partBytes = 4 << 20;
 const yieldMsMax = 1000;
 
 export interface BasePlan {
-  /** False: the present claim continues if no KEK answers. */
-  readonly needsClaim: boolean;
+  /** False: the present writer epoch continues if no KEK answers. */
+  readonly needsWriterEpoch: boolean;
   readonly keepMs: number;
   /** The time before which an operator wants nothing to stay; null: nobody asked. */
   readonly pruneBeforeMs: () => number | null;
@@ -51,12 +51,12 @@ export class BaseAttempt {
   private readonly left = new Set<ManifestSegment>();
 
   constructor(chain: Chain, shipper: Shipper, plan: BasePlan) {
-    const { writing } = chain.task;
-    this.task = new Task(writing, chain.task);
+    const { context } = chain.task;
+    this.task = new Task(context, chain.task);
     this.chain = chain;
     this.shipper = shipper;
     this.plan = plan;
-    this.links = new Links(writing.replica);
+    this.links = new Links(context.replica);
   }
 
   get bytesLeft(): number {
@@ -72,39 +72,39 @@ export class BaseAttempt {
   async run(): Promise<BasePlace> {
     const { task, chain, links } = this;
     await this.forgetMissing();
-    const claim = await task.awaiting(chain.turns.run(() => this.claim()));
+    const writerEpoch = await task.awaiting(chain.turns.run(() => this.beginWriterEpoch()));
     let state: LinkedState;
     try {
       this.hasLinks = true;
       state = await links.make(task);
       this.plan.linked();
-      await this.uploadAll(state.segments, claim);
+      await this.uploadAll(state.segments, writerEpoch);
     } finally {
       this.left.clear();
       links.remove();
       this.hasLinks = false;
     }
-    // The claims of these entries may have keys that the store needs.
+    // The writer epochs of these entries may have keys that the store needs.
     if (chain.progress.lastIndex < state.index) await task.awaiting(this.shipper.drain());
-    return chain.turns.run(() => this.append(state, claim));
+    return chain.turns.run(() => this.append(state, writerEpoch));
   }
 
-  private async claim(): Promise<number> {
+  private async beginWriterEpoch(): Promise<number> {
     const { chain, plan, task } = this;
     task.signal.throwIfAborted();
-    // The claim that begins a timeline or a gap has nothing before it that could be pruned.
-    if (chain.isSkip && !plan.needsClaim) return chain.claim.number;
+    // The writer epoch that begins a timeline or a gap has nothing before it that could be pruned.
+    if (chain.isSkip && !plan.needsWriterEpoch) return chain.writerEpoch.number;
     try {
-      await chain.newClaim(plan.needsClaim ? "needed" : "optional");
+      await chain.newWriterEpoch(plan.needsWriterEpoch ? "needed" : "optional");
     } catch (error) {
-      if (plan.needsClaim || chain.task.signal.aborted) throw error;
+      if (plan.needsWriterEpoch || chain.task.signal.aborted) throw error;
     }
-    return chain.claim.number;
+    return chain.writerEpoch.number;
   }
 
   /** A bucket's rule for expiry deletes old parts, although a new base would name them. */
   private async forgetMissing(): Promise<void> {
-    const { objects, replica } = this.task.writing;
+    const { objects, replica } = this.task.context;
     const { place, segments } = this.chain.timeline;
     if (segments.size === 0) return;
     const listed = await objects.list(timelinePrefix(place, "data"), { signal: this.task.signal });
@@ -122,11 +122,20 @@ export class BaseAttempt {
     replica.node.alarm("backup-damaged", error, error.explain());
   }
 
-  private async uploadAll(segments: readonly ManifestSegment[], claim: number): Promise<void> {
+  private async uploadAll(
+    segments: readonly ManifestSegment[],
+    writerEpoch: number,
+  ): Promise<void> {
     const { task, left, links } = this;
     const { timeline } = this.chain;
     const { place } = timeline;
-    const parts = new Parts(task, { place, kind: "data", claim, partBytes, free: this.plan.free });
+    const parts = new Parts(task, {
+      place,
+      kind: "data",
+      writerEpoch,
+      partBytes,
+      free: this.plan.free,
+    });
     for (const segment of segments) left.add(segment);
     for (const segment of segments) {
       if (!timeline.segments.has(segmentName(segment.headerMac, segment.length))) continue;
@@ -148,7 +157,7 @@ export class BaseAttempt {
   /** Resolves once the segment is read. `noted` follows after its parts have been uploaded. */
   private async upload({ number, headerMac, length }: ManifestSegment, uploads: Parts) {
     const path = this.links.pathOf(number);
-    const file = this.task.writing.replica.node.disk.open(path, { mode: "read" });
+    const file = this.task.context.replica.node.disk.open(path, { mode: "read" });
     const added: Awaited<ReturnType<Parts["add"]>>[] = [];
     try {
       for (let at = 0; at < length; at += partBytes) {
@@ -180,17 +189,17 @@ export class BaseAttempt {
     );
   }
 
-  private async append(state: LinkedState, claim: number): Promise<BasePlace> {
+  private async append(state: LinkedState, writerEpoch: number): Promise<BasePlace> {
     const { chain, plan, task } = this;
     const { timeline, progress } = chain;
-    const { node } = task.writing.replica;
+    const { node } = task.context.replica;
     const pruneBeforeMs = plan.pruneBeforeMs();
     task.signal.throwIfAborted();
     // The data is still that of the operator's time, so no older base is needed for that time.
     const isQuiet = pruneBeforeMs !== null && plan.lastWriteMs() <= pruneBeforeMs;
     const fromMs = Math.max(pruneBeforeMs ?? 0, timeline.bases[0]?.timeMs ?? state.timeMs);
     const to = { index: state.index, timeMs: Math.min(state.timeMs, isQuiet ? fromMs : Infinity) };
-    const place = { ...to, record: timeline.number + 1, claim };
+    const place = { ...to, record: timeline.number + 1, writerEpoch };
     const gap = progress.gapFrom === null ? [] : [{ from: progress.gapFrom, to }];
     const all = { bases: [...timeline.bases, place], gaps: [...timeline.gaps, ...gap] };
     const usual = keptFrom(all, state.timeMs - plan.keepMs, 2);

@@ -7,20 +7,20 @@ import type { BasePlace } from "../../formats/backup/content.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { BaseAttempt } from "./base.ts";
 import type { Chain } from "./chain.ts";
-import type { Writing } from "./context.ts";
-import type { LogHold } from "./hold.ts";
-import { holdsRetiredWraps } from "./links.ts";
+import type { BackupContext } from "./context.ts";
+import { holdsRetiredWrappedKeys } from "./links.ts";
+import type { LogRetention } from "./log-retention.ts";
 import { OtherGroups } from "./other-groups.ts";
 import { isBaseDue } from "./retention.ts";
 import type { Shipper } from "./shipper.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
-/** The pause after a failed attempt. Each one writes a claim, so it doubles. */
+/** The pause after a failed attempt. Each one writes a writer epoch, so it doubles. */
 const pauseMs = { first: 1000, max: 300_000 } as const;
-/** Dead segments are uploaded first, so they may exceed the hold for a moment. */
+/** Dead segments are uploaded first, so they may exceed log retention for a moment. */
 const excessMsMax = 3000;
 const usualLagMsMax = 1300;
-/** A purge of the wraps of a retired key that takes longer has a problem. */
+/** A purge of the wrapped copies of a retired key that takes longer has a problem. */
 const purgeMsMax = 600_000;
 
 interface Request {
@@ -31,46 +31,46 @@ interface Request {
 }
 
 export class Bases {
-  /** The attempt that is under way. */
+  /** The attempt that is in progress. */
   attempt: BaseAttempt | null = null;
   /** Number of the attempts that have chosen their state. */
   linkings = 0;
-  private readonly writing: Writing;
-  private readonly hold: LogHold;
+  private readonly context: BackupContext;
+  private readonly logRetention: LogRetention;
   private readonly settings: Pick<GroupBackup, "keepMs" | "erasures">;
   private readonly others: OtherGroups;
   private readonly free: Buffer[] = [];
   private readonly requests = new Set<Request>();
   /** True if a base is due although nobody waits for it. */
   private isWanted = false;
-  private withinHoldMs = 0;
+  private withinRetentionMs = 0;
   /** Number of the writes of clients, and a time after the last one. */
   private writes = { count: -1, timeMs: 0 };
 
-  constructor(writing: Writing, hold: LogHold, settings: Bases["settings"]) {
-    this.writing = writing;
-    this.hold = hold;
+  constructor(context: BackupContext, logRetention: LogRetention, settings: Bases["settings"]) {
+    this.context = context;
+    this.logRetention = logRetention;
     this.settings = settings;
-    this.others = new OtherGroups(writing.replica.node);
+    this.others = new OtherGroups(context.replica.node);
   }
 
   /** Resolves with the next base that begins after the call. */
   request(pruneBeforeMs: number | null): Promise<BasePlace> {
     return new Promise((resolve, reject) => {
-      const sinceMs = this.writing.replica.node.clock.monotonicMs();
+      const sinceMs = this.context.replica.node.clock.monotonicMs();
       this.requests.add({ pruneBeforeMs, sinceMs, resolve, reject });
-      this.writing.wake.notify();
+      this.context.wake.notify();
     });
   }
 
   want(): void {
     this.isWanted = true;
-    this.writing.wake.notify();
+    this.context.wake.notify();
   }
 
   /** Fails the requests of this age. Their base is still taken, but deletes nothing for them. */
   refuse(error: Error, ageMsMin = 0): void {
-    const nowMs = this.writing.replica.node.clock.monotonicMs();
+    const nowMs = this.context.replica.node.clock.monotonicMs();
     for (const request of this.requests) {
       if (nowMs - request.sinceMs < ageMsMin) continue;
       this.requests.delete(request);
@@ -86,18 +86,19 @@ export class Bases {
 
   /** Call it a few times per second. */
   tick(): void {
-    const { hold } = this;
-    const nowMs = this.writing.replica.node.clock.monotonicMs();
+    const { logRetention } = this;
+    const nowMs = this.context.replica.node.clock.monotonicMs();
     this.others.tick();
     this.lastWriteMs();
     const deadBytes = this.attempt?.deadBytes ?? 0;
-    if (deadBytes === 0 || deadBytes + hold.bytes <= hold.bytesMax) this.withinHoldMs = nowMs;
-    if (nowMs - this.withinHoldMs > excessMsMax || (deadBytes > 0 && hold.isDiskShort))
+    if (deadBytes === 0 || deadBytes + logRetention.bytes <= logRetention.bytesMax)
+      this.withinRetentionMs = nowMs;
+    if (nowMs - this.withinRetentionMs > excessMsMax || (deadBytes > 0 && logRetention.isDiskShort))
       this.restart();
   }
 
   private lastWriteMs(): number {
-    const { replica, counts } = this.writing;
+    const { replica, counts } = this.context;
     const { proposer, machine } = replica;
     const count = proposer.written - counts.rowWrites;
     // A write counts when it is proposed, and has its time when it is applied.
@@ -111,7 +112,7 @@ export class Bases {
 
   private isDue({ timeline, task }: Chain): boolean {
     const { base, bases, bytesSinceBase } = timeline;
-    const { node, control } = this.writing.replica;
+    const { node, control } = this.context.replica;
     if (base === null || timeline.needsBase || this.isWanted || this.requests.size > 0) return true;
     // Another version may replay the entries differently.
     if (base.version !== node.version || base.featureLevel !== control.featureLevel) return true;
@@ -127,10 +128,10 @@ export class Bases {
   /** Runs until the chain's task ends. @param taken - Called after each base. */
   async run(chain: Chain, shipper: Shipper, taken: (place: BasePlace) => void): Promise<void> {
     const { task } = chain;
-    const { problems, replica } = this.writing;
+    const { problems, replica } = this.context;
     let waitsSinceMs: number | null = null;
     const mayBegin = (): boolean => {
-      if (!holdsRetiredWraps(replica)) return true;
+      if (!holdsRetiredWrappedKeys(replica)) return true;
       waitsSinceMs ??= task.monotonicMs;
       if (task.monotonicMs - waitsSinceMs > purgeMsMax)
         problems.failed("base", new StrongroomError("BACKUP_BASE_WAITS"));
@@ -167,16 +168,16 @@ export class Bases {
       return times.length === 0 ? null : Math.max(...times);
     };
     const attempt = new BaseAttempt(chain, shipper, {
-      needsClaim: requests.length > 0,
+      needsWriterEpoch: requests.length > 0,
       keepMs: settings.keepMs,
       pruneBeforeMs: beforeMs,
       lastWriteMs: () => this.lastWriteMs(),
       others: () => this.others.list(chain.timeline.base?.others ?? []),
       erasures: () => settings.erasures(),
-      isBehind: () => this.hold.lagMs > usualLagMsMax,
+      isBehind: () => this.logRetention.lagMs > usualLagMsMax,
       linked: () => {
         this.linkings++;
-        this.writing.wake.notify();
+        this.context.wake.notify();
       },
       free,
     });

@@ -1,7 +1,7 @@
 /**
  * Appends records to a timeline, one at a time. Each name can be created once, so of two writers
  * only one continues the chain. After any failure it is unknown what the head is: the task ends,
- * and the next one reads the head and claims again.
+ * and the next one reads the head and writer epochs again.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -17,15 +17,15 @@ import { authorOf } from "./author.ts";
 import { silentMsMax, type Task } from "./context.ts";
 import { openSessions } from "./sessions.ts";
 import type { Timeline } from "./timeline.ts";
-import { keksOfKeyring, wrapKey } from "./wraps.ts";
+import { keksOfKeyring, wrapKey } from "./wrapped-keys.ts";
 
 /**
- * Entries wait for a claim. So a slow KEK gets its wrap later, if another one has answered. The
- * time doubles while none answers in time.
+ * Entries wait for a writer epoch. So a slow KEK gets its wrapped key later, if another one has
+ * answered. The time doubles while none answers in time.
  */
 const kekMs = { first: 700, max: 5600 } as const;
 
-interface OwnClaim {
+interface OwnWriterEpoch {
   readonly number: number;
   readonly key: Buffer;
   readonly keyIds: ReadonlySet<number>;
@@ -35,16 +35,16 @@ interface OwnClaim {
  * `optional`: give up soon if no KEK answers. `skip`: go on after the applied entry, which begins a
  * timeline or a gap.
  */
-export type ClaimMode = "optional" | "needed" | "skip";
+export type WriterEpochMode = "optional" | "needed" | "skip";
 
 /** Resolves when the group's row is durable. */
 export function noteInRow(
   task: Task,
-  row: { timeline: string; claim: number },
+  row: { timeline: string; writerEpoch: number },
   retired: readonly number[] = [],
   origin?: Origin,
 ): Promise<void> {
-  const { replica, counts } = task.writing;
+  const { replica, counts } = task.context;
   task.signal.throwIfAborted();
   counts.rowWrites++;
   return task.awaiting(writeTimelineRow(replica, row, retired, origin)).catch((error) => {
@@ -57,11 +57,11 @@ export class Chain {
   readonly timeline: Timeline;
   /** Every change of the timeline runs in a turn. */
   readonly turns = new TurnQueue();
-  /** Called if a claim lacks the wrap of a KEK. */
+  /** Called if a writer epoch lacks the wrapped copy of a KEK. */
   onMissingWrap: () => void = () => {};
-  /** True from a claim that skips entries until the next claim or base. */
+  /** True from a writer epoch that skips entries until the next writer epoch or base. */
   isSkip = false;
-  private own: OwnClaim | null = null;
+  private own: OwnWriterEpoch | null = null;
   private appendedMs: number;
   private kekMsMax: number = kekMs.first;
 
@@ -71,9 +71,9 @@ export class Chain {
     this.appendedMs = task.monotonicMs;
   }
 
-  /** The present claim. Call `newClaim` first. */
-  get claim(): Omit<OwnClaim, "key"> {
-    assert(this.own !== null, "a record without a claim");
+  /** The present writer epoch. Call `newWriterEpoch` first. */
+  get writerEpoch(): Omit<OwnWriterEpoch, "key"> {
+    assert(this.own !== null, "a record without a writer epoch");
     return this.own;
   }
 
@@ -83,11 +83,11 @@ export class Chain {
     return this.timeline.progress;
   }
 
-  /** Appends entries or a base under the present claim. */
+  /** Appends entries or a base under the present writer epoch. */
   async append(content: Content): Promise<void> {
-    assert(this.own !== null, "a record without a claim");
+    assert(this.own !== null, "a record without a writer epoch");
     const { number, key } = this.own;
-    await this.orEnd(this.put({ ...content, usedClaim: number }, number, key));
+    await this.orEnd(this.put({ ...content, usedWriterEpoch: number }, number, key));
     if (content.kind === "base") this.isSkip = false;
   }
 
@@ -100,9 +100,9 @@ export class Chain {
     }
   }
 
-  private async put(content: Content, claim: number, key: Buffer): Promise<void> {
+  private async put(content: Content, writerEpoch: number, key: Buffer): Promise<void> {
     const { task, timeline } = this;
-    const { primitives, random } = task.writing.replica.node;
+    const { primitives, random } = task.context.replica.node;
     const { place } = timeline;
     // The key is zeroed after the end of the task.
     task.signal.throwIfAborted();
@@ -110,7 +110,7 @@ export class Chain {
       throw new StrongroomError("BACKUP_CONFLICT", "the writer was paused");
     const number = timeline.number + 1;
     const salt = random.bytes(recordSaltBytes);
-    const header = { ...place, number, previous: timeline.digest, claim, salt };
+    const header = { ...place, number, previous: timeline.digest, writerEpoch, salt };
     const record = sealRecord(primitives, key, header, content);
     await task.upload("entries", recordName(place, number), record);
     task.signal.throwIfAborted();
@@ -119,27 +119,28 @@ export class Chain {
   }
 
   /**
-   * Begins a new backup key, and notes the claim in the group's row.
+   * Begins a new backup key, and notes the writer epoch in the group's row.
    * @throws KEK_*: nothing has changed. After any other error the task has ended.
    */
-  async newClaim(mode: ClaimMode): Promise<void> {
+  async newWriterEpoch(mode: WriterEpochMode): Promise<void> {
     const { task, timeline } = this;
-    const { replica } = task.writing;
+    const { replica } = task.context;
     const number = timeline.number + 1;
     const key = replica.node.random.bytes(keyBytes);
     const keys: DataKey[] = [];
     try {
-      const { made: wraps, isComplete } = await this.wraps(number, key, mode);
-      const upload = ({ name, bytes }: (typeof wraps)[0]) => task.upload("entries", name, bytes);
+      const { made: wrappedKeys, isComplete } = await this.wrappedKeys(number, key, mode);
+      const upload = ({ name, bytes }: (typeof wrappedKeys)[0]) =>
+        task.upload("entries", name, bytes);
       const write = async (): Promise<void> => {
-        await Promise.all(wraps.map(upload));
+        await Promise.all(wrappedKeys.map(upload));
         const progress = mode === "skip" ? this.skipped() : this.progress;
         const rows = [...replica.control.keys.values()];
         const retired = rows.filter(({ state }) => state === "retired").map(({ id }) => id);
         await Promise.all(this.dataKeys(keys, retired));
         const author = authorOf(replica);
-        await this.put({ ...progress, kind: "claim", author, keys }, number, key);
-        await noteInRow(task, { timeline: timeline.place.timeline, claim: number }, retired);
+        await this.put({ ...progress, kind: "writer-epoch", author, keys }, number, key);
+        await noteInRow(task, { timeline: timeline.place.timeline, writerEpoch: number }, retired);
       };
       await this.orEnd(write());
       this.close();
@@ -154,7 +155,7 @@ export class Chain {
 
   /** Copies the keys that are not retired into `keys`, all in this tick. */
   private dataKeys(keys: DataKey[], retired: readonly number[]): Promise<unknown>[] {
-    const { node } = this.task.writing.replica;
+    const { node } = this.task.context.replica;
     const held = node.keystore.list();
     return held
       .filter(({ keyId }) => !retired.includes(keyId))
@@ -167,7 +168,7 @@ export class Chain {
 
   private skipped(): Progress {
     const { task, timeline } = this;
-    const { replica } = task.writing;
+    const { replica } = task.context;
     const before = timeline.progress;
     const end = before?.base ? { index: before.lastIndex, timeMs: before.timeMs } : null;
     return {
@@ -175,29 +176,29 @@ export class Chain {
       lastIndex: replica.machine.appliedIndex,
       logDigest: replica.control.logDigest,
       base: before?.base ?? 0,
-      usedClaim: before?.usedClaim ?? 0,
+      usedWriterEpoch: before?.usedWriterEpoch ?? 0,
       gapFrom: before?.gapFrom ?? end,
       sessions: openSessions(replica),
     };
   }
 
-  private async wraps(claim: number, key: Buffer, mode: ClaimMode) {
+  private async wrappedKeys(writerEpoch: number, key: Buffer, mode: WriterEpochMode) {
     const { task, timeline } = this;
-    const { node, control } = task.writing.replica;
+    const { node, control } = task.context.replica;
     const keks = keksOfKeyring(control, node.kekSet.keks);
     const made: Awaited<ReturnType<typeof wrapKey>>[] = [];
     const errors: Error[] = [];
     for (const kek of keks) {
-      // A slow KEK may still use its copy when the claim is over.
+      // A slow KEK may still use its copy when the writer epoch is over.
       const copy = Buffer.alloc(keyBytes, key);
-      void wrapKey({ ...timeline.place, claim }, copy, kek, node.random)
+      void wrapKey({ ...timeline.place, writerEpoch }, copy, kek, node.random)
         .then(
           (wrap) => made.push(wrap),
           (error: Error) => errors.push(error),
         )
         .then(() => {
           copy.fill(0);
-          task.writing.wake.notify();
+          task.context.wake.notify();
         });
     }
     const lateMs = task.monotonicMs + this.kekMsMax;

@@ -7,16 +7,16 @@ import type { Signal } from "../../base/signal.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Capture } from "./capture.ts";
-import type { Reader } from "./claims.ts";
 import type { Problems, Work } from "./problems.ts";
 import { wallTimeOf } from "./wall-time.ts";
+import type { Reader } from "./writer-epochs.ts";
 
 /** After this long without success the writer reads the head again, because pruning frees names. */
 export const silentMsMax = 90_000;
 const pauseMs = { first: 50, max: 1000 } as const;
 
 /** The parts that exist as long as the replica serves. */
-export interface Writing {
+export interface BackupContext {
   readonly replica: Replica;
   readonly objects: ObjectStore;
   readonly group: number;
@@ -43,34 +43,34 @@ export interface Writing {
 
 /** One piece of work, which ends at its next step after `abort`. */
 export class Task {
-  readonly writing: Writing;
+  readonly context: BackupContext;
   readonly signal: AbortSignal;
   private readonly ending = new AbortController();
 
-  constructor(writing: Writing, parent?: Task) {
+  constructor(context: BackupContext, parent?: Task) {
     const { signal } = this.ending;
-    this.writing = writing;
+    this.context = context;
     this.signal = parent === undefined ? signal : AbortSignal.any([signal, parent.signal]);
   }
 
   abort(reason: Error): void {
     this.ending.abort(reason);
-    this.writing.wake.notify();
+    this.context.wake.notify();
   }
 
   get reader(): Reader {
-    const { objects, replica } = this.writing;
+    const { objects, replica } = this.context;
     const { primitives, kekSet } = replica.node;
     return { objects, primitives, keks: kekSet.keks, signal: this.signal };
   }
 
   get monotonicMs(): number {
-    return this.writing.replica.node.clock.monotonicMs();
+    return this.context.replica.node.clock.monotonicMs();
   }
 
   /** The time that an entry would get now. A clock that the node does not trust is not used. */
   get timeMs(): number {
-    const { replica } = this.writing;
+    const { replica } = this.context;
     const { guard, machine } = replica;
     return wallTimeOf(replica, Math.max(machine.timeMs, guard.sound ? guard.nowMs() : 0));
   }
@@ -78,7 +78,7 @@ export class Task {
   /** @throws the reason of `abort`, as all waits do. */
   async until(isDone: () => boolean): Promise<void> {
     for (this.signal.throwIfAborted(); !isDone(); this.signal.throwIfAborted())
-      await this.writing.wake.wait(Number.POSITIVE_INFINITY);
+      await this.context.wake.wait(Number.POSITIVE_INFINITY);
   }
 
   pause(ms: number): Promise<void> {
@@ -88,7 +88,7 @@ export class Task {
 
   /** Lets the node serve its clients. */
   async yieldNow(): Promise<void> {
-    await this.writing.replica.node.scheduler.yieldNow();
+    await this.context.replica.node.scheduler.yieldNow();
     this.signal.throwIfAborted();
   }
 
@@ -108,7 +108,7 @@ export class Task {
    * @throws BACKUP_CONFLICT if the name has other bytes; DESTINATION_* after a long time.
    */
   async upload(work: Work, name: string, bytes: Buffer): Promise<void> {
-    const { problems, counts } = this.writing;
+    const { problems, counts } = this.context;
     await this.untilLogged();
     const beganMs = this.monotonicMs;
     for (let ms: number = pauseMs.first; ; ms = Math.min(2 * ms, pauseMs.max)) {
@@ -129,7 +129,7 @@ export class Task {
 
   /** A backup that has entries which a crash removes from the log would refuse the next start. */
   private async untilLogged(): Promise<void> {
-    const { log } = this.writing.replica;
+    const { log } = this.context.replica;
     while (log.isDurable === false)
       try {
         return await this.awaiting(log.untilDurable?.() ?? Promise.resolve());
@@ -140,7 +140,7 @@ export class Task {
   }
 
   private async create(name: string, bytes: Buffer): Promise<boolean> {
-    const { objects, mustSpareVolume } = this.writing;
+    const { objects, mustSpareVolume } = this.context;
     const { signal } = this;
     if (mustSpareVolume())
       throw new StrongroomError("DESTINATION_FULL", "it shares a volume with the data directory");

@@ -39,7 +39,7 @@ export class EntrySource {
    * @returns null if the entry is lost for the backup.
    */
   async read(index: number, previous: Uint8Array, sessions: Sessions): Promise<SourceEntry | null> {
-    const { capture, replica } = this.task.writing;
+    const { capture, replica } = this.task.context;
     const captured = capture.dropBefore(index);
     const isCaptured = captured === index;
     const to = Math.min(captured - 1, replica.machine.appliedIndex);
@@ -59,7 +59,7 @@ export class EntrySource {
 
   private async fromLog(index: number, to: number): Promise<Buffer | null> {
     const { task } = this;
-    const { log } = task.writing.replica;
+    const { log } = task.context.replica;
     try {
       // `close` may end the iteration while it reads.
       for (let attempt = 0; attempt < 2; attempt++) {
@@ -72,8 +72,8 @@ export class EntrySource {
         if (done !== true) return value.entry;
       }
     } catch (error) {
-      const damaged = ["FILE_FRAME_DAMAGED", "LOG_ENTRIES_MISSING"] as const;
-      if (!isStrongroomError(error, "LOG_TRUNCATED", ...damaged)) throw error;
+      const corrupted = ["FILE_FRAME_DAMAGED", "LOG_ENTRIES_MISSING"] as const;
+      if (!isStrongroomError(error, "LOG_TRUNCATED", ...corrupted)) throw error;
     }
     this.close();
     return null;

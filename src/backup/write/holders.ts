@@ -1,7 +1,8 @@
 /**
- * Finds the places at the destination that still hold a data key, for a proof. A claim has the
- * keys of all data under it, and a base waits until the store has no wrap of a retired key. So a
- * key that no claim lists is not in the backup. Whatever cannot be examined counts as a holder.
+ * Finds the places at the destination that still hold a data key, for a proof. A writer epoch has
+ * the keys of all data under it, and a base waits until the store has no wrapped copy of a retired
+ * key. So a key that no writer epoch lists is not in the backup. Whatever cannot be examined counts
+ * as a holder.
  * @module
  */
 
@@ -11,23 +12,23 @@ import { groupPrefix, parseObjectName, type TimelineName } from "../../formats/b
 import type { Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount } from "../../replica/api/key-api.ts";
 import { groupsAt, timelinesOf } from "../read/listing.ts";
-import { forAll, keysOf, type Reader, withClaim } from "./claims.ts";
+import { forAll, keysOf, type Reader, withWriterEpoch } from "./writer-epochs.ts";
 
 const namesMax = 100;
 
 interface Sought {
   readonly database: Uint8Array;
   readonly group: number;
-  /** True if a claim of this timeline, with these data keys, is a holder. */
+  /** True if a writer epoch of this timeline, with these data keys, is a holder. */
   readonly isHolder: (keyIds: readonly number[], timeline: string) => boolean;
-  /** A claim that was made after the key's retirement. It may be pruned by now. */
-  readonly after: { readonly timeline: string; readonly claim: number } | null;
+  /** A writer epoch that was made after the key's retirement. It may be pruned by now. */
+  readonly after: { readonly timeline: string; readonly writerEpoch: number } | null;
 }
 
 interface Examined {
-  /** The claims that hold the key, ascending. */
+  /** The writer epochs that hold the key, ascending. */
   readonly holding: number[];
-  /** No claim from this number on holds the key, also if it was deleted. */
+  /** No writer epoch from this number on holds the key, also if it was deleted. */
   readonly freeFrom: number;
 }
 
@@ -38,18 +39,18 @@ async function examine(reader: Reader, place: TimelineName, sought: Sought): Pro
   const holding: number[] = [];
   let freeFrom = Number.POSITIVE_INFINITY;
   await forAll(own, async (keys) => {
-    const [{ claim }] = keys;
-    const holds = await withClaim(reader, keys, (ids) =>
+    const [{ writerEpoch }] = keys;
+    const holds = await withWriterEpoch(reader, keys, (ids) =>
       sought.isHolder(ids, place.timeline),
     ).catch((error) => {
       if (!isStrongroomError(error) || error.code.startsWith("DESTINATION_")) throw error;
       return true;
     });
-    if (holds === true) holding.push(claim);
-    else if (holds === false) freeFrom = Math.min(freeFrom, claim);
+    if (holds === true) holding.push(writerEpoch);
+    else if (holds === false) freeFrom = Math.min(freeFrom, writerEpoch);
   });
   holding.sort((one, other) => one - other);
-  // Claims from before the key was made do not list it either.
+  // Writer epochs from before the key was made do not list it either.
   return { holding, freeFrom: Math.max(freeFrom, (holding.at(-1) ?? 0) + 1) };
 }
 
@@ -60,23 +61,23 @@ function surfaceOf(surface: string, names: readonly string[]): ProofCount {
 /** @throws DESTINATION_*. */
 export async function leftoversOf(reader: Reader, sought: Sought): Promise<Leftovers> {
   const { objects, signal } = reader;
-  const claims: Leftovers["claims"][number][] = [];
+  const writerEpochs: Leftovers["writerEpochs"][number][] = [];
   const versions: string[] = [];
   const freeFrom = new Map<string, number>();
   for (const place of await timelinesOf(reader, sought.group)) {
     const { timeline } = place;
     const found = await examine(reader, place, sought);
-    const after = sought.after?.timeline === timeline ? sought.after.claim : Infinity;
+    const after = sought.after?.timeline === timeline ? sought.after.writerEpoch : Infinity;
     freeFrom.set(timeline, Math.min(found.freeFrom, after));
-    claims.push(...found.holding.map((claim) => ({ ...place, claim })));
+    writerEpochs.push(...found.holding.map((writerEpoch) => ({ ...place, writerEpoch })));
   }
   // Without a key object, the old versions of other objects cannot be read.
   for (const { name } of await objects.oldVersions(groupPrefix(sought.group), { signal })) {
     const parsed = parseObjectName(name);
-    if (parsed?.kind === "keys" && parsed.claim < (freeFrom.get(parsed.timeline) ?? Infinity))
+    if (parsed?.kind === "keys" && parsed.writerEpoch < (freeFrom.get(parsed.timeline) ?? Infinity))
       versions.push(name);
   }
-  return { claims, versions };
+  return { writerEpochs, versions };
 }
 
 /**
@@ -90,28 +91,31 @@ export async function leftoversOfFormer(
   groups: ReadonlyMap<number, boolean>,
 ): Promise<Leftovers> {
   const { objects, signal } = reader;
-  const claims: Leftovers["claims"][number][] = [];
+  const writerEpochs: Leftovers["writerEpochs"][number][] = [];
   const versions: string[] = [];
   for (const group of new Set([...(await groupsAt(reader)), ...groups.keys()])) {
     if (groups.get(group) === true) continue;
     for (const place of await timelinesOf(reader, group))
-      for (const claim of (await keysOf(reader, place)).keys()) claims.push({ ...place, claim });
+      for (const writerEpoch of (await keysOf(reader, place)).keys())
+        writerEpochs.push({ ...place, writerEpoch });
     for (const { name } of await objects.oldVersions(groupPrefix(group), { signal }))
       if (parseObjectName(name)?.kind === "keys") versions.push(name);
   }
-  return { claims, versions };
+  return { writerEpochs, versions };
 }
 
 /** The surfaces "backup" and "old version in the backup". It does not throw DESTINATION_*. */
 export async function holdersOf(reader: Reader, sought: Sought): Promise<ProofCount[]> {
-  const surfaces = (claims: readonly string[], versions: readonly string[]): ProofCount[] => [
-    surfaceOf("backup", claims),
+  const surfaces = (writerEpochs: readonly string[], versions: readonly string[]): ProofCount[] => [
+    surfaceOf("backup", writerEpochs),
     surfaceOf("old version in the backup", versions),
   ];
   try {
-    const { claims, versions } = await leftoversOf(reader, sought);
+    const { writerEpochs, versions } = await leftoversOf(reader, sought);
     return surfaces(
-      claims.map(({ timeline, claim }) => `timeline ${timeline}, claim ${claim}`),
+      writerEpochs.map(
+        ({ timeline, writerEpoch }) => `timeline ${timeline}, writer epoch ${writerEpoch}`,
+      ),
       versions,
     );
   } catch (error) {

@@ -42,8 +42,8 @@ function watchRows({ engine, machine, control, afterEntry }: Replica) {
   };
 }
 
-/** True while older control records still have the wraps of a retired key. */
-export function holdsRetiredWraps({ control, store }: Replica): boolean {
+/** True while older control records still have the wrapped copies of a retired key. */
+export function holdsRetiredWrappedKeys({ control, store }: Replica): boolean {
   const retired = [...control.keys.values()].filter(({ state }) => state === "retired");
   const rows = retired.map(({ id }) => ({ table: controlTables.keyring, key: keyringKey(id) }));
   return rows.length > 0 && store.compactor.olderControls(rows).length > 0;
@@ -71,8 +71,8 @@ export class Links {
     const rows = watchRows(replica);
     try {
       await task.awaiting(flusher.flush());
-      // No claim would show that the base has the key.
-      if (holdsRetiredWraps(replica)) throw new StrongroomError("BACKUP_BASE_WAITS");
+      // No writer epoch would show that the base has the key.
+      if (holdsRetiredWrappedKeys(replica)) throw new StrongroomError("BACKUP_BASE_WAITS");
       for (const path of [this.parent, directory])
         if (disk.status(path) === null) disk.makeDirectory(path);
       const { appliedIndex: index, logDigest, commitTs } = await store.linkFiles(directory);

@@ -20,7 +20,8 @@ import {
 import type { BackupWriter } from "./writer.ts";
 
 test("the timeline of an idle node stays, and that of a stopped one can be changed", async () => {
-  const [objects, { clock, pass }] = [new MemoryObjects(), movableClock()];
+  const objects = new MemoryObjects();
+  const { clock, pass } = movableClock();
   const node = await openWithBackup(new MemoryDisk(), objects, {}, { clock });
   await caughtUp(node);
   const writer = backupOf(node) as BackupWriter;
@@ -40,8 +41,13 @@ test("the timeline of an idle node stays, and that of a stopped one can be chang
   };
   const keks = ["test:a", "test:b"].map(kekNamed);
   await using timelines = new Timelines({
-    ...{ objects, keks, primitives: loadPrimitives(), signal: new AbortController().signal },
-    ...{ scheduler: { ...systemScheduler, delay }, progress: () => {}, warn: () => {} },
+    objects,
+    keks,
+    primitives: loadPrimitives(),
+    signal: new AbortController().signal,
+    scheduler: { ...systemScheduler, delay },
+    progress: () => {},
+    warn: () => {},
   });
   const reader = timelines.of({ group: 0, timeline: statusOf(node).timeline });
   const remove = () => rewrapTimeline(reader, [keks[0].id, "mistyped"], systemRandom);

@@ -8,10 +8,10 @@ import type { Random } from "../../base/ports.ts";
 import { parseObjectName, timelinePrefix } from "../../formats/backup/names.ts";
 import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { authorOfHead, overviewOf } from "../read/overview.ts";
-import { ask, type BackupSource, inOrder, orDamage, sizesBelow } from "../read/source.ts";
+import { ask, type BackupSource, inOrder, orCorruption, sizesBelow } from "../read/source.ts";
 import type { TimelineReader } from "../read/timeline.ts";
-import { keysOf, unwrapWith } from "./claims.ts";
-import { changeWraps } from "./wraps.ts";
+import { changeWrappedKeys } from "./wrapped-keys.ts";
+import { keysOf, unwrapWith } from "./writer-epochs.ts";
 
 /** Even an idle node adds a record within this time. */
 export const watchMs = idleMsMax + 2000;
@@ -19,7 +19,7 @@ export const lookMs = 500;
 const deletionsAhead = 16;
 
 /** @throws BACKUP_TIMELINE_IN_USE. */
-async function needQuiet(reader: TimelineReader): Promise<void> {
+async function requireQuiet(reader: TimelineReader): Promise<void> {
   const { source, name } = reader;
   const head = await reader.headNumber();
   for (let ms = lookMs; ms <= watchMs; ms += lookMs) {
@@ -38,7 +38,7 @@ async function deleteAll(source: BackupSource, names: readonly string[], step: s
 }
 
 /** A timeline without keys restores nothing, so anybody may delete it. @throws KEK_*. */
-async function needKek({ source, name }: TimelineReader): Promise<void> {
+async function requireKek({ source, name }: TimelineReader): Promise<void> {
   const keys = [...(await ask(source, () => keysOf(source, name))).values()].flat();
   if (keys.length === 0) return;
   for (const key of keys)
@@ -51,8 +51,8 @@ async function needKek({ source, name }: TimelineReader): Promise<void> {
  * @throws KEK_* unless a KEK opens it; DESTINATION_*.
  */
 export async function describeOwn(reader: TimelineReader, nowMs: number) {
-  await needKek(reader);
-  const overview = await orDamage(overviewOf(reader));
+  await requireKek(reader);
+  const overview = await orCorruption(overviewOf(reader));
   if (overview === null || overview instanceof StrongroomError)
     return { text: "it has no readable record", isLive: false };
   const { content } = overview.head;
@@ -68,8 +68,8 @@ export async function describeOwn(reader: TimelineReader, nowMs: number) {
 export async function deleteTimeline(reader: TimelineReader) {
   const { source, name } = reader;
   const prefix = timelinePrefix(name);
-  await needKek(reader);
-  await needQuiet(reader);
+  await requireKek(reader);
+  await requireQuiet(reader);
   const names = [...(await sizesBelow(source, prefix)).keys()].filter(
     (one) => parseObjectName(one) !== null,
   );
@@ -81,10 +81,11 @@ export async function deleteTimeline(reader: TimelineReader) {
 }
 
 /**
- * Lets each KEK of the source open the timeline, and removes the wraps of others.
+ * Lets each KEK of the source open the timeline, and removes the wrapped copies of others.
  * @param going - Ids of the KEKs that must no longer open it.
- * @returns also `unknown`: those of `going` that no wrap has had, which may be mistyped.
- * @throws KEY_LAST_WRAP, KEK_*, BACKUP_*, DESTINATION_*. Each claim still has a working wrap.
+ * @returns also `unknown`: those of `going` that no wrapped key has had, which may be mistyped.
+ * @throws KEY_LAST_WRAP, KEK_*, BACKUP_*, DESTINATION_*. Each writer epoch still has a working
+ *   wrapped key.
  */
 export async function rewrapTimeline(
   reader: TimelineReader,
@@ -95,16 +96,17 @@ export async function rewrapTimeline(
   const keks = source.keks.filter(({ id }) => !going.includes(id));
   if (keks.length === 0)
     throw new StrongroomError("KEY_LAST_WRAP", "give --kek for one that stays");
-  if (going.length > 0) await needQuiet(reader);
-  const wraps = async () => [...(await ask(source, () => keysOf(source, name))).values()].flat();
-  const former = await wraps();
+  if (going.length > 0) await requireQuiet(reader);
+  const wrappedKeys = async () =>
+    [...(await ask(source, () => keysOf(source, name))).values()].flat();
+  const former = await wrappedKeys();
   const before = new Set(former.map((key) => key.name));
   const unknown = going.filter((id) => !former.some(({ wrap }) => wrap.kekId === id));
   const change = { keks, goes: (id: string) => going.includes(id), verifies: true };
   source.progress("wrapping the keys", 0);
-  await ask(source, () => changeWraps(source, random, name, change));
+  await ask(source, () => changeWrappedKeys(source, random, name, change));
   source.progress("wrapping the keys", 1);
-  const after = await wraps();
+  const after = await wrappedKeys();
   const added = after.filter((key) => !before.has(key.name)).length;
   const kekIds = [...new Set(after.map(({ wrap }) => wrap.kekId))];
   return { added, removed: before.size + added - after.length, kekIds, unknown };

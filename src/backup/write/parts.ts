@@ -13,7 +13,7 @@ const uploadsMax = 3;
 export interface PartsPlan {
   readonly place: TimelineName;
   readonly kind: "data" | "entries";
-  readonly claim: number;
+  readonly writerEpoch: number;
   /** The plaintext of a full part. */
   readonly partBytes: number;
   /** The buffers that are not in use, all for this size. */
@@ -38,12 +38,12 @@ export class Parts {
    */
   async add(bytes: number, fill: (target: Buffer, from: number) => void) {
     const { task, running } = this;
-    const { place, kind, claim, partBytes, free } = this.plan;
-    const { random, primitives } = task.writing.replica.node;
+    const { place, kind, writerEpoch, partBytes, free } = this.plan;
+    const { random, primitives } = task.context.replica.node;
     while (running.size >= uploadsMax) await Promise.race(running);
     task.signal.throwIfAborted();
     const id = random.bytes(objectIdBytes).toString("hex");
-    const part: Part = { claim, id, bytes, key: random.bytes(keyBytes) };
+    const part: Part = { writerEpoch, id, bytes, key: random.bytes(keyBytes) };
     const buffer = free.pop() ?? Buffer.allocUnsafeSlow(sealedPartBytes(partBytes));
     const object = buffer.subarray(0, sealedPartBytes(bytes));
     for (const _ of sealPart(primitives, part, object, fill)) await task.yieldNow();

@@ -10,7 +10,7 @@ const toleratedMs = 1500;
 const remindMs = 600_000;
 
 /** `lag`: the entries are late although nothing fails. The first kinds explain the later ones. */
-const kinds = ["entries", "base", "lag", "upkeep"] as const;
+const kinds = ["entries", "base", "lag", "maintenance"] as const;
 export type Work = (typeof kinds)[number];
 
 interface Problem {

@@ -7,15 +7,15 @@
 import { assert } from "../../base/assert.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
 import {
-  type ClaimedKind,
+  type EpochObjectKind,
   objectName,
   parseObjectName,
   recordName,
   type TimelineName,
   timelinePrefix,
 } from "../../formats/backup/names.ts";
-import { forAll, type Reader, readRecord } from "./claims.ts";
 import type { Timeline } from "./timeline.ts";
+import { forAll, type Reader, readRecord } from "./writer-epochs.ts";
 
 const pageNames = 10_000;
 
@@ -33,16 +33,18 @@ export class Pruning {
   }
 
   deleteKeys(): Promise<void> {
-    return this.deleteClaimed("keys", new Set());
+    return this.deleteEpochObjects("keys", new Set());
   }
 
   async deleteRest(): Promise<void> {
     const { place, oldest } = this;
-    await this.deleteClaimed("entries", new Set());
-    await this.deleteWhile(timelinePrefix(place, "log"), recordName(place, oldest.claim), (name) =>
-      parseObjectName(name) === null ? "stays" : "goes",
+    await this.deleteEpochObjects("entries", new Set());
+    await this.deleteWhile(
+      timelinePrefix(place, "log"),
+      recordName(place, oldest.writerEpoch),
+      (name) => (parseObjectName(name) === null ? "stays" : "goes"),
     );
-    await this.deleteClaimed("data", await this.partsOfOldest());
+    await this.deleteEpochObjects("data", await this.partsOfOldest());
   }
 
   /** A base takes older parts only from the base before it, so later bases need no others. */
@@ -56,11 +58,11 @@ export class Pruning {
     return new Set(parts.map((part) => objectName(place, "data", part)));
   }
 
-  private deleteClaimed(kind: ClaimedKind, needed: ReadonlySet<string>): Promise<void> {
+  private deleteEpochObjects(kind: EpochObjectKind, needed: ReadonlySet<string>): Promise<void> {
     return this.deleteWhile(timelinePrefix(this.place, kind), "", (name) => {
       const parsed = parseObjectName(name);
       if (parsed === null || parsed.kind === "log" || needed.has(name)) return "stays";
-      return parsed.claim < this.oldest.claim ? "goes" : "ends";
+      return parsed.writerEpoch < this.oldest.writerEpoch ? "goes" : "ends";
     });
   }
 

@@ -1,16 +1,17 @@
 /**
  * Reads a base back from the destination. Hazard: an erasure deletes all older bases at once. If
- * the new one were damaged, nothing could be restored.
+ * the new one were corrupted, nothing could be restored.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 import type { BasePlace } from "../../formats/backup/content.ts";
 import { objectName, recordName, type TimelineName } from "../../formats/backup/names.ts";
 import { openPart } from "../../formats/backup/part.ts";
-import { type Reader, readRecord } from "./claims.ts";
+import { type Reader, readRecord } from "./writer-epochs.ts";
 
 /**
- * Decrypts its claim, its record and all its parts. @throws BACKUP_OBJECT_*, DESTINATION_*, KEK_*.
+ * Decrypts its writer epoch, its record and all its parts. @throws BACKUP_OBJECT_*, DESTINATION_*,
+ * KEK_*.
  */
 export async function readBack(
   reader: Reader,
@@ -18,7 +19,7 @@ export async function readBack(
   base: BasePlace,
 ): Promise<void> {
   const { objects, primitives, signal } = reader;
-  await readRecord(reader, timeline, base.claim);
+  await readRecord(reader, timeline, base.writerEpoch);
   const { content } = await readRecord(reader, timeline, base.record);
   if (content.kind !== "base")
     throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(timeline, base.record));

@@ -14,8 +14,8 @@ import { within } from "../../platform/objects/objects.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
-import { isUnreadable, type Reader, readAuthor, readHead } from "./claims.ts";
 import { answerMsMax, groupOf } from "./start.ts";
+import { isUnreadable, type Reader, readAuthor, readHead } from "./writer-epochs.ts";
 
 const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKED", why);
 
@@ -61,10 +61,10 @@ async function compareAll(replica: Replica, reader: Reader, own: string | null):
 }
 
 /** @throws RECOVERY_BACKUP_AHEAD, RECOVERY_BACKUP_UNCHECKED. */
-export async function needNoNewerBackup(replica: Replica): Promise<void> {
+export async function requireNoNewerBackup(replica: Replica): Promise<void> {
   const { destination: objects, primitives, kekSet, identity } = replica.node;
   const row = readTimelineRow(replica);
-  const own = typeof row === "object" && row.claim > 0 ? row.timeline : null;
+  const own = typeof row === "object" && row.writerEpoch > 0 ? row.timeline : null;
   if (objects === null) {
     if (own !== null) throw unchecked(`node ${identity.id} runs without --backup`);
     return;

@@ -33,7 +33,7 @@ export function factsOf(entry: Buffer): ControlFacts {
       return { ...none, registrations: [decodeRegistration(body)] };
     if (entry[entryHeaderBytes] !== controlOpcodes.keyChange) return none;
     const change = decodeKeyChange(body);
-    if ("wraps" in change) return { ...none, wrappedKey: change.keyId };
+    if ("wrappedKeys" in change) return { ...none, wrappedKey: change.keyId };
     return "registrations" in change ? { ...none, registrations: change.registrations } : none;
   } catch (error) {
     // An operator has skipped such an entry.

@@ -10,7 +10,7 @@ import { logDigestOf } from "../../formats/codec/log-entry.ts";
 import { idleMsMax } from "../read/authorship.ts";
 import type { Chain } from "./chain.ts";
 import { EntrySource, type SourceEntry } from "./entry-source.ts";
-import type { LogHold } from "./hold.ts";
+import type { LogRetention } from "./log-retention.ts";
 import { Parts } from "./parts.ts";
 import { factsOf, Sessions } from "./sessions.ts";
 
@@ -23,8 +23,10 @@ const recordBytesMax = 32 << 20;
 /** The work between two turns of the event loop, in bytes. Each entry counts at least `entry`. */
 const slice = { bytes: 256 << 10, entry: 1 << 10 } as const;
 
-/** `claim`: the present claim lacks a key of the next entry. `gap`: that entry is lost. */
-type Obstacle = "claim" | "gap";
+/**
+ * `writerEpoch`: the present writer epoch lacks a key of the next entry. `gap`: that entry is lost.
+ */
+type Obstacle = "writer-epoch" | "gap";
 
 /** Collects the text of one record, and uploads its parts meanwhile. */
 class RecordText {
@@ -71,7 +73,7 @@ export class Shipper {
   /** Called after entries were lost. */
   onGap: () => void = () => {};
   private readonly chain: Chain;
-  private readonly hold: LogHold;
+  private readonly logRetention: LogRetention;
   private readonly buffer = Buffer.allocUnsafeSlow(partBytes);
   private readonly free: Buffer[] = [];
   private readonly intervalMs: number;
@@ -82,12 +84,12 @@ export class Shipper {
   private asked = 0;
   private answered = 0;
 
-  constructor(chain: Chain, hold: LogHold) {
+  constructor(chain: Chain, logRetention: LogRetention) {
     const { task } = chain;
     this.chain = chain;
-    this.hold = hold;
+    this.logRetention = logRetention;
     this.source = new EntrySource(task);
-    this.intervalMs = task.writing.replica.node.options.backupIntervalMs ?? intervalMsDefault;
+    this.intervalMs = task.context.replica.node.options.backupIntervalMs ?? intervalMsDefault;
     this.idleMs = this.intervalMs;
   }
 
@@ -108,13 +110,13 @@ export class Shipper {
   drain(): Promise<void> {
     const { task } = this.chain;
     const asked = ++this.asked;
-    task.writing.wake.notify();
+    task.context.wake.notify();
     return task.until(() => this.answered >= asked);
   }
 
   private get isDue(): boolean {
     const { task, progress } = this.chain;
-    const { replica, capture } = task.writing;
+    const { replica, capture } = task.context;
     const waitedMs = task.monotonicMs - this.completeMs;
     if (this.asked > this.answered) return true;
     if (replica.machine.appliedIndex <= progress.lastIndex) return waitedMs >= this.idleMs;
@@ -122,13 +124,22 @@ export class Shipper {
   }
 
   private async ship(): Promise<void> {
-    const { chain, hold, asked } = this;
+    const { chain, logRetention, asked } = this;
     const { task, timeline, progress } = chain;
-    const { replica, wake } = task.writing;
+    const { replica, wake } = task.context;
     const { place } = timeline;
-    const goal = { index: replica.machine.appliedIndex, timeMs: task.timeMs, ...hold.mark() };
-    const { isFinal } = task.writing.destination;
-    const plan = { place, kind: "entries", claim: chain.claim.number, partBytes } as const;
+    const goal = {
+      index: replica.machine.appliedIndex,
+      timeMs: task.timeMs,
+      ...logRetention.mark(),
+    };
+    const { isFinal } = task.context.destination;
+    const plan = {
+      place,
+      kind: "entries",
+      writerEpoch: chain.writerEpoch.number,
+      partBytes,
+    } as const;
     const text = new RecordText(this.buffer, new Parts(task, { ...plan, free: this.free }));
     const sessions = new Sessions(replica, progress.sessions);
     const { obstacle, ...end } = await this.collect(goal.index, text, sessions).finally(() =>
@@ -145,12 +156,12 @@ export class Shipper {
       timeline.bytesSinceBase += text.bytes;
     }
     if (isComplete) {
-      hold.caughtUp(goal);
+      logRetention.caughtUp(goal);
       this.completeMs = goal.atMs;
       this.answered = asked;
       this.idleMs = count > 0 ? this.intervalMs : Math.min(2 * this.idleMs, idleMsMax);
-    } else hold.shipped(text.bytes, count);
-    if (obstacle === "claim") await chain.newClaim("needed");
+    } else logRetention.shipped(text.bytes, count);
+    if (obstacle === "writer-epoch") await chain.newWriterEpoch("needed");
     if (obstacle === "gap") await this.skip();
     wake.notify();
   }
@@ -158,7 +169,7 @@ export class Shipper {
   /** Adds entries up to `to`, until the record is large enough or an entry cannot be added. */
   private async collect(to: number, text: RecordText, sessions: Sessions) {
     const { task, progress } = this.chain;
-    const { replica, capture } = task.writing;
+    const { replica, capture } = task.context;
     let { lastIndex, logDigest, timeMs } = progress;
     let obstacle: Obstacle | null = null;
     const lateMs = task.monotonicMs + intervalMsDefault;
@@ -182,16 +193,19 @@ export class Shipper {
     return { lastIndex, logDigest, timeMs, obstacle };
   }
 
-  /** A restore gets the data keys only from claims. So a claim must precede each use of a key. */
+  /**
+   * A restore gets the data keys only from writer epochs. So a writer epoch must precede each use
+   * of a key.
+   */
   private async admit({ header, entry }: SourceEntry, sessions: Sessions) {
-    const { task, claim } = this.chain;
-    const { control, node } = task.writing.replica;
+    const { task, writerEpoch } = this.chain;
+    const { control, node } = task.context.replica;
     const facts = header.keyId === 0 ? factsOf(entry) : null;
     const keyId = facts?.wrappedKey ?? header.keyId;
-    const row = claim.keyIds.has(keyId) ? undefined : control.keys.get(keyId);
+    const row = writerEpoch.keyIds.has(keyId) ? undefined : control.keys.get(keyId);
     if (row !== undefined) {
       await task.until(() => node.keystore.has(keyId) || row.state === "retired");
-      return row.state === "retired" ? "gap" : "claim";
+      return row.state === "retired" ? "gap" : "writer-epoch";
     }
     if (facts === null) sessions.use(header.session);
     else sessions.open(facts.registrations);
@@ -200,16 +214,16 @@ export class Shipper {
 
   /** Goes on after the applied entry. The next base ends the gap. */
   async skip(): Promise<void> {
-    const { chain, hold } = this;
+    const { chain, logRetention } = this;
     const { task, timeline } = chain;
-    const { replica, counts } = task.writing;
+    const { replica, counts } = task.context;
     const { needsBase, progress } = timeline;
-    const mark = hold.mark();
+    const mark = logRetention.mark();
     this.source.close();
     this.onGap();
-    await chain.newClaim("skip");
+    await chain.newWriterEpoch("skip");
     this.onGap();
-    hold.caughtUp(mark);
+    logRetention.caughtUp(mark);
     if (needsBase || progress === null) return;
     counts.gaps++;
     const detail = `entries ${progress.lastIndex + 1} to ${chain.progress.lastIndex}`;

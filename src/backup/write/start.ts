@@ -14,7 +14,7 @@ import type { Replica } from "../../replica/replica.ts";
 import { headNumberOf } from "../read/listing.ts";
 import { type OtherWriter, otherWriter } from "./author.ts";
 import { lookMs, watchMs } from "./old-timelines.ts";
-import { otherTimelines, standingOf } from "./standing.ts";
+import { matchTimeline, otherTimelines } from "./timeline-match.ts";
 
 export const answerMsMax = 5000;
 
@@ -69,7 +69,7 @@ async function check(
  * @returns true if the destination has answered.
  * @throws BACKUP_AHEAD, DESTINATION_*.
  */
-export function needNoTimeline(system: NodeSystem): Promise<boolean> {
+export function requireNoTimeline(system: NodeSystem): Promise<boolean> {
   return check(system, async (objects, signal) => {
     const others = await otherTimelines({ objects, signal }, groupOf(system));
     if (others !== null && system.options.backupNewTimeline !== true)
@@ -83,7 +83,7 @@ export function needNoTimeline(system: NodeSystem): Promise<boolean> {
  * the original still runs.
  * @throws BACKUP_OF_ORIGINAL.
  */
-async function needSilence(node: NodeSystem, { head, about }: OtherWriter): Promise<void> {
+async function requireSilence(node: NodeSystem, { head, about }: OtherWriter): Promise<void> {
   const { clock, scheduler } = node;
   const { header } = head;
   const endMs = clock.monotonicMs() + watchMs;
@@ -99,24 +99,24 @@ async function needSilence(node: NodeSystem, { head, about }: OtherWriter): Prom
   if (number > header.number) throw new StrongroomError("BACKUP_OF_ORIGINAL", about);
 }
 
-/** Call it after the replay of a single node, before it writes. Else as `needNoTimeline`. */
-export async function needOwnHead(replica: Replica): Promise<boolean> {
+/** Call it after the replay of a single node, before it writes. Else as `requireNoTimeline`. */
+export async function requireOwnHead(replica: Replica): Promise<boolean> {
   const { node } = replica;
   let other: OtherWriter | null = null;
   const answers = await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
-    const standing = await standingOf(replica, reader, groupOf(node));
-    const isAhead = standing.kind === "apart" && standing.reason.code === "BACKUP_AHEAD";
-    if (isAhead && node.options.backupNewTimeline !== true) throw standing.reason;
-    if (standing.kind === "continue") other = await otherWriter(replica, reader, standing.head);
+    const match = await matchTimeline(replica, reader, groupOf(node));
+    const isAhead = match.kind === "apart" && match.reason.code === "BACKUP_AHEAD";
+    if (isAhead && node.options.backupNewTimeline !== true) throw match.reason;
+    if (match.kind === "continue") other = await otherWriter(replica, reader, match.head);
     await probe(node, objects, signal);
   });
-  if (other !== null) await needSilence(node, other);
+  if (other !== null) await requireSilence(node, other);
   return answers;
 }
 
 /** For a member of a cluster, which may have to write at any time. @throws DESTINATION_*. */
-export async function needRequiredDestination(system: NodeSystem): Promise<void> {
+export async function requireRequiredDestination(system: NodeSystem): Promise<void> {
   if (system.options.backupRequired === true)
     await check(system, (objects, signal) => probe(system, objects, signal));
 }

@@ -24,7 +24,9 @@ export class Timeline {
   readonly segments = new Map<string, BaseSegment>();
   /** Bytes of the entries after that base. After a start it is an estimate. */
   bytesSinceBase = 0;
-  /** The claims before this one are deleted, although the newest base may still list them. */
+  /**
+   * The writer epochs before this one are deleted, although the newest base may still list them.
+   */
   floor = 0;
 
   constructor(place: TimelinePlace) {
@@ -33,10 +35,10 @@ export class Timeline {
 
   /** Notes the new head. It keeps nothing of the record's entries or keys. */
   useRecord(number: number, digest: Uint8Array, content: Progress): void {
-    const { timeMs, lastIndex, logDigest, base, usedClaim, gapFrom, sessions } = content;
+    const { timeMs, lastIndex, logDigest, base, usedWriterEpoch, gapFrom, sessions } = content;
     this.number = number;
     this.digest = digest;
-    this.progress = { timeMs, lastIndex, logDigest, base, usedClaim, gapFrom, sessions };
+    this.progress = { timeMs, lastIndex, logDigest, base, usedWriterEpoch, gapFrom, sessions };
   }
 
   useBase(base: Base): void {
@@ -50,7 +52,7 @@ export class Timeline {
 
   /** The bases that can be restored, oldest first. */
   get bases(): BasePlace[] {
-    return this.base?.bases.filter(({ claim }) => claim >= this.floor) ?? [];
+    return this.base?.bases.filter(({ writerEpoch }) => writerEpoch >= this.floor) ?? [];
   }
 
   get gaps(): readonly Gap[] {

@@ -131,7 +131,8 @@ test("backup: a base uploads only new segments, and those that have disappeared"
   const backup = backupOf(node);
   await write(node, "old", 40, 10_000);
   await backup.takeBase();
-  const [parts, { uploadedBytes }] = [namesOf(destination, "data"), statusOf(node)];
+  const parts = namesOf(destination, "data");
+  const { uploadedBytes } = statusOf(node);
   await backup.takeBase();
   expect(statusOf(node).uploadedBytes - uploadedBytes).toBeLessThan(100_000);
   for (const name of parts) destination.objects.delete(name);
@@ -167,8 +168,10 @@ test("backup: continues after a kill at any step of uploading and pruning", asyn
     await again.node.close();
     const { base } = await examineOnly(objects);
     const names = [...objects.keys()].map(parseObjectName);
-    const claims = names.flatMap((one) => (one?.kind === "keys" ? one.claim : []));
-    expect(claims.filter((claim) => claim < (base?.bases[0].claim ?? 0))).toEqual([]);
+    const writerEpochs = names.flatMap((one) => (one?.kind === "keys" ? one.writerEpoch : []));
+    expect(
+      writerEpochs.filter((writerEpoch) => writerEpoch < (base?.bases[0].writerEpoch ?? 0)),
+    ).toEqual([]);
     expect([again.alarms, disk.list("/data/snapshot")]).toEqual([[], []]);
   };
   await Promise.all(steps.map(restart));
@@ -289,7 +292,7 @@ test("backup: a running node notices that its objects were deleted", async () =>
   expect((await examine(destination.objects, next, kekNamed("test:a"))).base).not.toBeNull();
 });
 
-test("backup: a node that refuses writes leaves no claims, and continues later", async () => {
+test("backup: a node that refuses writes starts no writer epoch, and resumes later", async () => {
   const destination = new MemoryObjects();
   const disk = new MemoryDisk();
   await (await openWithBackup(disk, destination)).node.close();

@@ -15,16 +15,16 @@ import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { lastDrillMs } from "../drills.ts";
-import { claimAfterRetirement, readTimelineRow } from "../timeline-row.ts";
+import { readTimelineRow, writerEpochAfterRetirement } from "../timeline-row.ts";
 import { describeOther } from "./author.ts";
 import { Capture } from "./capture.ts";
-import { Task, type Writing } from "./context.ts";
+import { type BackupContext, Task } from "./context.ts";
 import { holdersOf, leftoversOf, leftoversOfFormer } from "./holders.ts";
+import { LeaderBackup } from "./leader-backup.ts";
 import { Problems } from "./problems.ts";
 import { readBack } from "./read-back.ts";
 import { keepMsDefault } from "./retention.ts";
 import { groupOf } from "./start.ts";
-import { Term } from "./term.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
 /** The longest waits, in milliseconds. */
@@ -35,7 +35,7 @@ const waitsMs = {
   stop: 8000,
   /** A leader that hands over and refuses writes, for the last uploads. */
   handOver: 1000,
-  /** A key operation, for uploads or for a claim. */
+  /** A key operation, for uploads or for a writer epoch. */
   keys: 10_000,
   /** Any caller, for a destination that fails. */
   failure: 3000,
@@ -53,8 +53,8 @@ export class BackupWriter implements GroupBackup {
   readonly keepMs: number;
   erasures: () => readonly Uint8Array[] = () => [];
   private readonly replica: Replica;
-  private readonly writing: Writing;
-  private term: Term | null = null;
+  private readonly context: BackupContext;
+  private leaderBackup: LeaderBackup | null = null;
   /** The end of the last term. Its base may still have links. */
   private ended: Promise<void> = Promise.resolve();
   private isStopped = false;
@@ -81,8 +81,13 @@ export class BackupWriter implements GroupBackup {
       space.usage.freeBytes < freeReservesMin * space.usage.reserveBytes;
     this.replica = replica;
     this.keepMs = node.options.backupKeepMs ?? keepMsDefault;
-    this.writing = {
-      ...{ replica, objects, capture, wake, destination, mustSpareVolume },
+    this.context = {
+      replica,
+      objects,
+      capture,
+      wake,
+      destination,
+      mustSpareVolume,
       group: groupOf(node),
       problems: new Problems(node),
       counts: { uploadedBytes: 0, gaps: 0, rowWrites: 0 },
@@ -95,7 +100,7 @@ export class BackupWriter implements GroupBackup {
   }
 
   get objects(): ObjectStore {
-    return this.writing.objects;
+    return this.context.objects;
   }
 
   private get leads(): boolean {
@@ -105,53 +110,58 @@ export class BackupWriter implements GroupBackup {
 
   /** Call it a few times per second. */
   tick(): void {
-    const { writing, leads } = this;
+    const { context, leads } = this;
     if (!leads) this.endTerm();
-    else this.term ??= new Term(writing, this);
-    if (this.term !== null) this.tend(this.term);
-    writing.problems.report();
-    writing.wake.notify();
+    else this.leaderBackup ??= new LeaderBackup(context, this);
+    if (this.leaderBackup !== null) this.tend(this.leaderBackup);
+    context.problems.report();
+    context.wake.notify();
   }
 
-  private tend(term: Term): void {
-    const { problems } = this.writing;
-    const { hold, bases, known, session } = term;
-    if (hold.tick(known?.timeline.progress?.lastIndex ?? null)) session?.shipper.source.close();
-    if (hold.lagMs <= lagMsMax) problems.succeeded("lag");
+  private tend(leaderBackup: LeaderBackup): void {
+    const { problems } = this.context;
+    const { logRetention, bases, known, upload } = leaderBackup;
+    if (logRetention.tick(known?.timeline.progress?.lastIndex ?? null))
+      upload?.shipper.source.close();
+    if (logRetention.lagMs <= lagMsMax) problems.succeeded("lag");
     else problems.failed("lag", new StrongroomError("BACKUP_BEHIND"));
     bases.tick();
-    if (term.isFull) known?.upkeep.shed(term.task.timeMs - this.keepMs, 2);
-    known?.upkeep.tick();
+    if (leaderBackup.isFull) known?.maintenance.shed(leaderBackup.task.timeMs - this.keepMs, 2);
+    known?.maintenance.tick();
     const error = problems.lasting(waitsMs.failure, ["entries", "base"]);
     if (error !== null) bases.refuse(error, waitsMs.failure);
   }
 
   private endTerm(): void {
-    const { term, replica, writing } = this;
-    if (term === null) return;
+    const { leaderBackup, replica, context } = this;
+    if (leaderBackup === null) return;
     const error = new StrongroomError(this.isStopped ? "NODE_STOPPING" : "NODE_NOT_LEADER");
-    term.note("head");
-    term.task.abort(error);
-    term.bases.refuse(error);
-    this.term = null;
-    this.ended = term.ended;
-    writing.capture.dropBefore(Number.POSITIVE_INFINITY);
-    writing.problems.clear();
+    leaderBackup.note("head");
+    leaderBackup.task.abort(error);
+    leaderBackup.bases.refuse(error);
+    this.leaderBackup = null;
+    this.ended = leaderBackup.ended;
+    context.capture.dropBefore(Number.POSITIVE_INFINITY);
+    context.problems.clear();
     // The next leadership keeps all entries until it knows the head.
     if (replica.cluster !== null) replica.log.keep(0);
   }
 
   /** @throws NODE_NOT_LEADER, NODE_STOPPING. */
-  private needTerm(): Term {
+  private requireLeaderBackup(): LeaderBackup {
     this.tick();
-    if (this.term !== null) return this.term;
+    if (this.leaderBackup !== null) return this.leaderBackup;
     throw new StrongroomError(this.isStopped ? "NODE_STOPPING" : "NODE_NOT_LEADER");
   }
 
   /** Waits for `work`, but only briefly while uploads fail. @returns true if it has succeeded. */
-  private async within(term: Term, ms: number, work: () => Promise<unknown>): Promise<boolean> {
-    const { task } = term;
-    const { problems, wake } = this.writing;
+  private async within(
+    leaderBackup: LeaderBackup,
+    ms: number,
+    work: () => Promise<unknown>,
+  ): Promise<boolean> {
+    const { task } = leaderBackup;
+    const { problems, wake } = this.context;
     const beganMs = task.monotonicMs;
     let outcome: boolean | null = null;
     const end = (succeeded: boolean) => (): void => {
@@ -167,65 +177,66 @@ export class BackupWriter implements GroupBackup {
   }
 
   /** Uploads the entries that are applied now, also if a session ends meanwhile. */
-  private async drain(term: Term): Promise<void> {
+  private async drain(leaderBackup: LeaderBackup): Promise<void> {
     for (;;) {
-      await term.task.until(() => term.session?.chain.task.signal.aborted === false);
-      if ((await term.session?.shipper.drain().catch(() => false)) !== false) return;
+      await leaderBackup.task.until(() => leaderBackup.upload?.chain.task.signal.aborted === false);
+      if ((await leaderBackup.upload?.shipper.drain().catch(() => false)) !== false) return;
     }
   }
 
   /** Resolves once the present state will be restorable, or after a moment. */
   async begun(): Promise<void> {
-    const { term } = this;
-    if (term === null) return;
+    const { leaderBackup } = this;
+    if (leaderBackup === null) return;
     const isBegun = (): boolean =>
-      this.writing.problems.failures > 0 ||
-      term.known?.timeline.needsBase === false ||
-      term.bases.linkings > 0;
-    await this.within(term, waitsMs.start, () => term.task.until(isBegun));
+      this.context.problems.failures > 0 ||
+      leaderBackup.known?.timeline.needsBase === false ||
+      leaderBackup.bases.linkings > 0;
+    await this.within(leaderBackup, waitsMs.start, () => leaderBackup.task.until(isBegun));
   }
 
   /** Resolves when a restore has all entries that are applied now. */
-  private async complete(term: Term): Promise<void> {
-    await term.task.until(() => term.known?.timeline.needsBase === false);
-    await this.drain(term);
+  private async complete(leaderBackup: LeaderBackup): Promise<void> {
+    await leaderBackup.task.until(() => leaderBackup.known?.timeline.needsBase === false);
+    await this.drain(leaderBackup);
   }
 
   async handOver(): Promise<void> {
     this.tick();
-    const { term } = this;
-    if (term === null || this.writing.problems.lasting(0, ["entries"]) !== null) return;
-    if (term.known?.timeline.progress?.lastIndex === this.replica.machine.appliedIndex) return;
-    await this.within(term, waitsMs.handOver, () => this.drain(term));
+    const { leaderBackup } = this;
+    if (leaderBackup === null || this.context.problems.lasting(0, ["entries"]) !== null) return;
+    if (leaderBackup.known?.timeline.progress?.lastIndex === this.replica.machine.appliedIndex)
+      return;
+    await this.within(leaderBackup, waitsMs.handOver, () => this.drain(leaderBackup));
   }
 
   async finish(): Promise<void> {
     // The node may have begun to lead in this moment.
     this.tick();
-    const { term, replica, writing } = this;
-    if (term === null) return;
+    const { leaderBackup, replica, context } = this;
+    if (leaderBackup === null) return;
     const isMember = replica.cluster !== null;
-    const nowMs = term.task.monotonicMs;
+    const nowMs = leaderBackup.task.monotonicMs;
     this.finishBeganMs ??= nowMs;
     const leftMs = Math.max(waitsMs.handOver, this.finishBeganMs + waitsMs.stop - nowMs);
-    const isComplete = await this.within(term, leftMs, async () => {
+    const isComplete = await this.within(leaderBackup, leftMs, async () => {
       // Clients of a cluster go on writing during the slow part.
-      if (isMember) await this.complete(term);
-      if (isMember && this.term === term)
+      if (isMember) await this.complete(leaderBackup);
+      if (isMember && this.leaderBackup === leaderBackup)
         replica.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node stops"));
       if (replica.applier.haltedBy === null) await replica.proposer.drained();
-      writing.destination.isFinal = !isMember;
-      await this.complete(term);
+      context.destination.isFinal = !isMember;
+      await this.complete(leaderBackup);
     });
-    if (isComplete || this.term !== term) return;
-    const error = new StrongroomError("BACKUP_INCOMPLETE", writing.problems.lasting(0)?.message);
+    if (isComplete || this.leaderBackup !== leaderBackup) return;
+    const error = new StrongroomError("BACKUP_INCOMPLETE", context.problems.lasting(0)?.message);
     replica.node.alarm("backup-failed", error, error.explain());
   }
 
   async stop(): Promise<void> {
     const { replica } = this;
     await this.finish();
-    // The last flush truncates the log up to the hold.
+    // The last flush truncates the log up to log retention.
     this.tick();
     this.isStopped = true;
     this.endTerm();
@@ -234,26 +245,29 @@ export class BackupWriter implements GroupBackup {
   }
 
   status(): BackupStatus {
-    const { term, writing, replica } = this;
-    const { objects, counts, problems } = writing;
-    const { timeline } = term?.known ?? {};
+    const { leaderBackup, context, replica } = this;
+    const { objects, counts, problems } = context;
+    const { timeline } = leaderBackup?.known ?? {};
     const { progress = null, bases = [], base = null } = timeline ?? {};
     const row = replica.machine.midEntry ? "none" : readTimelineRow(replica);
     const state = base === null ? "starting" : timeline?.needsBase ? "gap" : "current";
     const newestMs = base === null ? 0 : (progress?.gapFrom?.timeMs ?? progress?.timeMs ?? 0);
     return {
       destination: objects.url,
-      state: term === null ? "standby" : state,
+      state: leaderBackup === null ? "standby" : state,
       timeline: typeof row === "string" ? "" : row.timeline,
       head: timeline?.head ?? "",
       shippedIndex: progress?.lastIndex ?? 0,
-      lagMs: term === null ? 0 : Math.round(lagOf(term, state, newestMs)),
+      lagMs: leaderBackup === null ? 0 : Math.round(lagOf(leaderBackup, state, newestMs)),
       oldestMs: bases[0]?.timeMs ?? 0,
       newestMs,
       baseMs: bases.at(-1)?.timeMs ?? 0,
       bases: bases.length,
-      baseBytesLeft: term?.bases.attempt?.bytesLeft ?? 0,
-      heldBytes: term === null ? 0 : term.hold.bytes + (term.bases.attempt?.deadBytes ?? 0),
+      baseBytesLeft: leaderBackup?.bases.attempt?.bytesLeft ?? 0,
+      heldBytes:
+        leaderBackup === null
+          ? 0
+          : leaderBackup.logRetention.bytes + (leaderBackup.bases.attempt?.deadBytes ?? 0),
       uploadedBytes: counts.uploadedBytes,
       failures: problems.failures,
       gaps: counts.gaps,
@@ -273,120 +287,124 @@ export class BackupWriter implements GroupBackup {
   }
 
   async takeBase(): Promise<BasePlace> {
-    return this.needTerm().bases.request(null);
+    return this.requireLeaderBackup().bases.request(null);
   }
 
   async requestBase(): Promise<void> {
-    const { term } = this;
-    if (term === null) return;
-    const { bases, task } = term;
+    const { leaderBackup } = this;
+    if (leaderBackup === null) return;
+    const { bases, task } = leaderBackup;
     const before = bases.linkings;
     bases.want();
-    if (bases.attempt !== null || this.writing.problems.lasting(0) !== null) return;
-    await this.within(term, waitsMs.start, () => task.until(() => bases.linkings > before));
+    if (bases.attempt !== null || this.context.problems.lasting(0) !== null) return;
+    await this.within(leaderBackup, waitsMs.start, () => task.until(() => bases.linkings > before));
   }
 
   async prune(beforeMs: number): Promise<Pruned> {
-    const term = this.needTerm();
-    if (term.isFull) {
-      term.known?.upkeep.shed(beforeMs, 1);
-      await term.known?.upkeep.prune();
+    const leaderBackup = this.requireLeaderBackup();
+    if (leaderBackup.isFull) {
+      leaderBackup.known?.maintenance.shed(beforeMs, 1);
+      await leaderBackup.known?.maintenance.prune();
     }
-    await term.bases.request(beforeMs);
-    term.note("prune");
-    return (await this.claimed(term)).upkeep.prune();
+    await leaderBackup.bases.request(beforeMs);
+    leaderBackup.note("prune");
+    return (await this.started(leaderBackup)).maintenance.prune();
   }
 
   surfaces(keyId: number): Promise<ProofCount[]> {
-    const { writing, replica } = this;
-    const after = replica.machine.midEntry ? null : claimAfterRetirement(replica, keyId);
+    const { context, replica } = this;
+    const after = replica.machine.midEntry ? null : writerEpochAfterRetirement(replica, keyId);
     const isHolder = (held: readonly number[]): boolean => held.includes(keyId);
-    const sought = { database: replica.place.cluster, group: writing.group, isHolder, after };
-    return holdersOf(new Task(writing).reader, sought);
+    const sought = { database: replica.place.cluster, group: context.group, isHolder, after };
+    return holdersOf(new Task(context).reader, sought);
   }
 
   async leftovers(keyIds: readonly number[]): Promise<Leftovers> {
-    const { writing, replica } = this;
+    const { context, replica } = this;
     const own = this.status().timeline;
     const isHolder = (held: readonly number[], timeline: string): boolean =>
       timeline !== own || held.some((keyId) => keyIds.includes(keyId));
-    const claims = keyIds.map((keyId) => {
-      const after = claimAfterRetirement(replica, keyId);
-      return after?.timeline === own ? after.claim : Number.POSITIVE_INFINITY;
+    const writerEpochs = keyIds.map((keyId) => {
+      const after = writerEpochAfterRetirement(replica, keyId);
+      return after?.timeline === own ? after.writerEpoch : Number.POSITIVE_INFINITY;
     });
-    const after = { timeline: own, claim: Math.max(0, ...claims) };
-    const sought = { database: replica.place.cluster, group: writing.group, isHolder, after };
-    const { reader } = this.needTerm().task;
+    const after = { timeline: own, writerEpoch: Math.max(0, ...writerEpochs) };
+    const sought = { database: replica.place.cluster, group: context.group, isHolder, after };
+    const { reader } = this.requireLeaderBackup().task;
     const listed = [...readGroupList(replica.engine.slots.rows)];
     const groups = new Map(listed.map(([group, { removed }]) => [group, removed !== true]));
     const found = await leftoversOf(reader, sought);
-    const former = await leftoversOfFormer(reader, groups.set(writing.group, true));
+    const former = await leftoversOfFormer(reader, groups.set(context.group, true));
     return {
-      claims: [...found.claims, ...former.claims],
+      writerEpochs: [...found.writerEpochs, ...former.writerEpochs],
       versions: [...found.versions, ...former.versions],
     };
   }
 
   describe(name: TimelineName) {
-    const { task } = this.needTerm();
+    const { task } = this.requireLeaderBackup();
     return describeOther(task.reader, name, task.timeMs);
   }
 
   readBack(base: BasePlace): Promise<void> {
-    const timeline = { group: this.writing.group, timeline: this.status().timeline };
-    return readBack(this.needTerm().task.reader, timeline, base);
+    const timeline = { group: this.context.group, timeline: this.status().timeline };
+    return readBack(this.requireLeaderBackup().task.reader, timeline, base);
   }
 
   async releaseFiles(): Promise<void> {
     // The node may have begun to lead in this moment.
     this.tick();
-    const { term } = this;
-    if (term === null) return;
-    await this.within(term, waitsMs.keys, () => this.drain(term));
-    term.hold.release();
+    const { leaderBackup } = this;
+    if (leaderBackup === null) return;
+    await this.within(leaderBackup, waitsMs.keys, () => this.drain(leaderBackup));
+    leaderBackup.logRetention.release();
     this.tick();
   }
 
   async releaseLinks(): Promise<void> {
-    const { term } = this;
-    const attempt = term?.bases.attempt;
-    if (term == null || attempt == null) return;
-    term.bases.restart();
-    const isOver = (): boolean => term.bases.attempt !== attempt || !attempt.hasLinks;
-    await this.within(term, waitsMs.keys, () => term.task.until(isOver));
+    const { leaderBackup } = this;
+    const attempt = leaderBackup?.bases.attempt;
+    if (leaderBackup == null || attempt == null) return;
+    leaderBackup.bases.restart();
+    const isOver = (): boolean => leaderBackup.bases.attempt !== attempt || !attempt.hasLinks;
+    await this.within(leaderBackup, waitsMs.keys, () => leaderBackup.task.until(isOver));
   }
 
-  /** @throws the reason why the writer has no claim after a while. */
-  private async claimed(term: Term) {
-    const hasClaim = (): boolean => term.session !== null;
-    await this.within(term, waitsMs.keys, () => term.task.until(hasClaim));
-    term.task.signal.throwIfAborted();
-    const { session, known } = term;
-    if (session === null || known === null) throw this.failure();
-    return { chain: session.chain, upkeep: known.upkeep };
+  /** @throws the reason why the writer has no writer epoch after a while. */
+  private async started(leaderBackup: LeaderBackup) {
+    const hasWriterEpoch = (): boolean => leaderBackup.upload !== null;
+    await this.within(leaderBackup, waitsMs.keys, () => leaderBackup.task.until(hasWriterEpoch));
+    leaderBackup.task.signal.throwIfAborted();
+    const { upload, known } = leaderBackup;
+    if (upload === null || known === null) throw this.failure();
+    return { chain: upload.chain, maintenance: known.maintenance };
   }
 
   private failure(): Error {
-    return this.writing.problems.lasting(0) ?? new StrongroomError("BACKUP_BEHIND");
+    return this.context.problems.lasting(0) ?? new StrongroomError("BACKUP_BEHIND");
   }
 
   async prepareRemoval(kekId: string, keks: readonly KekProvider[]): Promise<void> {
-    await (await this.claimed(this.needTerm())).upkeep.prepareRemoval(kekId, keks);
+    await (await this.started(this.requireLeaderBackup())).maintenance.prepareRemoval(kekId, keks);
   }
 
   async followKeyring(renewed?: string): Promise<void> {
-    const term = this.needTerm();
-    const { chain, upkeep } = await this.claimed(term);
-    upkeep.checkWraps();
+    const leaderBackup = this.requireLeaderBackup();
+    const { chain, maintenance } = await this.started(leaderBackup);
+    maintenance.checkWrappedKeys();
     // A removed KEK may have leaked, and it has wrapped the present backup key.
-    const claim = () => chain.turns.run(() => chain.newClaim("needed"));
-    if (!(await this.within(term, waitsMs.keys, claim))) throw this.failure();
-    await upkeep.followKeyring(renewed);
+    const writerEpoch = () => chain.turns.run(() => chain.newWriterEpoch("needed"));
+    if (!(await this.within(leaderBackup, waitsMs.keys, writerEpoch))) throw this.failure();
+    await maintenance.followKeyring(renewed);
   }
 }
 
 /** During a gap, and before the first base, a restore also lacks the entries that are uploaded. */
-function lagOf({ task, hold, beganMs }: Term, state: BackupStatus["state"], newestMs: number) {
+function lagOf(
+  { task, logRetention, beganMs }: LeaderBackup,
+  state: BackupStatus["state"],
+  newestMs: number,
+) {
   if (state === "starting") return task.monotonicMs - beganMs;
-  return state === "gap" ? Math.max(0, task.timeMs - newestMs) : hold.lagMs;
+  return state === "gap" ? Math.max(0, task.timeMs - newestMs) : logRetention.lagMs;
 }

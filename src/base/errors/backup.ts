@@ -75,7 +75,7 @@ export const backupErrors = {
   },
   BACKUP_BASE_WAITS: {
     retryable: true,
-    what: "a base of the backup waits until the store has no wrap of a retired key",
+    what: "a base of the backup waits until the store has no wrapped copy of a retired key",
     kept: "the entries are still uploaded",
     todo: "repeat `strongroom keys retire`, which completes the purge or names its obstacle",
   },

@@ -192,7 +192,7 @@ export const controlErrors = {
   },
   CONTROL_RECORDS_DAMAGED: {
     retryable: false,
-    what: "the store's control records are damaged or contradict each other",
+    what: "the store's control records are corrupted or contradict each other",
     kept: "nothing was changed",
     todo: "run `strongroom verify` and restore the data directory from a backup",
   },
@@ -276,7 +276,7 @@ export const controlErrors = {
   },
   CONTROL_WRAPS_CHANGED: {
     retryable: false,
-    what: "the wraps of the key changed while the request was waiting",
+    what: "the wrapped copies of the key changed while the request was waiting",
     kept: "the keyring was not changed",
     todo: "check `strongroom status`, then repeat the change",
   },
@@ -368,6 +368,6 @@ export const controlErrors = {
     retryable: true,
     what: "some files with data that must be removed could not be deleted",
     kept: "all current data is intact",
-    todo: "repeat the command; if it fails again, look in the log for damaged files or a full disk",
+    todo: "repeat the command; if it fails again, check the log for corrupted files or a full disk",
   },
 } as const satisfies Record<string, ErrorRow>;

@@ -9,19 +9,19 @@ export const fileErrors = {
     retryable: false,
     what: "stored data is shorter than its format requires",
     kept: "nothing was changed",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   FORMAT_TRAILING: {
     retryable: false,
     what: "stored data is longer than its format allows",
     kept: "nothing was changed",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   FORMAT_RANGE: {
     retryable: false,
     what: "stored data contains a value outside the allowed range",
     kept: "nothing was changed",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   FORMAT_VERSION: {
     retryable: false,
@@ -31,19 +31,19 @@ export const fileErrors = {
   },
   FILE_HEADER_DAMAGED: {
     retryable: false,
-    what: "the header of a data file is damaged",
+    what: "the header of a data file is corrupted",
     kept: "no file was changed",
     todo: "run `strongroom verify` and restore the data directory from a backup",
   },
   FILE_FRAME_DAMAGED: {
     retryable: false,
-    what: "a data file is damaged in a part that was already durable",
+    what: "a data file is corrupted in a part that was already durable",
     kept: "no file was changed",
     todo: "run `strongroom verify` and restore the data directory from a backup",
   },
   FILE_MANIFEST_DAMAGED: {
     retryable: false,
-    what: "the manifest (the list of data files) is damaged",
+    what: "the manifest (the list of data files) is corrupted",
     kept: "no file was changed",
     todo: "run `strongroom verify` and restore the data directory from a backup",
   },
@@ -208,9 +208,9 @@ export const fileErrors = {
   },
   STORE_DAMAGED: {
     retryable: false,
-    what: "a store segment is damaged in a part that was already durable",
+    what: "a store segment is corrupted in a part that was already durable",
     kept: "nothing was changed",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   STORE_FOREIGN: {
     retryable: false,
@@ -226,9 +226,9 @@ export const fileErrors = {
   },
   STORE_RECORD_DAMAGED: {
     retryable: false,
-    what: "a stored record is damaged and cannot be decrypted",
-    kept: "the damaged bytes were not changed, and nothing was returned",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    what: "a stored record is corrupted and cannot be decrypted",
+    kept: "the corrupted bytes were not changed, and nothing was returned",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   STORE_KEY_COLLISION: {
     retryable: false,

@@ -7,7 +7,7 @@ import type { ErrorRow } from "./row.ts";
 export const importErrors = {
   IMPORT_DATA_DAMAGED: {
     retryable: false,
-    what: "the data of the source is damaged or incomplete",
+    what: "the data of the source is corrupted or incomplete",
     kept: "the source was not changed, and the target keeps the keys that were already imported",
     todo:
       "check a file with redis-check-rdb or redis-check-aof and copy it again, then repeat the " +
@@ -29,7 +29,7 @@ export const importErrors = {
   },
   IMPORT_FORMAT_UNKNOWN: {
     retryable: false,
-    what: "the source is damaged, or has a format that Redis 8.8 and Valkey 9.1 do not write",
+    what: "the source is corrupted, or has a format that Redis 8.8 and Valkey 9.1 do not write",
     kept: "the source was not changed, and the target keeps the keys that were already imported",
     todo: "check a file with redis-check-rdb. For a newer server, use a newer Strongroom",
   },

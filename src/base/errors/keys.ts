@@ -38,7 +38,7 @@ export const keyErrors = {
   KEY_LAST_WRAP: {
     retryable: false,
     what: "without this KEK, the node could not open one of its keys",
-    kept: "no wrap was removed",
+    kept: "no wrapped key was removed",
     todo: "add another working KEK, then remove this one",
   },
   KEK_NOT_IN_USE: {
@@ -71,7 +71,7 @@ export const keyErrors = {
     retryable: false,
     what: "encrypted data is shorter than its header and authentication tag",
     kept: "nothing was decrypted or changed",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   CRYPTO_ENVELOPE_VERSION: {
     retryable: false,
@@ -83,13 +83,13 @@ export const keyErrors = {
     retryable: true,
     what: "this node does not have the key of the encrypted data",
     kept: "nothing was decrypted or changed",
-    todo: "wait until the node has applied the whole log, or restore the wraps of the key",
+    todo: "wait until the node has applied the whole log, or restore the wrapped copies of the key",
   },
   CRYPTO_TAG_MISMATCH: {
     retryable: false,
-    what: "authentication of encrypted data failed: it was damaged, moved or forged",
-    kept: "the damaged bytes were not changed, and nothing was returned",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    what: "authentication of encrypted data failed: it was corrupted, moved or forged",
+    kept: "the corrupted bytes were not changed, and nothing was returned",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   CRYPTO_NONCES_EXHAUSTED: {
     retryable: false,
@@ -101,7 +101,7 @@ export const keyErrors = {
     retryable: false,
     what: "a key has the id 0, which is reserved for unencrypted data",
     kept: "the key was not used",
-    todo: "run `strongroom verify` and restore the damaged keyring from a backup",
+    todo: "run `strongroom verify` and restore the corrupted keyring from a backup",
   },
   CRYPTO_KEY_CONFLICT: {
     retryable: false,
@@ -113,7 +113,7 @@ export const keyErrors = {
     retryable: false,
     what: "a key was used for something other than its purpose",
     kept: "nothing was encrypted or decrypted",
-    todo: "run `strongroom verify` and restore the damaged file from a backup",
+    todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
   KEK_NEEDED: {
     retryable: false,
@@ -174,7 +174,7 @@ export const keyErrors = {
   KEK_WRONG: {
     retryable: false,
     what:
-      "the KEK cannot unwrap this key: it is the wrong KEK, or the wrapped key was damaged or " +
+      "the KEK cannot unwrap this key: it is the wrong KEK, or the wrapped key was corrupted or " +
       "moved",
     kept: "nothing was decrypted or changed",
     todo: "start with the KEK that encrypted the data",

@@ -29,10 +29,11 @@ export const nodeErrors = {
   },
   NODE_RECORD_NEEDED: {
     retryable: false,
-    what: "the write needs the old value of its key, but the stored record of it is damaged",
+    what: "the write needs the old value of its key, but the stored record of it is corrupted",
     kept: "the write was not logged, and no key was changed",
     todo:
-      "restore the damaged file from a backup (`strongroom verify` names it), or give up the old " +
+      "restore the corrupted file from a backup (`strongroom verify` names it), or discard the " +
+      "old " +
       "value: SET replaces it, DEL deletes it (but not in the last minute before it expires)",
   },
   SCRIPT_ENGINE_DAMAGED: {

@@ -87,7 +87,7 @@ export const toolErrors = {
   },
   VERIFY_DAMAGED: {
     retryable: false,
-    what: "stored data is damaged, missing, or from different moments",
+    what: "stored data is corrupted, missing, or from different moments",
     kept: "no file was changed",
     todo: "keep the directory, restore a backup to another one, and compare them",
   },

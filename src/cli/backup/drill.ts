@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { drill } from "../../node/restore/drill.ts";
 import { whereStateUsable } from "../../node/state-directory.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
-import { cutLines, cutsOf, dataDirOf, describe, needOutside, partsOf } from "./restore.ts";
+import { cutLines, cutsOf, dataDirOf, describe, partsOf, requireOutside } from "./restore.ts";
 import type { Session } from "./session.ts";
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
@@ -21,7 +21,7 @@ function workDirOf({ context: { disk }, options, settings, source }: Session): s
     const workDir = disk.realPath(given);
     if (disk.status(workDir)?.kind !== "directory")
       throw new StrongroomError("CONFIG_INVALID", `--work-dir: ${given} is not a directory`);
-    needOutside(disk, workDir, [source.objects.url, ...dataDirOf(disk, settings)]);
+    requireOutside(disk, workDir, [source.objects.url, ...dataDirOf(disk, settings)]);
     return workDir;
   });
 }

@@ -4,7 +4,7 @@
  */
 
 import { describeAuthor, describeOrigin } from "../../backup/read/authorship.ts";
-import { needHead, parseExpectedHead } from "../../backup/read/expected-head.ts";
+import { parseExpectedHead, requireHead } from "../../backup/read/expected-head.ts";
 import { type Finding, findCommands, loggedCommands } from "../../backup/read/find.ts";
 import { overviewOf, renderMs } from "../../backup/read/overview.ts";
 import { timelineNamed, timelinesAt } from "../../backup/read/source.ts";
@@ -106,7 +106,7 @@ export async function verify(session: Session): Promise<number> {
       }),
     ]),
     ...unusedLines(timelines.flatMap((one) => one.unused)),
-    ...problems.map(({ code, detail }) => `DAMAGE [${code}] ${detail}`),
+    ...problems.map(({ code, detail }) => `Damage [${code}] ${detail}`),
     `damage: ${problems.length}${full ? "" : "; --full also reads the content of the parts"}`,
   ]);
   if (problems.length > 0) return 1;
@@ -115,7 +115,7 @@ export async function verify(session: Session): Promise<number> {
   if (!timelines.some(({ restorable }) => restorable))
     throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base");
   const overviews = results.flatMap(({ overview }) => overview ?? []);
-  for (const head of expected) await needHead(overviews, head, listOf(options, "timeline"));
+  for (const head of expected) await requireHead(overviews, head, listOf(options, "timeline"));
   return 0;
 }
 

@@ -170,7 +170,7 @@ function addDrill(backup: Command, cli: BackupCli): void {
   });
 }
 
-function addUpkeep(backup: Command, cli: BackupCli): void {
+function addMaintenance(backup: Command, cli: BackupCli): void {
   const withTimeline = (name: string) =>
     backup.command(name).argument("<timeline>", "an id from `backup list`");
   define(withTimeline("delete").option("--yes", "confirm the deletion"), cli, {
@@ -180,10 +180,14 @@ function addUpkeep(backup: Command, cli: BackupCli): void {
       "Without --yes, it only says whose timeline it is.",
     examples: ["TIMELINE", "TIMELINE --yes"],
     writes: true,
-    run: async (session, id) => (await import("./upkeep.ts")).deleteCommand(session, id),
+    run: async (session, id) => (await import("./maintenance.ts")).deleteCommand(session, id),
   });
   const rewrap = withTimeline("rewrap");
-  rewrap.option("--remove <kek-id>", "then delete the wraps of this KEK; repeatable", collect);
+  rewrap.option(
+    "--remove <kek-id>",
+    "then delete the keys wrapped by this KEK; repeatable",
+    collect,
+  );
   define(rewrap, cli, {
     summary: "let other KEKs open an old timeline",
     description:
@@ -191,7 +195,7 @@ function addUpkeep(backup: Command, cli: BackupCli): void {
       "`keys rewrap` does this for the timeline that a node writes.",
     examples: ["--kek file:/etc/strongroom/kek-2 TIMELINE"],
     writes: true,
-    run: async (session, id) => (await import("./upkeep.ts")).rewrapCommand(session, id),
+    run: async (session, id) => (await import("./maintenance.ts")).rewrapCommand(session, id),
   });
 }
 
@@ -199,5 +203,5 @@ export function addOfflineCommands(backup: Command, cli: BackupCli): void {
   addInspection(backup, cli);
   addRestoring(backup, cli);
   addDrill(backup, cli);
-  addUpkeep(backup, cli);
+  addMaintenance(backup, cli);
 }

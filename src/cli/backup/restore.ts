@@ -77,7 +77,8 @@ export async function cutsOf(session: Session, choices?: ErasureChoices): Promis
   };
   if (known !== null && !cuts.every(isPlanned))
     throw new StrongroomError("RESTORE_PLAN_INVALID", `${path}: its groups do not fit together`);
-  const [id, found] = [settings["cluster-id"], cuts.map(databaseOf)];
+  const id = settings["cluster-id"];
+  const found = cuts.map(databaseOf);
   if (id !== undefined && !found.includes(id))
     throw new StrongroomError("CLUSTER_OTHER", `expected ${id}, found ${found.join(", ")}`);
   if (path !== undefined && known === null)
@@ -101,7 +102,8 @@ export function cutLines(cuts: readonly Cut[]): string[] {
 }
 
 export function partsOf({ settings, context, source, kekSet }: Session) {
-  const [segmentBytes, logFileBytes] = [settings["segment-bytes"], settings["log-file-bytes"]];
+  const segmentBytes = settings["segment-bytes"];
+  const logFileBytes = settings["log-file-bytes"];
   const nodeId = settings["node-id"];
   const sizes = {
     stateDir: settings["state-dir"],
@@ -117,7 +119,7 @@ export function partsOf({ settings, context, source, kekSet }: Session) {
 }
 
 /** @param others - Directories, or URLs, which match no path. @throws RESTORE_TARGET_UNSAFE. */
-export function needOutside(disk: Disk, path: string, others: readonly string[]): void {
+export function requireOutside(disk: Disk, path: string, others: readonly string[]): void {
   for (const other of others)
     if (`${disk.realPath(path)}/`.startsWith(`${disk.realPath(other)}/`))
       throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${other}`);
@@ -166,7 +168,7 @@ export async function restoreCommand(session: Session): Promise<number> {
     throw invalid("name the new directory with --data-dir");
   if (dataDir !== undefined)
     whereUsable(dataDir, () => {
-      needOutside(context.disk, dataDir, [source.objects.url]);
+      requireOutside(context.disk, dataDir, [source.objects.url]);
       checkTarget(context.disk, dataDir);
     });
   const all = await cutsOf(session);
@@ -202,7 +204,7 @@ export async function exportCommand(session: Session): Promise<number> {
   const { context, options, settings, source } = session;
   const file = options.rdb as string;
   whereUsable(file, () => {
-    needOutside(context.disk, file, [source.objects.url, ...dataDirOf(context.disk, settings)]);
+    requireOutside(context.disk, file, [source.objects.url, ...dataDirOf(context.disk, settings)]);
     checkFile(context.disk, file);
   });
   const cuts = await cutsOf(session);

@@ -12,7 +12,7 @@ import { type KekSet, openKeks } from "../../crypto/kek/kek-set.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { readOnly } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
-import { patientScheduler } from "../../platform/process/scheduler.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { print } from "../admin/print.ts";
 import { Progress } from "../admin/progress.ts";
 import type { Options } from "../admin/target.ts";
@@ -117,7 +117,7 @@ export async function withSession<T>(
   void stop.requested.then(() => stopped.abort());
   const system = {
     primitives: loadPrimitives(),
-    scheduler: patientScheduler,
+    scheduler: keepAliveScheduler,
     notify,
     ...toleranceOf(options),
   };

@@ -1,5 +1,5 @@
 /**
- * Plans moves of slots, so that all groups own the same number of them.
+ * Plans slot migrations, so that all groups own the same number of them.
  * @module
  */
 

@@ -38,7 +38,10 @@ async function compare(context: CliContext, client: AdminClient): Promise<Compar
       const sum = (name: "scanned" | "keys"): number =>
         comparison.replicas.reduce((count, replica) => count + replica[name], 0);
       const scanned = sum("scanned");
-      if (scanned > most) [most, stalls] = [scanned, 0];
+      if (scanned > most) {
+        most = scanned;
+        stalls = 0;
+      }
       if (scanned > 0) progress.show(scanned / sum("keys"), "comparing the nodes");
       await delay(scanned === 0 ? 100 : 500);
     }

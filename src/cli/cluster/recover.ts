@@ -64,7 +64,8 @@ function conclude(context: CliContext, options: Options, progress: RecoveryProgr
 }
 
 async function recover(context: CliContext, options: Options, stop: StopRequest): Promise<void> {
-  const [nodes, from] = [nodesOf(options), String(options.from ?? "")];
+  const nodes = nodesOf(options);
+  const from = String(options.from ?? "");
   if (options.from === "") throw new StrongroomError("CONFIG_INVALID", "--from: pass a node's id");
   const client = await clientOf(context, options);
   const requestId = context.random.bytes(16).toString("hex");

@@ -131,7 +131,8 @@ export function addSlots(cluster: Command, context: CliContext): void {
       "\nExample:\n  $ strongroom cluster move --from 0 --to 1 --slots 100-200 --data-dir rooms",
     )
     .action(async (options: Options) => {
-      const [source, target] = [numberOf(options, "from"), numberOf(options, "to")];
+      const source = numberOf(options, "from");
+      const target = numberOf(options, "to");
       const { groups } = await (await clientOf(context, options)).getSlots();
       const move = { source, target, slots: slotsOf(options, groups, source) };
       await carryOut(context, options, move);

@@ -104,7 +104,8 @@ class Report {
     const step = state === "erasing" ? `cycle ${slowest.cycle}: ${slowest.step}` : state;
     if (step !== this.step) this.line(step);
     if (problem !== this.problem && problem !== "") this.line(`blocked: ${problem}`);
-    [this.step, this.problem] = [step, problem];
+    this.step = step;
+    this.problem = problem;
     const { searched, bytesLeft } = slowest;
     if (state === "deleting" && searched > 0) this.bar.show(searched, `${keys} keys found`);
     this.copyBytes = Math.max(this.copyBytes, bytesLeft);

@@ -113,7 +113,10 @@ async function stepsOf(
         ? endpointOf(context, options, to, targetOptions)
         : localNode(context, options),
     owner: context.random.bytes(8).toString("hex"),
-    ...{ filled, report, skips: options.skipUnsupported === true, checks: options.check === true },
+    filled,
+    report,
+    skips: options.skipUnsupported === true,
+    checks: options.check === true,
   };
   if (!isLive) {
     const { importFile, compareFile } = await import("../../import/file/import.ts");

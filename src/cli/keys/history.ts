@@ -13,7 +13,8 @@ import { renderTable } from "../table.ts";
 function rewrapText(detail: string): string {
   const [, after, before] = /^wrapped by (.*); before by (.*)$/.exec(detail) ?? [];
   if (after === undefined || before === undefined) return detail;
-  const [now, then] = [after.split(", "), before.split(", ")];
+  const now = after.split(", ");
+  const then = before.split(", ");
   const came = now.filter((id) => !then.includes(id)).map((id) => `added ${id}`);
   const went = then.filter((id) => !now.includes(id)).map((id) => `removed ${id}`);
   const changes = [...came, ...went].join(", ");

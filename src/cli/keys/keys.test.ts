@@ -165,10 +165,10 @@ test("status: lists a KEK that wraps keys but is not configured", async () => {
   await here("keys", "status");
   const text = out.join("\n");
   expect(text).toMatch(/ storage .* A B /);
-  expect(text).toMatch(/^B {2}gone:kek +- +wraps keys, but is not configured/m);
+  expect(text).toMatch(/^B {2}gone:kek +- +wrapped keys keys, but is not configured/m);
 });
 
-test("rewrap: add, remove, replace; no wrap is destroyed without --yes", async () => {
+test("rewrap: add, remove, replace; no wrapped key is destroyed without --yes", async () => {
   expect(await json("keys", "rewrap", "--add", "file:/b")).toHaveProperty("kekId");
   expect(await here("keys", "rewrap", "--remove", "file:a")).toBe(1);
   expect(err.join()).toMatch(/CONFIRMATION_MISSING/);
@@ -238,7 +238,7 @@ test("rewrite --wait: shows progress, and ends with the rewrite", async () => {
   expect(out.join()).toMatch(/rewrite of key 1: done, 100 %/);
 });
 
-test("rewrite --wait: ends when damaged data pauses the rewrite", async () => {
+test("rewrite --wait: ends when corrupted data pauses the rewrite", async () => {
   const ended = here("keys", "rewrite", "1", "--wait");
   while (port.node.rewriting === null) await pause(5);
   port.node.rewriting = { ...port.node.rewriting, state: "paused" };

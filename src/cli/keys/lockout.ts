@@ -26,7 +26,7 @@ interface Group {
 }
 
 /** Repeats a step while the nodes connect again under a new peer key, or elect a leader. */
-function patiently<T>(context: CliContext, step: () => Promise<T>): Promise<T> {
+function withRetries<T>(context: CliContext, step: () => Promise<T>): Promise<T> {
   return retryOutages(context, step, ["LOCKOUT_INCOMPLETE"]);
 }
 
@@ -68,7 +68,7 @@ class Lockout {
 
   private members(): Promise<ClusterMember[]> {
     if (!this.inCluster) return Promise.resolve([]);
-    return patiently(this.context, () => allMembers(this.context, this.options));
+    return withRetries(this.context, () => allMembers(this.context, this.options));
   }
 
   private say(group: number, text: string): void {
@@ -76,7 +76,7 @@ class Lockout {
   }
 
   /** @throws LOCKOUT_REFUSED while the KEK is configured or wraps a key. */
-  async needUnused(kekId: string): Promise<void> {
+  async requireUnused(kekId: string): Promise<void> {
     const refuse = (detail: string): never => {
       throw new StrongroomError("LOCKOUT_REFUSED", detail);
     };
@@ -85,7 +85,8 @@ class Lockout {
     for (const { group, client } of this.groups) {
       const { keyring } = await client.status();
       const wrapped = keyring.keys.find(({ kekIds }) => kekIds.includes(kekId));
-      if (wrapped !== undefined) refuse(`${kekId} wraps key ${wrapped.id} of group ${group}`);
+      if (wrapped !== undefined)
+        refuse(`${kekId} wrapped keys key ${wrapped.id} of group ${group}`);
       if (keyring.configuredKekIds.includes(kekId))
         refuse(`${kekId} is configured at node ${keyring.nodeId}`);
       for (const id of keyring.keys.flatMap(({ kekIds }) => kekIds)) left.add(id);
@@ -109,13 +110,13 @@ class Lockout {
   /** Sends one change, with the same request id in each attempt. */
   private change<T>(call: (requestId: string) => Promise<T>): Promise<T> {
     const requestId = this.context.random.bytes(16).toString("hex");
-    return patiently(this.context, () => call(requestId));
+    return withRetries(this.context, () => call(requestId));
   }
 
   /** Fences the keys that `which` selects among those that are neither active nor fenced. */
   async fence(which: (key: KeyInfo) => boolean): Promise<void> {
     for (const { group, client } of this.groups) {
-      const { keyring } = await patiently(this.context, () => client.status());
+      const { keyring } = await withRetries(this.context, () => client.status());
       for (const key of keyring.keys) {
         if (key.state !== "decrypt-only" || !which(key)) continue;
         await this.change((requestId) => client.fenceKey({ keyId: key.id, requestId }));
@@ -139,7 +140,7 @@ class Lockout {
   async rotatePeerKeys(): Promise<void> {
     const floors = [...(await this.rotate("peer"))];
     if (!this.inCluster) return;
-    await patiently(this.context, async () => {
+    await withRetries(this.context, async () => {
       const running = (await this.members()).filter(({ alive }) => alive);
       for (const [group, keyId] of floors) {
         if (!running.some((member) => member.group === group && member.leads))
@@ -155,7 +156,7 @@ class Lockout {
   /** Deletes the access keys, unless the operator replaces them by hand. */
   async revokeAccessKeys(): Promise<Result["accessKeys"]> {
     const { client } = this.groups[0];
-    const { keys } = await patiently(this.context, () => client.listAccessKeys());
+    const { keys } = await withRetries(this.context, () => client.listAccessKeys());
     const deleted = this.options.keepAccessKeys !== true;
     for (const { id, user } of deleted ? keys : []) {
       await this.change((requestId) => client.deleteAccessKey({ id, requestId })).catch((error) => {
@@ -165,7 +166,7 @@ class Lockout {
       this.context.err(`deleted the access key ${id} of the user ${user}`);
     }
     const left = new Set(
-      (await patiently(this.context, () => client.listAccessKeys())).keys.map(({ id }) => id),
+      (await withRetries(this.context, () => client.listAccessKeys())).keys.map(({ id }) => id),
     );
     const kept = keys.find(({ id }) => left.has(id));
     if (deleted && kept !== undefined)
@@ -176,7 +177,7 @@ class Lockout {
   async result(accessKeys: Result["accessKeys"]): Promise<Result> {
     const tokens = [];
     for (const { group, client } of this.inCluster ? this.groups : [])
-      tokens.push({ group, token: await patiently(this.context, () => tokenOf(client)) });
+      tokens.push({ group, token: await withRetries(this.context, () => tokenOf(client)) });
     const away = (await this.members()).filter(({ alive }) => !alive).map(({ nodeId }) => nodeId);
     return { tokens, away, accessKeys };
   }
@@ -219,7 +220,7 @@ function render({ tokens, away, accessKeys }: Result): string[] {
 async function lockOut(context: CliContext, options: Options): Promise<void> {
   const kekId = await kekIdOf(String(options.leaked));
   const lockout = await Lockout.open(context, options);
-  await lockout.needUnused(kekId);
+  await lockout.requireUnused(kekId);
   // A rotation would continue with a key that an interrupted one has added, perhaps before the
   // leak.
   await lockout.fence(({ activatedIndex }) => activatedIndex === 0);

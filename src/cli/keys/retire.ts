@@ -1,6 +1,6 @@
 /**
- * `keys fence` stops all writes under a key. `keys retire` then destroys every wrap of the key;
- * after that, nobody can decrypt data that was under it.
+ * `keys fence` stops all writes under a key. `keys retire` then destroys every wrapped copy of the
+ * key; after that, nobody can decrypt data that was under it.
  * @module
  */
 import type { Command } from "commander";
@@ -36,7 +36,7 @@ export function addKeysRetire(keys: Command, context: CliContext): void {
   addGroupTarget(keys.command("retire"))
     .summary("destroy a key that is no longer used")
     .description(
-      "Destroys every wrap of a key. Refused while any data is encrypted under the key: run " +
+      "Destroys every wrapped copy of a key. Refused while any data is encrypted under it: run " +
         "`keys rewrite ID --wait` first. This cannot be undone.",
     )
     .argument("<id>", "id of the key")
@@ -45,7 +45,7 @@ export function addKeysRetire(keys: Command, context: CliContext): void {
     .addHelpText("after", "\nExample:\n  $ strongroom keys retire 1 --yes --data-dir rooms")
     .action(async (given: string, options: Options) => {
       const keyId = keyIdOf(given);
-      confirmed(options, `every wrap of key ${keyId} will be destroyed`);
+      confirmed(options, `every wrapped copy of key ${keyId} will be destroyed`);
       await inNamedGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
         const answer = await change(context, options, (requestId) =>

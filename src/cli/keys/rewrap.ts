@@ -18,7 +18,7 @@ Without a flag, the command tests whether each KEK can wrap and unwrap keys. The
 one fails.
 You can only add a KEK from the node's configuration: write the line \`kek SPEC\` into its file and
 send SIGHUP to the node.
-Removed wraps are also deleted from older files before the command ends. Replace a KEK by itself to
+The old wrapped keys are deleted from older files before it returns. Replace a KEK by itself to
 wrap the keys again with the newest version of the KEK. The node's timeline of the backup follows.
 
 Examples:
@@ -63,7 +63,7 @@ async function run(context: CliContext, options: Options): Promise<boolean> {
     return true;
   }
   const gone = remove ?? (replace as string);
-  confirmed(options, `the wraps of KEK ${gone} will be destroyed`);
+  confirmed(options, `the wrapped copies of KEK ${gone} will be destroyed`);
   const ignoreBackup = options.ignoreBackup === true;
   if (by === null) {
     const answer = await change(context, options, (requestId) =>
@@ -93,7 +93,7 @@ export function addKeysRewrap(
     .summary("add, replace or remove a KEK")
     .description(
       "Changes which KEKs wrap the data keys; data is not rewritten. The node checks that the " +
-        "new KEK opens each key before it removes an old wrap. The last usable KEK always stays.",
+        "new KEK opens each key before it removes an old copy. The last usable KEK always stays.",
     )
     .option(
       "--add <kek>",
@@ -103,7 +103,7 @@ export function addKeysRewrap(
     .option("--replace <id>", "KEK to replace, by its id in `keys status`")
     .option("--by <kek>", "with --replace: the new KEK, as for --add")
     .option("--ignore-backup", "remove the KEK although the backup may still need it")
-    .option("--yes", "confirm: wraps will be destroyed")
+    .option("--yes", "confirm: wrapped keys will be destroyed")
     .option("--request-id <hex>", "get the result of an earlier attempt")
     .addHelpText("after", examples)
     .action((options: Options) =>

@@ -76,7 +76,7 @@ async function watch(context: CliContext, options: Options, keyId: number): Prom
         progressed();
         last = info;
         progress.show(partDone(info), progressNote(info));
-        // A damaged segment pauses a rewrite, and nobody resumes it by waiting.
+        // A corrupted segment pauses a rewrite, and nobody resumes it by waiting.
         if (info.state === "paused") break;
       }
     } finally {

@@ -41,7 +41,7 @@ export function addKeysSkip(keys: Command, context: CliContext): void {
     .option("--request-id <hex>", "get the result of an earlier attempt")
     .addHelpText(
       "after",
-      '\nExample:\n  $ strongroom keys skip 812 --reason "damaged, see INC-7" --yes',
+      '\nExample:\n  $ strongroom keys skip 812 --reason "corrupted, see INC-7" --yes',
     )
     .action(async (given: string, options: Options) => {
       const index = indexOf(given);

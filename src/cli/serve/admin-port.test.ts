@@ -31,7 +31,8 @@ class RacingDisk extends NodeDisk {
 test("confidentiality: no new token goes to the address of a killed node", async () => {
   const folder = mkdtempSync(join(tmpdir(), "adminport-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const [dataDir, stateDir] = [join(folder, "data"), join(folder, "state")];
+  const dataDir = join(folder, "data");
+  const stateDir = join(folder, "state");
   const disk = new RacingDisk();
   const own = stateFolderOf(stateDir, dataDir);
   // By another path, such as a link.

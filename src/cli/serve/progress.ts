@@ -36,7 +36,8 @@ export class StartProgress {
   }
 
   replaying(entry: number, last: number): void {
-    [this.entry, this.last] = [entry, Math.max(entry, last)];
+    this.entry = entry;
+    this.last = Math.max(entry, last);
     const nowMs = this.clock.monotonicMs();
     if (nowMs < this.nextLineMs && last - entry >= namedEntries) return;
     this.nextLineMs = nowMs + lineMs;

@@ -6,7 +6,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import { resolveSettings, type Settings } from "../settings/resolve.ts";
 import { openLogger } from "./logger.ts";
-import { needRestart, Reload } from "./reload.ts";
+import { Reload, settingsNeedingRestart } from "./reload.ts";
 
 const logger = openLogger("silent");
 const turn = () => pause(5);
@@ -111,10 +111,10 @@ test("reload: changes that need a restart are named", () => {
   const before = read("tls-port 1\ntls-cert a\nadmin-tls-cert a\n", {
     STRONGROOM_REQUIREPASS: "x",
   });
-  expect(needRestart(before, read("tls-port 1\ntls-cert b\nadmin-tls-cert b\nkek env:X"))).toEqual(
-    [],
-  );
-  expect(needRestart(before, read("tls-port 1\nmaxclients 3\nrequirepass y"))).toEqual([
+  expect(
+    settingsNeedingRestart(before, read("tls-port 1\ntls-cert b\nadmin-tls-cert b\nkek env:X")),
+  ).toEqual([]);
+  expect(settingsNeedingRestart(before, read("tls-port 1\nmaxclients 3\nrequirepass y"))).toEqual([
     "requirepass",
     "maxclients",
     "admin-tls-cert",

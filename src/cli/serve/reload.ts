@@ -22,8 +22,9 @@ const reloaded: readonly SettingName[] = ["kek", "log-level", "tls-cert", "tls-k
 const replaced: readonly SettingName[] = ["admin-tls-cert", "admin-tls-key", "admin-tls-ca"];
 
 /** The names of the changed settings that SIGHUP does not apply. */
-export function needRestart(before: Settings, after: Settings): string[] {
-  const [old, now] = [before.file, after.file];
+export function settingsNeedingRestart(before: Settings, after: Settings): string[] {
+  const old = before.file;
+  const now = after.file;
   const parameters = new Set([...old.parameters.keys(), ...now.parameters.keys()]);
   return [
     ...changedSettings(before, after),
@@ -34,7 +35,8 @@ export function needRestart(before: Settings, after: Settings): string[] {
 
 function changedSettings(before: Settings, after: Settings): SettingName[] {
   return settingNames.filter((name) => {
-    const [old, now] = [before[name], after[name]];
+    const old = before[name];
+    const now = after[name];
     if (reloaded.includes(name)) return false;
     if (replaced.includes(name)) return (old === undefined) !== (now === undefined);
     // A secret from the environment was deleted there after the first reading.

@@ -25,7 +25,7 @@ import { noteFailedStart, noteStart, noteStop, openAudit } from "./audit.ts";
 import { banner, newKeyAdvice, waitingLines } from "./banner.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 import { StartProgress } from "./progress.ts";
-import { needRestart, Reload } from "./reload.ts";
+import { Reload, settingsNeedingRestart } from "./reload.ts";
 import type { StopReason, StopRequest } from "./stop.ts";
 
 /** The methods of a node that `serve` uses. */
@@ -209,7 +209,7 @@ async function start<Node extends ServedNode>(
     async (next) => opened.prepareTls?.(next) ?? unchanged,
     async (next) => () => {
       logger.level = next["log-level"];
-      const names = needRestart(settings, next);
+      const names = settingsNeedingRestart(settings, next);
       if (names.length > 0) logger.warn({ settings: names }, "these changes need a restart");
     },
     async ({ kek }) => {

@@ -113,7 +113,8 @@ test("file: user lines keep only the digests of their passwords, and exclude an 
 });
 
 test("file: the last password counts, in plaintext or as a digest, and a flag overrides it", () => {
-  const [plain, hashed] = ["requirepass a", `requirepass-digest ${sha256("b")}`];
+  const plain = "requirepass a";
+  const hashed = `requirepass-digest ${sha256("b")}`;
   const of = (text: string, flags = {}) => {
     const { requirepass, file } = read(text, flags);
     return [requirepass, file.passwordDigest];

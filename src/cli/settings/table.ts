@@ -126,7 +126,7 @@ export const settingTable = {
   "rebuild-sidecar": {
     kind: "switch",
     default: false,
-    help: "replace a damaged or foreign encryption/keys.json with one rebuilt from the store",
+    help: "replace a corrupted or foreign encryption/keys.json with one rebuilt from the store",
   },
   unixsocket: {
     kind: "text",

@@ -55,7 +55,7 @@ function isThere(disk: Disk, path: string): boolean {
 }
 
 /** A running node uses its own KEKs, so a mistyped one would pass unnoticed. @throws KEK_*. */
-async function needLoadable(specs: readonly string[]): Promise<void> {
+async function requireLoadable(specs: readonly string[]): Promise<void> {
   const { openKeks } = await import("../../crypto/kek/kek-set.ts");
   const kekSet = await openKeks(specs);
   kekSet.close();
@@ -71,7 +71,7 @@ async function opened(
   const dataDir = settings["data-dir"];
   const lock = parts.lockDirectory(dataDir, disk);
   if (lock === null) {
-    if (namedKeks !== undefined) await needLoadable(namedKeks);
+    if (namedKeks !== undefined) await requireLoadable(namedKeks);
     return await verifyOnline(context, settings);
   }
   try {
@@ -92,9 +92,9 @@ function printScan(context: CliContext, scan: PlaintextScan): void {
 function printOpened(context: CliContext, result: VerifyResult): void {
   const counts = Object.entries(result.counts).map(([what, count]) => [what, count] as const);
   for (const line of renderTable(counts)) context.out(line);
-  for (const { path, offset, problem } of result.damage)
-    context.out(`DAMAGE ${path}${offset < 0 ? "" : ` at ${offset}`}: ${problem}`);
-  context.out(`damage: ${result.damage.length}`);
+  for (const { path, offset, problem } of result.corruption)
+    context.out(`Damage ${path}${offset < 0 ? "" : ` at ${offset}`}: ${problem}`);
+  context.out(`damage: ${result.corruption.length}`);
 }
 
 /**
@@ -131,11 +131,12 @@ async function verifyExisting(
   const scan = texts.length === 0 ? null : scanDirectory(disk, dataDir, patterns);
   if (!json && scan !== null) printScan(context, scan);
   const result = await opened(context, parts, request, disk);
-  if (json) context.out(JSON.stringify({ ...result, scan }, null, 2));
+  const { corruption, ...rest } = result;
+  if (json) context.out(JSON.stringify({ ...rest, damage: corruption, scan }, null, 2));
   else printOpened(context, result);
-  const damaged = result.damage.length > 0;
+  const corrupted = result.corruption.length > 0;
   const found = (scan?.findings.length ?? 0) > 0;
-  if (damaged) context.err(new StrongroomError("VERIFY_DAMAGED").explain());
+  if (corrupted) context.err(new StrongroomError("VERIFY_DAMAGED").explain());
   if (found) context.err(new StrongroomError("VERIFY_PLAINTEXT").explain());
-  return damaged || found ? 1 : 0;
+  return corrupted || found ? 1 : 0;
 }

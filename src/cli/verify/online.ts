@@ -11,15 +11,15 @@ import type { CliContext } from "../context.ts";
 import type { Settings } from "../settings/resolve.ts";
 
 function resultOf({ records, entries, failures, findings }: VerifyProgress): VerifyResult {
-  const damage = findings.map(({ code, place }) => ({
+  const corruption = findings.map(({ code, place }) => ({
     path: place,
     offset: -1,
     problem: `[${code}] found by the running node`,
   }));
   const unlisted = failures - findings.length;
   if (unlisted > 0)
-    damage.push({ path: ".", offset: -1, problem: `[VERIFY_DAMAGED] and ${unlisted} more` });
-  return { counts: { records, "log entries": entries }, damage };
+    corruption.push({ path: ".", offset: -1, problem: `[VERIFY_DAMAGED] and ${unlisted} more` });
+  return { counts: { records, "log entries": entries }, corruption };
 }
 
 /**

@@ -1,18 +1,18 @@
 /**
  * A worker thread that sends the busy sign while the main thread of a leader computes. Hazard: a
- * leader that hangs must be replaced. So the thread is silent if the process uses no processor, as
+ * leader that hangs must be replaced. So the thread is silent if the process uses no CPU, as
  * with a dead disk, and after a time that no request needs. ThreadBusySigner starts it.
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { GrpcConnection } from "../../platform/net/grpc.ts";
 import { EtcdChannel } from "../../storage/log/etcd/client/channel.ts";
-import { busySign, type LeadingLife } from "../../storage/log/etcd/group/busy-sign.ts";
+import { busySign, type LeadingLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
 import type { BusyWorkerData } from "./signer.ts";
 
 /** Several times the duration of the greatest work budget. */
 const blockedMsMax = 60_000;
-/** A thread that waits for the disk between its steps still uses this share of a processor. */
+/** A thread that waits for the disk between its steps still uses this share of a CPU. */
 const workingShare = 0.01;
 
 const { servers, turns, periodMs } = workerData as BusyWorkerData;
@@ -20,26 +20,29 @@ const channel = new EtcdChannel({
   ...servers,
   connect: (url, tls) => new GrpcConnection(url, tls),
 });
-let life: LeadingLife | null = null;
+let liveness: LeadingLiveness | null = null;
 let seen = { turn: 0, atMs: performance.now() };
 let workedMs = 0;
 
-/** Processor time of all other threads. */
+/** CPU time of all other threads. */
 function othersMs(): number {
-  const [all, own] = [process.cpuUsage(), process.threadCpuUsage()];
+  const all = process.cpuUsage();
+  const own = process.threadCpuUsage();
   return (all.user + all.system - own.user - own.system) / 1000;
 }
 
-parentPort?.on("message", (next: LeadingLife | null) => {
-  life = next;
+parentPort?.on("message", (next: LeadingLiveness | null) => {
+  liveness = next;
 });
 
 setInterval(() => {
-  const [turn, nowMs, beforeMs] = [Atomics.load(turns, 0), performance.now(), workedMs];
+  const turn = Atomics.load(turns, 0);
+  const nowMs = performance.now();
+  const beforeMs = workedMs;
   workedMs = othersMs();
   if (turn !== seen.turn) seen = { turn, atMs: nowMs };
-  else if (life !== null && nowMs - seen.atMs < blockedMsMax)
+  else if (liveness !== null && nowMs - seen.atMs < blockedMsMax)
     if (workedMs - beforeMs > workingShare * periodMs)
       // After a failure, the channel sends the next sign to another member.
-      channel.transact(busySign(life), 2 * periodMs).catch(() => {});
+      channel.transact(busySign(liveness), 2 * periodMs).catch(() => {});
 }, periodMs);

@@ -7,7 +7,7 @@
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { EtcdServers } from "../../storage/log/etcd/client/channel.ts";
-import type { BusySigner, LeadingLife } from "../../storage/log/etcd/group/busy-sign.ts";
+import type { BusySigner, LeadingLiveness } from "../../storage/log/etcd/group/busy-sign.ts";
 
 export interface BusyWorkerData {
   readonly servers: Omit<EtcdServers, "connect">;
@@ -30,9 +30,9 @@ export class ThreadBusySigner implements BusySigner {
     this.data = { servers, turns, periodMs: validMs / looksPerRenewal };
   }
 
-  standFor(life: LeadingLife | null): void {
-    if (life !== null) this.worker ??= this.start();
-    this.worker?.postMessage(life);
+  standFor(liveness: LeadingLiveness | null): void {
+    if (liveness !== null) this.worker ??= this.start();
+    this.worker?.postMessage(liveness);
   }
 
   private start(): Worker {

@@ -6,7 +6,8 @@ import { KeyHashes } from "./key-hashes.ts";
 const digest = (text: string): Buffer => createHash("sha256").update(text).digest();
 
 test("key hashes: a table that has grown and changed equals one that was filled once", () => {
-  const [grown, direct] = [new KeyHashes(0), new KeyHashes(3000)];
+  const grown = new KeyHashes(0);
+  const direct = new KeyHashes(3000);
   for (let n = 0; n < 3000; n++) grown.set(digest(`${n}`), digest("old"), 0);
   for (let n = 2999; n >= 0; n--)
     grown.set(digest(`${n}`), n % 3 === 0 ? null : digest(`v${n}`), n % 3 === 1 ? 100 : 101);

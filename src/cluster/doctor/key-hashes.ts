@@ -67,7 +67,9 @@ export class KeyHashes {
   /** Combines the keys that have not expired at a time, independently of their order. */
   sum(nowMs: number): { readonly keys: number; readonly digest: string } {
     const { words, ends } = this;
-    let [keys, high, low] = [0, 0, 0];
+    let keys = 0;
+    let high = 0;
+    let low = 0;
     for (let row = 0; row < ends.length; row++) {
       if (ends[row] <= nowMs) continue;
       keys++;

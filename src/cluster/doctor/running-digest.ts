@@ -200,7 +200,8 @@ export class RunningDigest implements ChangeObserver {
       for (const text of this.changedKeys) {
         if (left-- === 0) return;
         this.changedKeys.delete(text);
-        const [place, key] = [text.charCodeAt(0), Buffer.from(text.slice(1), "latin1")];
+        const place = text.charCodeAt(0);
+        const key = Buffer.from(text.slice(1), "latin1");
         if (place === queuesPlace) this.hashQueue(key);
         else this.hash(databases.database(place), key);
       }

@@ -26,8 +26,8 @@ export interface FoundingDeps {
 }
 
 /** The nodes of a new cluster may start this long after each other without an alarm. */
-const patienceMs = 3000;
-/** Pause between two offers, before and after `patienceMs`. */
+const retryDeadlineMs = 3000;
+/** Pause between two offers, before and after `retryDeadlineMs`. */
 const pausesMs = { first: 50, later: 400 } as const;
 /** An offer counts for this long after this node has seen it change. */
 const offerValidMs = 2000;
@@ -69,7 +69,7 @@ export async function awaitDocument(deps: FoundingDeps): Promise<Buffer> {
     const seen = await recovery.inspect();
     if (seen.document !== null) return seen.document;
     const obstacle = obstacleIn(seen) ?? deps.objection ?? (await tryToFound(deps, offers));
-    const isLate = clock.monotonicMs() - beganMs > patienceMs;
+    const isLate = clock.monotonicMs() - beganMs > retryDeadlineMs;
     if (obstacle !== null && obstacle !== reported && (isLate || deps.founders === undefined)) {
       reported = obstacle;
       alarm("founding-waits", new StrongroomError("CLUSTER_NOT_FOUNDED", obstacle));

@@ -7,7 +7,7 @@
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { reportLoss, standingOf } from "./standing.ts";
+import { matchLog, reportLoss } from "./log-match.ts";
 
 /** Pause between two flushes on a full disk. */
 const retryMs = 1000;
@@ -60,8 +60,8 @@ export async function leaveLog(
 async function reasonOf(replica: Replica, error: Error): Promise<StrongroomError | null> {
   if (isStrongroomError(error, "LOG_LOST", "LOG_REPLACED")) return error;
   if (!isStrongroomError(error, "LOG_HISTORY_BROKEN")) return null;
-  const standing = await standingOf(replica).catch(() => null);
-  return standing === "fork" ? new StrongroomError("LOG_REPLACED", error.detail) : null;
+  const logMatch = await matchLog(replica).catch(() => null);
+  return logMatch === "fork" ? new StrongroomError("LOG_REPLACED", error.detail) : null;
 }
 
 /** A node whose store is not registered cannot flush. It has acknowledged no write. */

@@ -21,7 +21,7 @@ import type {
 import type { NodeContext } from "../../replica/node-context.ts";
 import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
 import type { LogRecovery } from "../../storage/log/cluster-recovery.ts";
-import { claimedGeneration, lineageOf } from "./standing.ts";
+import { claimedGeneration, lineageOf } from "./log-match.ts";
 
 export interface RecoveryDeps {
   readonly recovery: LogRecovery;
@@ -94,7 +94,7 @@ export class Recovery {
       if (job.hasClosed || request.from === "") return { ...nothing, phase: "intact" };
     }
     // A mistyped id must not stop a cluster.
-    if (!job.hasClosed && request.from !== "") needRunning(log, request.from);
+    if (!job.hasClosed && request.from !== "") requireRunning(log, request.from);
     const closure = await this.deps.recovery.close();
     job.hasClosed = true;
     return this.choose(request, job, closure, claimedGeneration(seen, node));
@@ -188,7 +188,7 @@ function runningNodes({ members }: ClusterLog): Member[] {
   return [...byId.values()].sort((one, other) => (one.nodeId < other.nodeId ? -1 : 1));
 }
 
-function needRunning(log: ClusterLog, nodeId: string): void {
+function requireRunning(log: ClusterLog, nodeId: string): void {
   const running = runningNodes(log).map((one) => one.nodeId);
   if (running.includes(nodeId)) return;
   throw new StrongroomError("CLUSTER_NODE_UNKNOWN", `${nodeId}; these run: ${running.join(", ")}`);

@@ -30,11 +30,11 @@ import { type GroupDocument, offerPeerKey, rewindKeyringFile, takeDocument } fro
 import {
   hasLaterPeerKey,
   knownIndex,
+  type LogMatch,
   lineageOf,
+  matchLog,
   reportLoss,
-  type Standing,
-  standingOf,
-} from "./standing.ts";
+} from "./log-match.ts";
 
 /** `reopen`: the keyring file or the log has changed. A list: copy from one of these nodes. */
 export type Entrance = "follow" | "reopen" | readonly Member[];
@@ -53,7 +53,7 @@ export class Waiting {
   private readonly shared: GroupDocument;
   private readonly checkBackup: () => Promise<void>;
   private readonly turns = new TurnQueue();
-  private standing: Standing = "continues";
+  private logMatch: LogMatch = "continues";
   /** The error of an entry of the closed log that this node cannot apply. */
   private stuck: Error | null = null;
   private reported = "";
@@ -122,23 +122,23 @@ export class Waiting {
     try {
       await log.refresh();
       const { isLost, last } = log;
-      this.standing = await standingOf(replica);
+      this.logMatch = await matchLog(replica);
       const seen = await recovery.inspect();
       if (seen.isLost !== isLost) return null;
       // Entries of a closed log are only in memory. Without that log, the store is all that counts.
       const isUnflushed = replica.machine.appliedIndex > replica.store.durable.appliedIndex;
-      if (isUnflushed && this.standing !== "continues") return "reopen";
+      if (isUnflushed && this.logMatch !== "continues") return "reopen";
       const lineage = lineageOf(seen, replica.node);
-      const isApart = this.standing === "ahead" || this.standing === "fork";
+      const isApart = this.logMatch === "ahead" || this.logMatch === "fork";
       if (lineage === "foreign" && isApart) return this.forked("etcd has another database");
       // The operator may replace a closed group by its restored backup.
-      if (lineage === "copy" && seen.closure === null && this.standing !== "continues")
+      if (lineage === "copy" && seen.closure === null && this.logMatch !== "continues")
         return this.forked(otherCopy);
       // The document of a lost log may be that of a waiting node.
-      if (this.standing === "continues" && (!isLost || lineage === "recovered")) {
+      if (this.logMatch === "continues" && (!isLost || lineage === "recovered")) {
         const outcome = await takeDocument(replica, this.shared);
         if (outcome === "taken") return "reopen";
-        if (outcome === "retired") this.standing = "behind";
+        if (outcome === "retired") this.logMatch = "behind";
       }
       if (isLost && lineage === "same") await offerPeerKey(replica, root, seen.document);
       if (isLost) return await this.settle(seen, last);
@@ -147,7 +147,7 @@ export class Waiting {
           "a recovery has chosen a node that lacks the last rotation of the peer key",
         );
       const lacksKeys = lineage === "same" && last < knownIndex(replica);
-      if (this.standing !== "ahead" && !lacksKeys) return await this.enter(copyFrom);
+      if (this.logMatch !== "ahead" && !lacksKeys) return await this.enter(copyFrom);
       if (lineage !== "same") return this.forked("a recovery has chosen another node");
       await reportLoss(replica, recovery);
       return this.lost();
@@ -173,7 +173,7 @@ export class Waiting {
   /** Applies the entries of a log that nobody can extend. */
   private async settle({ closure }: LogCondition, last: LogIndex): Promise<StrongroomError> {
     const { applier, machine } = this.replica;
-    if (this.standing === "continues" && machine.appliedIndex < last && this.stuck === null) {
+    if (this.logMatch === "continues" && machine.appliedIndex < last && this.stuck === null) {
       this.replica.follow(this.lost());
       await applier.follow(last).catch((error: Error) => {
         if (applier.haltedAt === 0) throw error;
@@ -186,11 +186,11 @@ export class Waiting {
 
   /** For a log that is open, and does not end before this node's last entry. */
   private async enter(copyFrom: number): Promise<Entrance | StrongroomError> {
-    const { log, replica, standing } = this;
-    if (standing === "fork") return this.forked("the log has another entry there");
+    const { log, replica, logMatch } = this;
+    if (logMatch === "fork") return this.forked("the log has another entry there");
     // Without a leader, the node's own attempt at a failed entry may be the only way on.
     const prefersCopy = copyFrom === 1 || (copyFrom > 1 && otherLeader(log).length > 0);
-    if (standing === "continues" && !prefersCopy) return "follow";
+    if (logMatch === "continues" && !prefersCopy) return "follow";
     const { position } = replica;
     const { scheduler } = replica.node;
     const indexMin = Math.max(log.first - 1, copyFrom);
@@ -203,7 +203,7 @@ export class Waiting {
     );
     const senders = answers.filter(({ contains }) => contains).map(({ member }) => member);
     if (senders.length > 0) return senders;
-    if (standing === "continues") return "follow";
+    if (logMatch === "continues") return "follow";
     if (answers.length === 0) return new StrongroomError("NODE_NO_SENDER", this.held);
     return this.forked("no other node has it");
   }
@@ -227,7 +227,7 @@ export class Waiting {
       const next = { ...keeper.document, generation: before + 1 };
       const document = encodeDocument(next, root.place, replica.node);
       const index = position.index + 1;
-      const keepsEarlier = this.standing === "continues";
+      const keepsEarlier = this.logMatch === "continues";
       const adoption = { closure, index, entry, document, keepsEarlier };
       if (!(await root.recovery.adopt(adoption))) throw new StrongroomError("RECOVERY_INTERRUPTED");
       this.settledIn = null;

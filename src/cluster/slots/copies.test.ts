@@ -12,8 +12,8 @@ function copiesOf({ node }: TestNode, slots = allSlots, deletes = false): SlotCo
   const { replica } = node as unknown as { replica: Replica };
   const { engine, databases } = replica;
   const monotonicMs = (): number => 0;
-  const needLeader = (): void => new OwnSide(replica).needLeader();
-  const deps = { engine, databases, monotonicMs, needLeader };
+  const requireLeader = (): void => new OwnSide(replica).requireLeader();
+  const deps = { engine, databases, monotonicMs, requireLeader };
   const copies = new SlotCopies(deps, parseSlots(slots), deletes);
   databases.resident.changeObservers.add(copies);
   return copies;

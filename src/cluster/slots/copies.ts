@@ -32,7 +32,7 @@ export interface CopiesDeps {
   readonly databases: Databases;
   readonly monotonicMs: () => number;
   /** @throws StrongroomError if the node may not read any more. Its store may be closed then. */
-  readonly needLeader: () => void;
+  readonly requireLeader: () => void;
 }
 
 export class SlotCopies implements ChangeObserver {
@@ -84,7 +84,7 @@ export class SlotCopies implements ChangeObserver {
 
   /**
    * Reads the next part of the scan. Null: all keys were read.
-   * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED; as `needLeader`.
+   * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED; as `requireLeader`.
    */
   next(): MovedKey[] | null {
     if (this.isScanned) return null;
@@ -93,7 +93,7 @@ export class SlotCopies implements ChangeObserver {
       if (key !== undefined) this.read(db, key);
       else if (this.cursor === null) this.isScanned = true;
       else {
-        // A damaged record may belong to any key. It must not be left out of a move.
+        // A corrupted record may belong to any key. It must not be left out of a move.
         const page = keyspace.directory.scan(db.number, this.cursor, scanStep, !this.deletes);
         if (this.cursor === 0n) this.keys.all = keyspace.directory.count(db.number);
         this.keys.passed += page.keys.length;
@@ -122,8 +122,8 @@ export class SlotCopies implements ChangeObserver {
   /** Continues large collections, then calls `step` until it returns false or the part is full. */
   private part(step: (context: CommandContext) => boolean, msMax = partMsMax): MovedKey[] {
     const { queue, values } = this;
-    const { engine, monotonicMs, needLeader } = this.deps;
-    needLeader();
+    const { engine, monotonicMs, requireLeader } = this.deps;
+    requireLeader();
     const begin = monotonicMs();
     let failure: unknown = null;
     // The engine would turn an error into a reply for clients.

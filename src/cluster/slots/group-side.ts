@@ -38,7 +38,7 @@ export class OwnSide implements GroupSide {
   }
 
   /** @throws NODE_NOT_LEADER, NODE_STOPPING, or the reason of a halt. */
-  needLeader(): void {
+  requireLeader(): void {
     const { following, applier, phase } = this.replica;
     const error = following ?? applier.haltedBy;
     if (error !== null) throw error;
@@ -46,7 +46,7 @@ export class OwnSide implements GroupSide {
   }
 
   async state(): Promise<SlotState> {
-    this.needLeader();
+    this.requireLeader();
     const { slots } = this.replica.engine;
     // Without the row, the group would seem to own all slots.
     await slots.claim();
@@ -54,7 +54,7 @@ export class OwnSide implements GroupSide {
   }
 
   async change(changes: readonly RowChange[]): Promise<boolean> {
-    this.needLeader();
+    this.requireLeader();
     const { engine, node, cluster } = this.replica;
     try {
       return await engine.slots.change(changes);
@@ -69,7 +69,7 @@ export class OwnSide implements GroupSide {
   }
 
   async nowMs(): Promise<number> {
-    this.needLeader();
+    this.requireLeader();
     let nowMs = 0;
     const read = look(({ db }) => {
       nowMs = db.nowMs;
@@ -81,10 +81,10 @@ export class OwnSide implements GroupSide {
   /** Like a client, it waits while the group has too much data that is not flushed. */
   async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
     const { engine, node } = this.replica;
-    this.needLeader();
+    this.requireLeader();
     while (engine.busy) {
       await node.scheduler.delay(pollMs);
-      this.needLeader();
+      this.requireLeader();
     }
     const { writeRefusal } = this.replica;
     if (writeRefusal !== null && keys.some(({ payload }) => payload.length > 0)) throw writeRefusal;

@@ -17,12 +17,12 @@ import { CommandError } from "../../state/keyspace/errors.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
 import { type Fate, push } from "../testing/clients.ts";
 import { closeAll, leaderOf, TestCluster } from "../testing/nodes.ts";
-import { SlotMoves } from "./slot-moves.ts";
+import { SlotMigrations } from "./slot-migrations.ts";
 
 const lists = Array.from({ length: 12 }, (_, n) => `list${n}`);
 
 interface Member extends TestNode {
-  readonly moves: SlotMoves;
+  readonly moves: SlotMigrations;
   /** True while the clients of this node have to wait. */
   held: boolean;
 }
@@ -44,7 +44,7 @@ class Group {
   async open(name: string): Promise<Member> {
     const opened = await this.cluster.open(name);
     const { replica } = opened.node as unknown as { replica: Replica };
-    const moves = new SlotMoves(replica, {
+    const moves = new SlotMigrations(replica, {
       own: this.number,
       call: this.call,
       isKnown: () => this.known,

@@ -12,7 +12,7 @@ import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { closeAll } from "../testing/nodes.ts";
-import { SlotMoves } from "./slot-moves.ts";
+import { SlotMigrations } from "./slot-migrations.ts";
 
 const size = 5000;
 const sizes = { cacheBytes: 256 << 20, flushBytes: 16 << 20, valueBytesMax: 32 << 20 };
@@ -42,8 +42,8 @@ async function move(source: TestNode, target: TestNode, meanwhile: () => Promise
   };
   const [from, to] = [source, target].map(({ node }, own) => {
     const { replica } = node as unknown as { replica: Replica };
-    return new SlotMoves(replica, { own, call, isKnown: async () => {} });
-  }) as [SlotMoves, SlotMoves];
+    return new SlotMigrations(replica, { own, call, isKnown: async () => {} });
+  }) as [SlotMigrations, SlotMigrations];
   const hold = () => {
     held = true;
     return () => {};
@@ -90,7 +90,8 @@ for (const [type, { fill, read, changes }] of Object.entries(kinds))
     async (seed) => {
       const random = chooser(seed);
       const below = (bound: number): number => Math.floor(random() * bound);
-      const [source, target] = [await openNode(), await openNode()];
+      const source = await openNode();
+      const target = await openNode();
       const write = (line: string): Promise<string> => {
         const valued = line.replace(/V/g, () => `vN${"x".repeat(below(20) === 0 ? 600 : 0)}`);
         return run(
@@ -128,7 +129,8 @@ for (const [type, { fill, read, changes }] of Object.entries(kinds))
   );
 
 test("large values: a changing string arrives in pieces, with its expiry", async () => {
-  const [source, target] = [await openNode(), await openNode()];
+  const source = await openNode();
+  const target = await openNode();
   await run(source, `setrange k 300000 ${"x".repeat(2 << 20)}`);
   await run(source, "setrange k 9000000 end");
   await run(source, "pexpireat k 9000000000000");
@@ -152,7 +154,8 @@ test.for([
   [-500, /^1 ended 1 0-16383$/],
   [-60_000, /the clock of group 1 is \d+ ms behind/],
 ] as const)("expiry: a key never returns at a target that is off by %i ms", async ([ms, end]) => {
-  const [source, target] = [await openNode(), await openNode(ms)];
+  const source = await openNode();
+  const target = await openNode(ms);
   source.node.engine.attach({ pausesExpiry: true });
   await run(source, "set k v px 1000");
   const exists = async (node: TestNode) => (await run(node, "exists k")) === ":1\r\n";

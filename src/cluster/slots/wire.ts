@@ -118,7 +118,8 @@ export async function answer(
       return encode([(await side.change(triples(0).map(rowAt))) ? "1" : "0"]);
     case "write": {
       const keys = triples(3).map((at): MovedKey => {
-        const [key, payload] = [parts[at], parts[at + 2]];
+        const key = parts[at];
+        const payload = parts[at + 2];
         return { key, expireAt: Number(text(at + 1)), payload };
       });
       return encode([(await side.write(rowAt(0), keys)) ? "1" : "0"]);

@@ -43,7 +43,7 @@ export async function fetchSnapshot(
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
       discardIncoming(receiver.disk, receiver.dataDir);
-      needRunning(stopping);
+      requireRunning(stopping);
       alarm("snapshot-waits", error, `${member.nodeId}: ${error.message}`);
     }
   }
@@ -74,7 +74,7 @@ async function fetchFrom(
   }
 }
 
-function needRunning(stopping: () => boolean): void {
+function requireRunning(stopping: () => boolean): void {
   if (stopping()) throw new StrongroomError("NODE_STOPPING");
 }
 
@@ -84,7 +84,7 @@ async function* whileRunning(
   stopping: () => boolean,
 ): AsyncGenerator<Buffer> {
   for await (const chunk of stream) {
-    needRunning(stopping);
+    requireRunning(stopping);
     yield chunk;
   }
 }

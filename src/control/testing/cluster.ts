@@ -17,7 +17,7 @@ import {
 import { encodeKeyChange, type KeyChange } from "../../formats/codec/key-change.ts";
 import { type EntryHeader, type EntryTurn, noLogDigest } from "../../formats/codec/log-entry.ts";
 import { type Registration, sessionIdOf } from "../../formats/codec/registration.ts";
-import type { Wrap } from "../../formats/codec/wraps.ts";
+import type { WrappedKey } from "../../formats/codec/wrapped-keys.ts";
 import { type Admission, advance, classify } from "../admit.ts";
 import { applyControl } from "../apply.ts";
 import { type MacSource, signControl, verifierOf } from "../macs.ts";
@@ -30,7 +30,9 @@ import { deps } from "./world.ts";
 export const cluster = Buffer.alloc(16, 0xc1);
 export const key = (id: number): KeyId => id as KeyId;
 export const salt = (byte: number): Buffer => deps.sha256(Buffer.from([byte >> 8, byte & 255]));
-export const wrapsOf = (byte: number): Wrap[] => [{ kekId: "test", bytes: Buffer.alloc(60, byte) }];
+export const wrappedKeysOf = (byte: number): WrappedKey[] => [
+  { kekId: "test", bytes: Buffer.alloc(60, byte) },
+];
 export const nodeA = identityOf("node-a");
 export const nodeB = identityOf("node-b");
 
@@ -57,10 +59,10 @@ export function bootstrapBody(
 ): Buffer {
   return encodeBootstrap({
     cluster,
-    storage: { keyId: key(1), wraps: wrapsOf(wrapByte) },
-    log: { keyId: key(2), wraps: wrapsOf(wrapByte) },
-    index: { keyId: key(3), wraps: wrapsOf(wrapByte) },
-    peer: { keyId: key(5001), wraps: wrapsOf(wrapByte) },
+    storage: { keyId: key(1), wrappedKeys: wrappedKeysOf(wrapByte) },
+    log: { keyId: key(2), wrappedKeys: wrappedKeysOf(wrapByte) },
+    index: { keyId: key(3), wrappedKeys: wrappedKeysOf(wrapByte) },
+    peer: { keyId: key(5001), wrappedKeys: wrappedKeysOf(wrapByte) },
     sealed,
     registrations,
   });
@@ -195,7 +197,7 @@ export const add = (id: number, purpose: "storage" | "log", previous: number): K
   keyId: key(id),
   purpose,
   previous: key(previous),
-  wraps: wrapsOf(id),
+  wrappedKeys: wrappedKeysOf(id),
 });
 export const activate = (
   id: number,

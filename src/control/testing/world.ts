@@ -21,9 +21,9 @@ import {
 } from "../../formats/codec/log-entry.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import { type Admission, advance, classify, needSameHistory } from "../admit.ts";
+import { type Admission, advance, classify, requireSameHistory } from "../admit.ts";
 import { applyControl } from "../apply.ts";
-import { bootstrapDeks, type Kek, moveToKeystore, unwrapAll, wrappedKeys } from "../deks.ts";
+import { bootstrapDeks, type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../deks.ts";
 import { planStart, probeDirectorySync } from "../guards.ts";
 import { KeyringFileKeeper, readKeyringFile } from "../keeper.ts";
 import { verifyKeyringFile } from "../keyring-file.ts";
@@ -187,7 +187,7 @@ export class TestNode {
     if (plan.kind === "open") {
       const { document } = plan.keyringFile;
       moveToKeystore(
-        await unwrapAll(wrappedKeys(document.keys), document.cluster, keks),
+        await unwrapAll(wrappedDeks(document.keys), document.cluster, keks),
         this.keystore,
       );
       keep(verifyKeyringFile(plan.keyringFile, this.macs));
@@ -235,7 +235,7 @@ export class TestNode {
     const relation = this.keeper.exists
       ? reconcile(this.keeper.document, this.state, this.encryption).kind
       : "rewrite";
-    await this.unwrapMissing(wrappedKeys(this.state.keys).map((key) => key.keyId));
+    await this.unwrapMissing(wrappedDeks(this.state.keys).map((key) => key.keyId));
     if (relation === "rewrite") await this.keeper.follow(this.state, this.nodeId);
     for (const [at, entry] of entries.entries())
       if (at + 1 > this.applied) await this.apply(at + 1, entry);
@@ -249,14 +249,14 @@ export class TestNode {
     const rows = new Map(missing.map((id) => [id, this.state.keys.get(id)!]));
     const { cluster } = this.state;
     if (rows.size === 0 || cluster === null) return;
-    moveToKeystore(await unwrapAll(wrappedKeys(rows), cluster, this.setup.keks), this.keystore);
+    moveToKeystore(await unwrapAll(wrappedDeks(rows), cluster, this.setup.keks), this.keystore);
   }
 
   /** Applies one entry of any kind, and returns its outcome. */
   async apply(index: number, entry: Buffer): Promise<Outcome | Admission> {
     assert(index === this.applied + 1);
     const header = readEntryHeader(entry);
-    needSameHistory(this.state, header, index);
+    requireSameHistory(this.state, header, index);
     const result = await this.applyAt(index, header, entry);
     this.state.logDigest = logDigestOf(entry, deps.sha256);
     return result;
@@ -347,7 +347,7 @@ export class TestNode {
     if (keyId === null) {
       const rotation = await planRotation(this.state, purpose, keks, random);
       keyId = rotation.keyId;
-      // Zero the DEK, to prove that the wraps in the entry suffice to open the key.
+      // Zero the DEK, to prove that the wrapped keys in the entry suffice to open the key.
       rotation.dek.raw.fill(0);
       await this.change(rotation.add);
     }

@@ -8,7 +8,7 @@ import { loadPrimitives, type Primitives } from "../../platform/crypto/primitive
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { type HttpClient, systemHttp } from "../../platform/net/http.ts";
 import { systemClock } from "../../platform/process/clock.ts";
-import { patientScheduler, systemScheduler } from "../../platform/process/scheduler.ts";
+import { keepAliveScheduler, systemScheduler } from "../../platform/process/scheduler.ts";
 import type { Environment } from "./env.ts";
 import { type RetryLimits, retryLimits } from "./retry.ts";
 
@@ -20,7 +20,7 @@ export interface KekDeps {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** See `RetryDeps`. */
-  readonly patience: Scheduler;
+  readonly retryScheduler: Scheduler;
   readonly limits: RetryLimits;
   readonly http: HttpClient;
   /** Null without the native addon. */
@@ -34,7 +34,7 @@ export function systemDeps(): KekDeps {
     environment: process.env,
     clock: systemClock,
     scheduler: systemScheduler,
-    patience: patientScheduler,
+    retryScheduler: keepAliveScheduler,
     limits: retryLimits,
     http: systemHttp,
     pkcs11: loadPkcs11,

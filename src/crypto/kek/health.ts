@@ -17,7 +17,7 @@ export interface KekHealth {
   readonly reason: string;
   /** Time of the test, milliseconds since 1970. */
   readonly checkedMs: number;
-  /** Duration of one wrap and unwrap. */
+  /** Duration of one wrapped key and unwrap. */
   readonly latencyMs: number;
 }
 
@@ -64,5 +64,5 @@ async function mustNotMove(kek: KekProvider, wrapped: Buffer): Promise<void> {
     if (isStrongroomError(error, "KEK_WRONG")) return;
     throw error;
   }
-  throw new StrongroomError("KEK_UNSUITABLE", "it ignores the associated data of a wrap");
+  throw new StrongroomError("KEK_UNSUITABLE", "it ignores the associated data of a wrapped key");
 }

@@ -38,11 +38,9 @@ test("kek: golden wrap and id", async () => {
   const random = { bytes: (length: number) => counting(0).subarray(0, length) };
   const kek = new LocalKek(counting(64), loadPrimitives("node"), random);
   const binding = Buffer.from(`${"00".repeat(16)}0100000007`, "hex");
-  const [nonce, ciphertext, tag] = [
-    "000102030405060708090a0b",
-    "3a046e7b738942a7ca1b8ac9b4e0c2b493d53f1a7859bb44f639f28d5dac7741",
-    "73499c11949756f1f9236aa5ea4aac46",
-  ];
+  const nonce = "000102030405060708090a0b";
+  const ciphertext = "3a046e7b738942a7ca1b8ac9b4e0c2b493d53f1a7859bb44f639f28d5dac7741";
+  const tag = "73499c11949756f1f9236aa5ea4aac46";
   const wrapped = await kek.wrap(counting(0), binding);
   expect(wrapped.toString("hex")).toBe(`${nonce}${ciphertext}${tag}`);
   expect(kek.id).toMatch(/^local:916ec76f[0-9a-f]{8}$/);
@@ -79,7 +77,7 @@ test("kek file: after it is deleted, replaced or readable by others, it cannot w
     spoil();
     expect(() => kek.confirm?.()).toThrow(coded(code));
     await expect(kek.wrap(keys[2], binding)).rejects.toThrow(coded(code));
-    // Existing wraps can still be opened, because the node must continue.
+    // Existing wrapped keys can still be opened, because the node must continue.
     expect(await kek.unwrap(wrapped, binding)).toEqual(keys[2]);
   }
   keyFile("watched", keys[1]);
@@ -99,7 +97,8 @@ test("kek file: missing files, directories and pipes are refused", async () => {
   await expect(openKek(`file:${join(directory, "none")}`, deps())).rejects.toThrow(missing);
   const under = join(keyFile("key1", keys[1]), "none");
   await expect(openKek(`file:${under}`, deps())).rejects.toThrow(missing);
-  const [folder, pipe] = [join(directory, "folder"), join(directory, "pipe")];
+  const folder = join(directory, "folder");
+  const pipe = join(directory, "pipe");
   mkdirSync(folder, { mode: 0o700 });
   execFileSync("mkfifo", ["-m", "600", pipe]);
   for (const path of [folder, pipe])

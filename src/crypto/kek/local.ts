@@ -1,4 +1,4 @@
-// Permanent format of a wrap by a local KEK, 60 bytes:
+// Permanent format of a wrapped key by a local KEK, 60 bytes:
 //
 //   offset  size  field
 //        0    12  nonce       random: a KEK wraps a handful of DEKs in its life, far from the 2^32
@@ -76,7 +76,10 @@ export class LocalKek implements KekProvider {
   async unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer> {
     assert(this.#open, "use of a closed KEK");
     if (wrapped.length !== wrapBytes)
-      throw new StrongroomError("KEK_WRONG", `a wrap of ${wrapped.length} bytes, not ${wrapBytes}`);
+      throw new StrongroomError(
+        "KEK_WRONG",
+        `a wrapped copy of ${wrapped.length} bytes, not ${wrapBytes}`,
+      );
     const buffer = Buffer.allocUnsafeSlow(wrapBytes);
     buffer.set(wrapped);
     const aead = this.#primitives.aead(this.#key, binding);

@@ -1,7 +1,8 @@
 /**
  * The interface of a KEK provider. A KEK only wraps DEKs, and is never stored on the cluster's
- * disks. The node uses it at startup and for key changes, never for a read or write. Every wrap is
- * authenticated together with its cluster, purpose and key id, so a moved wrap cannot be opened.
+ * disks. The node uses it at startup and for key changes, never for a read or write. Every wrapped
+ * key is authenticated together with its cluster, purpose and key id, so a moved wrap cannot be
+ * opened.
  * @module
  */
 
@@ -9,7 +10,7 @@
 export interface KekProvider {
   /**
    * Id of the key: the same wherever the key is read from, and different for different keys. It
-   * reveals nothing about the key. It is stored with every wrap. At most 255 bytes.
+   * reveals nothing about the key. It is stored with every wrapped key. At most 255 bytes.
    */
   readonly id: string;
   /** Scheme of the KEK's name: `file`, `vault`, … */
@@ -23,8 +24,8 @@ export interface KekProvider {
   wrap(dek: Uint8Array, binding: Uint8Array): Promise<Buffer>;
   /**
    * @returns the DEK in a new buffer of 32 bytes, which the caller must zero.
-   * @throws KEK_WRONG if the wrap is damaged, or was made by another KEK or for another binding;
-   *   otherwise as `wrap`.
+   * @throws KEK_WRONG if the wrapped key is corrupted, or was made by another KEK or for another
+   *   binding; otherwise as `wrap`.
    */
   unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer>;
   /**
@@ -40,6 +41,6 @@ export interface KekProvider {
   close(): void;
 }
 
-/** Size of a DEK, and the maximum size of its wrap in the file formats. */
+/** Size of a DEK, and the maximum size of its wrapped key in the file formats. */
 export const dekBytes = 32;
 export const wrapBytesMax = 4096;

@@ -18,8 +18,8 @@ export interface RemoteKms {
   readonly id: string;
   readonly provider: string;
   /**
-   * @returns at most 4096 bytes. All of them must be significant: a changed bit makes the wrap
-   *   invalid.
+   * @returns at most 4096 bytes. All of them must be significant: a changed bit makes the wrapped
+   *   key invalid.
    */
   wrap(dek: Uint8Array, binding: Uint8Array, attempt: Attempt): Promise<Uint8Array>;
   /** @returns the DEK in a new buffer, which this module zeroes. */
@@ -40,7 +40,10 @@ export class RemoteKek implements KekProvider {
   #open = true;
 
   constructor(kms: RemoteKms, deps: RetryDeps) {
-    assert(/^[a-z0-9-]+:[\x21-\x7e]{1,240}$/.test(kms.id), "an id that cannot stand beside wraps");
+    assert(
+      /^[a-z0-9-]+:[\x21-\x7e]{1,240}$/.test(kms.id),
+      "an id that cannot stand beside wrapped keys",
+    );
     this.id = kms.id;
     this.provider = kms.provider;
     this.#kms = kms;
@@ -55,7 +58,7 @@ export class RemoteKek implements KekProvider {
     try {
       const wrapped = await this.#call("wrap", (at) => this.#kms.wrap(dek, binding, at));
       if (wrapped.length === 0 || wrapped.length > wrapBytesMax)
-        throw new StrongroomError("KEK_REFUSED", `a wrap of ${wrapped.length} bytes`);
+        throw new StrongroomError("KEK_REFUSED", `a wrapped copy of ${wrapped.length} bytes`);
       return Buffer.from(wrapped);
     } catch (error) {
       // The key may have been replaced, so check it again before the next wrap.
@@ -67,7 +70,7 @@ export class RemoteKek implements KekProvider {
   async unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer> {
     assert(this.#open, "use of a closed KEK");
     if (wrapped.length === 0 || wrapped.length > wrapBytesMax)
-      throw new StrongroomError("KEK_WRONG", `a wrap of ${wrapped.length} bytes`);
+      throw new StrongroomError("KEK_WRONG", `a wrapped copy of ${wrapped.length} bytes`);
     const opened = await this.#call("unwrap", (at) => this.#kms.unwrap(wrapped, binding, at));
     try {
       if (opened.length !== dekBytes)

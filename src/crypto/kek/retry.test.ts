@@ -26,7 +26,7 @@ function world(draws: readonly number[] = [1]) {
       return bytes;
     },
   };
-  const patience = {
+  const retryScheduler = {
     yieldNow: async () => {},
     delay: async (ms: number) => {
       pauses.push(Math.round(ms));
@@ -45,7 +45,7 @@ function world(draws: readonly number[] = [1]) {
     now += ms;
     for (const timer of timers) if (timer.at <= now) timer.fire();
   };
-  const caller = new Caller("vault:x", { clock, random, scheduler, patience, limits });
+  const caller = new Caller("vault:x", { clock, random, scheduler, retryScheduler, limits });
   return { caller, pauses, pass };
 }
 

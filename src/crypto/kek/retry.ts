@@ -35,7 +35,7 @@ export interface RetryDeps {
   /** Clock for time limits. */
   readonly scheduler: Scheduler;
   /** Clock for pauses. It keeps the process alive, which nothing else may do during a pause. */
-  readonly patience: Scheduler;
+  readonly retryScheduler: Scheduler;
   readonly limits: RetryLimits;
 }
 
@@ -74,7 +74,7 @@ export class Caller {
     work: (attempt: Attempt) => Promise<T>,
     judge: (error: unknown) => Failure,
   ): Promise<T> {
-    const { clock, limits, patience } = this.#deps;
+    const { clock, limits, retryScheduler } = this.#deps;
     const start = clock.monotonicMs();
     if (start < this.#restUntilMs)
       throw new StrongroomError("KEK_UNAVAILABLE", `${this.#lastReason}, a moment ago`);
@@ -88,7 +88,7 @@ export class Caller {
         const pause = this.#pause(tries, failure.retryAfterMs);
         const over = clock.monotonicMs() - start + pause >= limits.callMsMax;
         if (tries >= limits.attemptsMax || over) throw this.#exhausted(failure.error, tries);
-        await patience.delay(pause);
+        await retryScheduler.delay(pause);
       }
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Tests that every KEK provider must pass: a wrap has at most 4096 bytes, opens only with its own
- * KEK and binding, and a wrong key has another error than an unavailable one.
+ * Tests that every KEK provider must pass: a wrapped key has at most 4096 bytes, opens only with
+ * its own KEK and binding, and a wrong key has another error than an unavailable one.
  * @module
  */
 import { afterEach, describe, expect, test } from "vitest";
@@ -9,7 +9,7 @@ import type { KekProvider } from "./provider.ts";
 
 /**
  * `open(1)` and `open(2)` must open two different keys, again at each call.
- * @param stride - Distance, in bits and bytes, between tested damages: a prime number for slow
+ * @param stride - Distance, in bits and bytes, between tested corrupts: a prime number for slow
  *   providers.
  */
 export function kekSuite(
@@ -45,20 +45,20 @@ function wrapping(get: Get, stride: number): void {
     expect((await (await get(1)).unwrap(wrapped, binding)).equals(dek())).toBe(true);
   });
 
-  test("confidentiality: two wraps of one DEK differ, and neither contains it", async () => {
+  test("confidentiality: two wrapped copies of a DEK differ, and neither has it", async () => {
     const kek = await get(1);
-    const wraps = [await kek.wrap(dek(), binding), await kek.wrap(dek(), binding)];
-    expect(wraps[0]!.equals(wraps[1]!)).toBe(false);
-    for (const wrap of wraps) expect(wrap.includes(dek().subarray(0, 8))).toBe(false);
+    const wrappedKeys = [await kek.wrap(dek(), binding), await kek.wrap(dek(), binding)];
+    expect(wrappedKeys[0]!.equals(wrappedKeys[1]!)).toBe(false);
+    for (const wrap of wrappedKeys) expect(wrap.includes(dek().subarray(0, 8))).toBe(false);
   });
 
-  test("integrity: a flipped bit and a truncation of a wrap are refused", async () => {
+  test("integrity: a flipped bit and a truncation of a wrapped key are refused", async () => {
     const kek = await get(1);
     const wrapped = await kek.wrap(dek(), binding);
     for (let bit = 0; bit < wrapped.length * 8; bit += stride) {
-      const damaged = Buffer.from(wrapped);
-      damaged[bit >> 3]! ^= 1 << (bit & 7);
-      await expect(kek.unwrap(damaged, binding)).rejects.toThrow(wrong);
+      const corrupted = Buffer.from(wrapped);
+      corrupted[bit >> 3]! ^= 1 << (bit & 7);
+      await expect(kek.unwrap(corrupted, binding)).rejects.toThrow(wrong);
     }
     for (let length = 0; length < wrapped.length; length += stride)
       await expect(kek.unwrap(wrapped.subarray(0, length), binding)).rejects.toThrow(wrong);
@@ -66,7 +66,7 @@ function wrapping(get: Get, stride: number): void {
     await expect(kek.unwrap(longer, binding)).rejects.toThrow(wrong);
   });
 
-  test("move-integrity: a wrap does not open for another cluster, purpose or key id", async () => {
+  test("move-integrity: a wrapped key is bound to its cluster, purpose and key id", async () => {
     const kek = await get(1);
     const wrapped = await kek.wrap(dek(), binding);
     for (let bit = 0; bit < binding.length * 8; bit += stride) {
@@ -76,16 +76,16 @@ function wrapping(get: Get, stride: number): void {
     }
   });
 
-  test("another KEK cannot open a wrap, which is a permanent error", async () => {
+  test("another KEK cannot open a wrapped key, which is a permanent error", async () => {
     const wrapped = await (await get(1)).wrap(dek(), binding);
     await expect((await get(2)).unwrap(wrapped, binding)).rejects.toThrow(wrong);
   });
 
   test("several KEKs: either opens the DEK by its own wrap", async () => {
     const keks = [await get(1), await get(2)];
-    const wraps = await Promise.all(keks.map((kek) => kek.wrap(dek(), binding)));
+    const wrappedKeys = await Promise.all(keks.map((kek) => kek.wrap(dek(), binding)));
     for (const [at, kek] of keks.entries())
-      expect((await kek.unwrap(wraps[at]!, binding)).equals(dek())).toBe(true);
+      expect((await kek.unwrap(wrappedKeys[at]!, binding)).equals(dek())).toBe(true);
   });
 
   test("an unwrapped DEK is a new buffer: zeroing it changes no other", async () => {

@@ -16,13 +16,13 @@ const primitives = loadPrimitives();
 const filled = (byte: number, length = 32): Buffer => Buffer.alloc(length, byte);
 const place = { database: filled(1, 16), group: 2, timeline: "03".repeat(16) };
 const key = filled(4);
-const part = { claim: 7, id: "05".repeat(16), bytes: 9, key: filled(6) };
+const part = { writerEpoch: 7, id: "05".repeat(16), bytes: 9, key: filled(6) };
 const progress: Progress = {
   timeMs: 1_700_000_000_000,
   lastIndex: 50,
   logDigest: filled(7),
   base: 3,
-  usedClaim: 1,
+  usedWriterEpoch: 1,
   gapFrom: { index: 20, timeMs: 21 },
   sessions: [{ dek: 1001, fullNodeId: 8n as FullNodeId, epoch: 1 as Epoch, salt: filled(9) }],
 };
@@ -35,13 +35,18 @@ const author = {
   origin: { kind: "restore", timeline: "0f".repeat(16), index: 5, timeMs: 6 },
 } as const;
 const contents: readonly Content[] = [
-  { ...progress, kind: "claim", author, keys: [{ keyId: 1, purpose: "storage", raw: filled(10) }] },
+  {
+    ...progress,
+    kind: "writer-epoch",
+    author,
+    keys: [{ keyId: 1, purpose: "storage", raw: filled(10) }],
+  },
   { ...progress, kind: "entries", count: 1, isFinal: true, inline: filled(11, 20), parts: [part] },
   {
     ...progress,
     kind: "base",
     gapFrom: null,
-    bases: [{ index: 40, timeMs: 41, record: 8, claim: 7 }],
+    bases: [{ index: 40, timeMs: 41, record: 8, writerEpoch: 7 }],
     gaps: [{ from: { index: 1, timeMs: 2 }, to: { index: 3, timeMs: 4 } }],
     baseDigest: filled(12),
     nodeId: "n1",
@@ -57,8 +62,8 @@ const contents: readonly Content[] = [
 ];
 
 function sealed(content: Content): Buffer {
-  const claim = content.kind === "claim" ? 8 : 7;
-  const header = { ...place, number: 8, previous: filled(18), claim, salt: filled(19) };
+  const writerEpoch = content.kind === "writer-epoch" ? 8 : 7;
+  const header = { ...place, number: 8, previous: filled(18), writerEpoch, salt: filled(19) };
   return sealRecord(primitives, key, header, content);
 }
 
@@ -80,7 +85,7 @@ function sealedPart(text: Buffer): Buffer {
 
 test("backup format: records, parts and keys never drift", () => {
   const wrap = { kekId: "local:01", bytes: filled(20, 60) };
-  const objects = [sealedPart(filled(21, 40)), encodeKeyObject({ ...place, claim: 7, wrap })];
+  const objects = [sealedPart(filled(21, 40)), encodeKeyObject({ ...place, writerEpoch: 7, wrap })];
   const digests = [
     ...contents.map((content) => recordDigest(primitives, sealed(content))),
     ...objects.map((object) => primitives.sha256(object)),
@@ -127,10 +132,11 @@ test("backup format: a part opens only whole, in order, and with its own key", (
 });
 
 test("backup format: a key object is refused if it is cut or has another name", () => {
-  const object = { ...place, claim: 7, wrap: { kekId: "local:01", bytes: filled(20, 60) } };
-  const [bytes, name] = [encodeKeyObject(object), objectName(place, "keys", part)];
+  const object = { ...place, writerEpoch: 7, wrap: { kekId: "local:01", bytes: filled(20, 60) } };
+  const bytes = encodeKeyObject(object);
+  const name = objectName(place, "keys", part);
   expect(decodeKeyObject(bytes, name)).toEqual(object);
-  const other = objectName(place, "keys", { ...part, claim: 8 });
+  const other = objectName(place, "keys", { ...part, writerEpoch: 8 });
   expect(() => decodeKeyObject(bytes, other)).toThrow(other);
   for (let length = 0; length < bytes.length; length++)
     expect(() => decodeKeyObject(bytes.subarray(0, length), name)).toThrow(name);
@@ -141,7 +147,7 @@ test("backup format: newer records sort first, and names are read back", () => {
   expect(recordName(place, 10) < recordName(place, 9)).toBe(true);
   const log = { group, timeline, kind: "log", number: 9 };
   expect(parseObjectName(recordName(place, 9))).toEqual(log);
-  const data = { group, timeline, kind: "data", claim: 7, id: part.id };
+  const data = { group, timeline, kind: "data", writerEpoch: 7, id: part.id };
   expect(parseObjectName(objectName(place, "data", part))).toEqual(data);
   expect(parseObjectName(`${recordName(place, 9)}.tmp`)).toBeNull();
 });

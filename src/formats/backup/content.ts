@@ -1,6 +1,6 @@
 /**
- * The content of a backup's records: claims, entries and bases. `record.ts` encrypts it. Every
- * count is checked against the remaining bytes before anything is allocated.
+ * The content of a backup's records: writer epochs, entries and bases. `record.ts` encrypts it.
+ * Every count is checked against the remaining bytes before anything is allocated.
  * Format: docs/formats/backup.md.
  * @module
  */
@@ -10,7 +10,13 @@ import { StrongroomError } from "../../base/errors.ts";
 import { keyBytes } from "../../platform/crypto/primitives.ts";
 import { logDigestBytes } from "../codec/log-entry.ts";
 import { type Registration, readRegistrations, writeRegistrations } from "../codec/registration.ts";
-import { type Purpose, purposeNumber, purposeOf, readKeyId, readText } from "../codec/wraps.ts";
+import {
+  type Purpose,
+  purposeNumber,
+  purposeOf,
+  readKeyId,
+  readText,
+} from "../codec/wrapped-keys.ts";
 import { objectIdBytes, type TimelineName, timelineBytes } from "./names.ts";
 import { type Part, partBytesMax } from "./part.ts";
 
@@ -31,13 +37,13 @@ export interface Gap {
 export interface Progress {
   /** The timeline has each entry that the leader had applied at this time. It never decreases. */
   readonly timeMs: number;
-  /** The last entry, and the digest of the log up to it. Only a claim can skip entries. */
+  /** The last entry, and the digest of the log up to it. Only a writer epoch can skip entries. */
   readonly lastIndex: number;
   readonly logDigest: Uint8Array;
   /** Number of the record with the newest base; 0: there is none, so nothing can be restored. */
   readonly base: number;
-  /** The newest claim under which entries or a base were written; 0: none. */
-  readonly usedClaim: number;
+  /** The newest writer epoch under which entries or a base were written; 0: none. */
+  readonly usedWriterEpoch: number;
   /** The last state that can be restored, if entries are missing after the newest base. */
   readonly gapFrom: Point | null;
   /** The log sessions of the record's entries and of the last entry, to decrypt them. */
@@ -58,7 +64,7 @@ export interface Origin extends Point {
   readonly timeline: string;
 }
 
-/** The node that has written a claim, and the records under it. */
+/** The node that has written a writer epoch, and the records under it. */
 export interface Author {
   readonly nodeId: string;
   readonly host: string;
@@ -71,9 +77,9 @@ export interface Author {
   readonly origin: Origin | null;
 }
 
-/** Begins a backup key. It has every data key that the records under this claim need. */
-export interface Claim extends Progress {
-  readonly kind: "claim";
+/** Begins a backup key. It has every data key that the records under this writer epoch need. */
+export interface WriterEpoch extends Progress {
+  readonly kind: "writer-epoch";
   readonly keys: readonly DataKey[];
   readonly author: Author;
 }
@@ -102,10 +108,11 @@ export interface BasePlace extends Point {
   /** Number of the base's record. */
   readonly record: number;
   /**
-   * A claim before the base. All entries after `index` are in later records, and some may be in
-   * records before the base's. The claims from this one to `record` have the keys of the store.
+   * A writer epoch before the base. All entries after `index` are in later records, and some may be
+   * in records before the base's. The writer epochs from this one to `record` have the keys of the
+   * store.
    */
-  readonly claim: number;
+  readonly writerEpoch: number;
 }
 
 export interface Base extends Progress {
@@ -133,9 +140,9 @@ export interface Base extends Progress {
   readonly segments: readonly BaseSegment[];
 }
 
-export type Content = Claim | Entries | Base;
+export type Content = WriterEpoch | Entries | Base;
 
-const kinds = ["claim", "entries", "base"] as const;
+const kinds = ["writer-epoch", "entries", "base"] as const;
 const originKinds = [null, "restore", "branch"] as const;
 const macBytes = 32;
 
@@ -172,40 +179,43 @@ const readPoint = (reader: ByteReader): Point => ({
 });
 
 function writeParts(writer: ByteWriter, parts: readonly Part[]): void {
-  writeList(writer, parts, ({ claim, id, bytes, key }) => {
-    writeFixed(writer.u32(claim), Buffer.from(id, "hex"), objectIdBytes);
+  writeList(writer, parts, ({ writerEpoch, id, bytes, key }) => {
+    writeFixed(writer.u32(writerEpoch), Buffer.from(id, "hex"), objectIdBytes);
     writeFixed(writer.u32(bytes), key, keyBytes);
   });
 }
 
 function readParts(reader: ByteReader): Part[] {
   return readList(reader, () => {
-    const claim = reader.u32();
+    const writerEpoch = reader.u32();
     const id = reader.bytes(objectIdBytes).toString("hex");
     const bytes = reader.u32();
     if (bytes === 0 || bytes > partBytesMax)
       throw new StrongroomError("FORMAT_RANGE", `a part of ${bytes} bytes`);
-    return { claim, id, bytes, key: copyOf(reader, keyBytes) };
+    return { writerEpoch, id, bytes, key: copyOf(reader, keyBytes) };
   });
 }
 
 function writeProgress(writer: ByteWriter, progress: Progress): void {
   writer.safe64(progress.timeMs).safe64(progress.lastIndex);
   writeFixed(writer, progress.logDigest, logDigestBytes);
-  writer.u32(progress.base).u32(progress.usedClaim);
+  writer.u32(progress.base).u32(progress.usedWriterEpoch);
   writer.u8(progress.gapFrom === null ? 0 : 1);
   if (progress.gapFrom !== null) writePoint(writer, progress.gapFrom);
   writeRegistrations(writer, progress.sessions);
 }
 
 function readProgress(reader: ByteReader): Progress {
-  const [timeMs, lastIndex] = [reader.safe64(), reader.safe64()];
+  const timeMs = reader.safe64();
+  const lastIndex = reader.safe64();
   const logDigest = copyOf(reader, logDigestBytes);
-  const [base, usedClaim, hasGap] = [reader.u32(), reader.u32(), reader.u8()];
+  const base = reader.u32();
+  const usedWriterEpoch = reader.u32();
+  const hasGap = reader.u8();
   if (hasGap > 1) throw new StrongroomError("FORMAT_VERSION", "flags of a backup's record");
   const gapFrom = hasGap === 1 ? readPoint(reader) : null;
   const sessions = readRegistrations(reader);
-  return { timeMs, lastIndex, logDigest, base, usedClaim, gapFrom, sessions };
+  return { timeMs, lastIndex, logDigest, base, usedWriterEpoch, gapFrom, sessions };
 }
 
 function writeAuthor(writer: ByteWriter, author: Author): void {
@@ -236,7 +246,7 @@ function readAuthor(reader: ByteReader): Author {
 
 function writeBase(writer: ByteWriter, base: Base): void {
   writeList(writer, base.bases, (place) => {
-    writePoint(writer, place).u32(place.record).u32(place.claim);
+    writePoint(writer, place).u32(place.record).u32(place.writerEpoch);
   });
   writeList(writer, base.gaps, ({ from, to }) => writePoint(writePoint(writer, from), to));
   writeFixed(writer, base.baseDigest, logDigestBytes);
@@ -257,7 +267,7 @@ function writeBase(writer: ByteWriter, base: Base): void {
 
 function readBase(reader: ByteReader, progress: Progress): Base {
   const bases = readList(reader, () => {
-    return { ...readPoint(reader), record: reader.u32(), claim: reader.u32() };
+    return { ...readPoint(reader), record: reader.u32(), writerEpoch: reader.u32() };
   });
   if (bases.length === 0) throw new StrongroomError("FORMAT_RANGE", "a base must list itself");
   return {
@@ -288,7 +298,7 @@ export function placeOfBase({ bases }: Base): BasePlace {
   return bases[bases.length - 1];
 }
 
-/** Appends the content. The text of a claim has secrets: the caller encrypts it in place. */
+/** Appends the content. The text of a writer epoch has secrets: the caller encrypts it in place. */
 export function writeContent(writer: ByteWriter, content: Content): void {
   writeProgress(writer.u8(kinds.indexOf(content.kind) + 1), content);
   if (content.kind === "base") writeBase(writer, content);
@@ -332,7 +342,7 @@ export function decodeContent(text: Buffer): Content {
   return content;
 }
 
-/** Zeroes the data keys of a claim. Other records have none. */
+/** Zeroes the data keys of a writer epoch. Other records have none. */
 export function zeroDataKeys(content: Content): void {
-  if (content.kind === "claim") for (const { raw } of content.keys) raw.fill(0);
+  if (content.kind === "writer-epoch") for (const { raw } of content.keys) raw.fill(0);
 }

@@ -8,7 +8,7 @@ import { assert, assertInteger } from "../../base/assert.ts";
 export const timelineBytes = 16;
 /** Random bytes in the name of a key or a part. */
 export const objectIdBytes = 16;
-/** A claim's number is that of its record, and is stored as a u32. */
+/** A writer epoch's number is that of its record, and is stored as a u32. */
 export const recordNumberMax = 0xffff_ffff;
 
 /** One history of one group at a destination. */
@@ -18,19 +18,25 @@ export interface TimelineName {
   readonly timeline: string;
 }
 
-/** Objects that belong to a claim: wraps of its key, parts of segments, and parts of entries. */
-export type ClaimedKind = "keys" | "data" | "entries";
+/**
+ * Objects that belong to a writer epoch: wrapped copies of its key, parts of segments, and parts of
+ * entries.
+ */
+export type EpochObjectKind = "keys" | "data" | "entries";
 
 /** The name of an object within its timeline and kind. */
 export interface ObjectId {
-  /** The claim under which the object was written. */
-  readonly claim: number;
+  /** The writer epoch under which the object was written. */
+  readonly writerEpoch: number;
   /** 32 hex digits. */
   readonly id: string;
 }
 
 export type ParsedName = TimelineName &
-  (({ readonly kind: ClaimedKind } & ObjectId) | { readonly kind: "log"; readonly number: number });
+  (
+    | ({ readonly kind: EpochObjectKind } & ObjectId)
+    | { readonly kind: "log"; readonly number: number }
+  );
 
 const digits = (number: number): string => String(number).padStart(10, "0");
 
@@ -41,7 +47,7 @@ export function groupPrefix(group: number): string {
 /** The beginning of the names of a timeline, or of those of one kind. */
 export function timelinePrefix(
   { group, timeline }: TimelineName,
-  kind?: ClaimedKind | "log",
+  kind?: EpochObjectKind | "log",
 ): string {
   assert(/^[0-9a-f]{32}$/.test(timeline), "the id of a timeline");
   return `${groupPrefix(group)}${timeline}/${kind === undefined ? "" : `${kind}/`}`;
@@ -53,13 +59,21 @@ export function recordName(name: TimelineName, number: number): string {
   return `${timelinePrefix(name, "log")}${digits(recordNumberMax - number)}`;
 }
 
-/** The beginning of the names of one claim's objects of one kind. */
-export function claimPrefix(name: TimelineName, kind: ClaimedKind, claim: number): string {
-  return `${timelinePrefix(name, kind)}${digits(claim)}-`;
+/** The beginning of the names of one writer epoch's objects of one kind. */
+export function writerEpochPrefix(
+  name: TimelineName,
+  kind: EpochObjectKind,
+  writerEpoch: number,
+): string {
+  return `${timelinePrefix(name, kind)}${digits(writerEpoch)}-`;
 }
 
-export function objectName(name: TimelineName, kind: ClaimedKind, { claim, id }: ObjectId): string {
-  return `${claimPrefix(name, kind, claim)}${id}`;
+export function objectName(
+  name: TimelineName,
+  kind: EpochObjectKind,
+  { writerEpoch, id }: ObjectId,
+): string {
+  return `${writerEpochPrefix(name, kind, writerEpoch)}${id}`;
 }
 
 const namePattern = new RegExp(
@@ -69,10 +83,11 @@ const namePattern = new RegExp(
 
 /** @returns null for a name that no node writes. */
 export function parseObjectName(name: string): ParsedName | null {
-  const [, group, timeline, down, kind, claim, id] = namePattern.exec(name) ?? [];
+  const [, group, timeline, down, kind, writerEpoch, id] = namePattern.exec(name) ?? [];
   if (timeline === undefined || Number(group) > 0xffff) return null;
   const place = { group: Number(group), timeline };
-  if (down === undefined) return { ...place, kind: kind as ClaimedKind, claim: Number(claim), id };
+  if (down === undefined)
+    return { ...place, kind: kind as EpochObjectKind, writerEpoch: Number(writerEpoch), id };
   const number = recordNumberMax - Number(down);
   return number >= 1 ? { ...place, kind: "log", number } : null;
 }

@@ -72,16 +72,16 @@ export function openPart(
   object: Buffer,
   name: string,
 ): Buffer {
-  const damaged = () => new StrongroomError("BACKUP_OBJECT_DAMAGED", name);
+  const corrupted = () => new StrongroomError("BACKUP_OBJECT_DAMAGED", name);
   if (object.length !== sealedPartBytes(bytes) || !head.equals(object.subarray(0, head.length)))
-    throw damaged();
+    throw corrupted();
   const aead = primitives.aead(key, head);
   try {
     let at = head.length;
     for (let to = 0, number = 1; to < bytes; to += chunkBytesMax, number++) {
       const length = Math.min(chunkBytesMax, bytes - to);
       const isNext = object.readUInt32BE(at) === 0 && readRounded64(object, at + 4) === number;
-      if (!isNext || !aead.open(object, at, 0, length)) throw damaged();
+      if (!isNext || !aead.open(object, at, 0, length)) throw corrupted();
       object.copyWithin(to, at + nonceBytes, at + nonceBytes + length);
       at += length + chunkOverhead;
     }

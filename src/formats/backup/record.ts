@@ -1,11 +1,11 @@
 // Permanent format: change it only by adding a version. Integers are big-endian.
 //
 //   "STRMBACK" | version u8 | database 16 | group u16 | timeline 16 | number u64 | previous 32
-//   | claim u32 | salt 32 | nonce 12 (zeros) | ciphertext | tag 16
+//   | writer epoch u32 | salt 32 | nonce 12 (zeros) | ciphertext | tag 16
 /**
  * Encrypts and decrypts the records of a backup. Each record has its own key, derived from its
- * claim's backup key with a random salt. It authenticates its header, which has its place and the
- * digest of the record before it. So the destination cannot change, move or splice records.
+ * writer epoch's backup key with a random salt. It authenticates its header, which has its place
+ * and the digest of the record before it. So the destination cannot change, move or splice records.
  * Format: docs/formats/backup.md.
  * @module
  */
@@ -36,8 +36,10 @@ export interface RecordHeader extends TimelinePlace {
   readonly number: number;
   /** `recordDigest` of the record before. */
   readonly previous: Uint8Array;
-  /** Number of the claim whose backup key encrypts the record. A claim names itself. */
-  readonly claim: number;
+  /**
+   * Number of the writer epoch whose backup key encrypts the record. A writer epoch names itself.
+   */
+  readonly writerEpoch: number;
   /** 32 random bytes, for this record alone. */
   readonly salt: Uint8Array;
 }
@@ -52,7 +54,7 @@ function aeadOf(primitives: Primitives, backupKey: Uint8Array, salt: Uint8Array)
 /** Room for the text. A writer that grows would leave a copy of the data keys behind. */
 function roomFor(content: Content): number {
   const { kind, sessions } = content;
-  const own = kind === "claim" ? content.keys.length * 64 : 0;
+  const own = kind === "writer-epoch" ? content.keys.length * 64 : 0;
   return 1024 + sessions.length * 64 + own + (kind === "entries" ? content.inline.length : 0);
 }
 
@@ -62,11 +64,16 @@ export function sealRecord(
   header: RecordHeader,
   content: Content,
 ): Buffer {
-  const { number, previous, claim, salt } = header;
+  const { number, previous, writerEpoch, salt } = header;
   assert(previous.length === hashBytes && salt.length === recordSaltBytes);
-  assert(claim <= number && (claim === number) === (content.kind === "claim"));
+  assert(writerEpoch <= number && (writerEpoch === number) === (content.kind === "writer-epoch"));
   const writer = writePlace(new ByteWriter(roomFor(content)), "STRMBACK", header);
-  writer.safe64(number).bytes(previous).u32(claim).bytes(salt).bytes(new Uint8Array(nonceBytes));
+  writer
+    .safe64(number)
+    .bytes(previous)
+    .u32(writerEpoch)
+    .bytes(salt)
+    .bytes(new Uint8Array(nonceBytes));
   writeContent(writer, content);
   writer.reserve(tagBytes);
   const record = writer.view();
@@ -89,14 +96,15 @@ export function readRecordHeader(record: Buffer, place: TimelineName, number: nu
       ...readPlace(reader, "STRMBACK"),
       number: reader.safe64(),
       previous: Buffer.from(reader.bytes(hashBytes)),
-      claim: reader.u32(),
+      writerEpoch: reader.u32(),
       salt: Buffer.from(reader.bytes(recordSaltBytes)),
     };
     reader.bytes(nonceBytes + tagBytes);
-    const { group, timeline, claim } = header;
+    const { group, timeline, writerEpoch } = header;
     if (group !== place.group || timeline !== place.timeline || header.number !== number)
       throw new StrongroomError("FORMAT_RANGE", "it belongs to another name");
-    if (claim === 0 || claim > number) throw new StrongroomError("FORMAT_RANGE", `claim ${claim}`);
+    if (writerEpoch === 0 || writerEpoch > number)
+      throw new StrongroomError("FORMAT_RANGE", `writer epoch ${writerEpoch}`);
     return header;
   });
 }

@@ -20,7 +20,12 @@ import {
   stampOf,
   trailerBytes,
 } from "./control.ts";
-import { decodeKeyChange, encodeKeyChange, type KeyChange, wrapsDigest } from "./key-change.ts";
+import {
+  decodeKeyChange,
+  encodeKeyChange,
+  type KeyChange,
+  wrappedKeysDigest,
+} from "./key-change.ts";
 import {
   type Registration,
   registrationBytes,
@@ -28,7 +33,7 @@ import {
   sessionIdOf,
 } from "./registration.ts";
 import type { Stamp } from "./stamp.ts";
-import type { Wrap } from "./wraps.ts";
+import type { WrappedKey } from "./wrapped-keys.ts";
 
 const sha256 = nodePrimitives.sha256.bind(nodePrimitives);
 const key = (id: number): KeyId => id as KeyId;
@@ -40,7 +45,7 @@ const registration: Registration = {
   epoch: 3 as Epoch,
   salt: Buffer.alloc(32, 0x5a),
 };
-const wraps: Wrap[] = [
+const wrappedKeys: WrappedKey[] = [
   { kekId: "file:00112233", bytes: Buffer.from("aabb", "hex") },
   { kekId: "é", bytes: Buffer.from("01", "hex") },
 ];
@@ -49,15 +54,15 @@ const stampHex = `${"77".repeat(16)}0000000102030405`;
 const unasked = "00".repeat(24);
 const bootstrap = {
   cluster,
-  storage: { keyId: key(1), wraps },
-  log: { keyId: key(2), wraps: wraps.slice(0, 1) },
-  index: { keyId: key(3), wraps: wraps.slice(1) },
-  peer: { keyId: key(5001), wraps: wraps.slice(1) },
+  storage: { keyId: key(1), wrappedKeys },
+  log: { keyId: key(2), wrappedKeys: wrappedKeys.slice(0, 1) },
+  index: { keyId: key(3), wrappedKeys: wrappedKeys.slice(1) },
+  peer: { keyId: key(5001), wrappedKeys: wrappedKeys.slice(1) },
   sealed: true,
   registrations: [registration],
 };
 const changes: KeyChange[] = [
-  { kind: "add", keyId: key(4), purpose: "log", previous: key(2), wraps },
+  { kind: "add", keyId: key(4), purpose: "log", previous: key(2), wrappedKeys },
   { kind: "activate", keyId: key(4), purpose: "log", previous: key(2), registrations: [] },
   {
     kind: "activate",
@@ -66,7 +71,7 @@ const changes: KeyChange[] = [
     previous: key(1),
     registrations: [registration],
   },
-  { kind: "rewrap", keyId: key(1), replaces: Buffer.alloc(32, 7), wraps },
+  { kind: "rewrap", keyId: key(1), replaces: Buffer.alloc(32, 7), wrappedKeys },
   { kind: "fence", keyId: key(1) },
   { kind: "retire", keyId: key(1) },
   { kind: "enable-storage" },
@@ -76,7 +81,7 @@ const changes: KeyChange[] = [
     index: 77,
     digest: Buffer.alloc(32, 9),
     next: Buffer.alloc(32, 8),
-    reason: "disk damage",
+    reason: "disk corruption",
   },
   { kind: "feature-level", level: 2 },
   {
@@ -89,7 +94,7 @@ const changes: KeyChange[] = [
 ];
 
 const registrationHex = `00000002010203040506070800035a${"5a".repeat(31)}`;
-const wrapsHex = "020d66696c653a30303131323233330002aabb02c3a9000101";
+const wrappedKeysHex = "020d66696c653a30303131323233330002aabb02c3a9000101";
 
 describe("golden vectors", () => {
   test("registration", () => {
@@ -102,7 +107,7 @@ describe("golden vectors", () => {
   });
   test("bootstrap", () => {
     expect(encodeBootstrap(bootstrap, stamp).toString("hex")).toBe(
-      `01${stampHex}${"c1".repeat(16)}00000001${wrapsHex}` +
+      `01${stampHex}${"c1".repeat(16)}00000001${wrappedKeysHex}` +
         "00000002010d66696c653a30303131323233330002aabb" +
         `000000030102c3a9000101000013890102c3a90001010100000001${registrationHex}`,
     );
@@ -110,10 +115,10 @@ describe("golden vectors", () => {
   test("keyring changes", () => {
     const head = `01${stampHex}`;
     expect(changes.map((change) => encodeKeyChange(change, stamp).toString("hex"))).toEqual([
-      `${head}01000000040200000002${wrapsHex}`,
+      `${head}01000000040200000002${wrappedKeysHex}`,
       `${head}0200000004020000000200000000`,
       `${head}0200000004010000000100000001${registrationHex}`,
-      `${head}0300000001${"07".repeat(32)}${wrapsHex}`,
+      `${head}0300000001${"07".repeat(32)}${wrappedKeysHex}`,
       `${head}0400000001`,
       `${head}0500000001`,
       `${head}06`,
@@ -205,16 +210,19 @@ describe("limits", () => {
     const whole = encodeBootstrap({ ...bootstrap, registrations });
     expect(decodeBootstrap(whole).registrations.length).toBe(registrationsMax);
   });
-  test("a wrap of 4096 bytes is accepted, one of 4097 is refused", () => {
+  test("a wrapped copy of 4096 bytes is accepted, one of 4097 is refused", () => {
     const longest = { kekId: "k", bytes: Buffer.alloc(4096) };
-    const whole = encodeKeyChange({ ...changes[0], wraps: [longest] } as KeyChange);
-    expect(decodeKeyChange(whole)).toEqual({ ...changes[0], wraps: [longest] });
+    const whole = encodeKeyChange({ ...changes[0], wrappedKeys: [longest] } as KeyChange);
+    expect(decodeKeyChange(whole)).toEqual({ ...changes[0], wrappedKeys: [longest] });
     whole.writeUInt16BE(4097, 14 + 24);
     expect(() => decodeKeyChange(Buffer.concat([whole, Buffer.alloc(1)]))).toThrow(/FORMAT_RANGE/);
   });
-  test("key id 0, epoch 0, no wrap, two wraps by one KEK and unknown numbers are refused", () => {
-    const twice = encodeKeyChange({ ...changes[0], wraps: [wraps[0], wraps[0]] } as KeyChange);
-    const none = encodeKeyChange({ ...changes[0], wraps: [] } as KeyChange);
+  test("key id 0, epoch 0, no KEK, a repeated KEK and unknown numbers are refused", () => {
+    const twice = encodeKeyChange({
+      ...changes[0],
+      wrappedKeys: [wrappedKeys[0], wrappedKeys[0]],
+    } as KeyChange);
+    const none = encodeKeyChange({ ...changes[0], wrappedKeys: [] } as KeyChange);
     for (const body of [
       twice,
       none,
@@ -253,8 +261,8 @@ test("random bytes are refused with a code or are canonical", () => {
   );
 });
 
-test("the digest of wraps depends on their content and order", () => {
-  const digest = wrapsDigest(wraps, sha256);
-  expect(digest).toEqual(sha256(Buffer.from(wrapsHex, "hex")));
-  expect(wrapsDigest([...wraps].reverse(), sha256)).not.toEqual(digest);
+test("the digest of wrapped keys depends on their content and order", () => {
+  const digest = wrappedKeysDigest(wrappedKeys, sha256);
+  expect(digest).toEqual(sha256(Buffer.from(wrappedKeysHex, "hex")));
+  expect(wrappedKeysDigest([...wrappedKeys].reverse(), sha256)).not.toEqual(digest);
 });

@@ -3,8 +3,8 @@
  * (key-change.ts). They must be readable before the keys are available, and contain no secrets.
  *
  * The hazard: an attacker with write access to the log could forge a "retire", or a bootstrap with
- * copied wraps. The bootstrap and all later control entries therefore end with `mac key_id u32 |
- * HMAC-SHA-256 32` over their place in the log and their body. Without the log key nobody can
+ * copied wrapped keys. The bootstrap and all later control entries therefore end with `mac key_id
+ * u32 | HMAC-SHA-256 32` over their place in the log and their body. Without the log key nobody can
  * create, move, repeat or change such an entry. Format: docs/formats/log-entry.md.
  * @module
  */
@@ -21,7 +21,13 @@ import {
   writeRegistrations,
 } from "./registration.ts";
 import { noStamp, readStamp, type Stamp, writeStamp } from "./stamp.ts";
-import { purposes, readKeyId, readWraps, type Wrap, writeWraps } from "./wraps.ts";
+import {
+  purposes,
+  readKeyId,
+  readWrappedKeys,
+  type WrappedKey,
+  writeWrappedKeys,
+} from "./wrapped-keys.ts";
 
 export const controlOpcodes = {
   registration: opcode.registration,
@@ -39,7 +45,7 @@ const domain = Buffer.from("strongroom/1/control\0", "latin1");
 /** A DEK in the bootstrap entry. */
 export interface BootstrapKey {
   readonly keyId: KeyId;
-  readonly wraps: readonly Wrap[];
+  readonly wrappedKeys: readonly WrappedKey[];
 }
 
 export interface Bootstrap {
@@ -155,8 +161,8 @@ export function cutFromIn(entry: Buffer, index: number, hasTrailer: boolean): nu
 }
 
 /**
- * Encodes `version | stamp | cluster 16 | storage, log, index, peer: (key_id, wraps) | sealed u8 |
- * count u32 | registrations`.
+ * Encodes `version | stamp | cluster 16 | storage, log, index, peer: (key_id, wrapped keys) |
+ * sealed u8 | count u32 | registrations`.
  */
 export function encodeBootstrap(bootstrap: Bootstrap, stamp: Stamp = noStamp): Buffer {
   assert(bootstrap.cluster.length === clusterBytes);
@@ -166,7 +172,7 @@ export function encodeBootstrap(bootstrap: Bootstrap, stamp: Stamp = noStamp): B
   for (const purpose of purposes) {
     const key = bootstrap[purpose];
     writer.u32(key.keyId);
-    writeWraps(writer, key.wraps);
+    writeWrappedKeys(writer, key.wrappedKeys);
   }
   writer.u8(bootstrap.sealed ? 1 : 0);
   writeRegistrations(writer, bootstrap.registrations);
@@ -177,7 +183,10 @@ export function decodeBootstrap(body: Buffer): Bootstrap {
   const reader = new ByteReader(body);
   readHead(reader);
   const cluster = Buffer.from(reader.bytes(clusterBytes));
-  const key = (): BootstrapKey => ({ keyId: readKeyId(reader), wraps: readWraps(reader) });
+  const key = (): BootstrapKey => ({
+    keyId: readKeyId(reader),
+    wrappedKeys: readWrappedKeys(reader),
+  });
   const storage = key();
   const log = key();
   const index = key();

@@ -1,7 +1,8 @@
 /**
  * Body of opcode 0x05, a keyring change: `version | stamp | sub-tag | fields`. Each change names
- * the state that it expects (the active key, or the wraps that it replaces), so that two operators
- * acting at the same time cannot undo each other's changes. Format: docs/formats/log-entry.md.
+ * the state that it expects (the active key, or the wrapped keys that it replaces), so that two
+ * operators acting at the same time cannot undo each other's changes. Format:
+ * docs/formats/log-entry.md.
  * @module
  */
 import { assert, assertInteger, unreachable } from "../../base/assert.ts";
@@ -23,10 +24,10 @@ import {
   purposeOf,
   readKeyId,
   readText,
-  readWraps,
-  type Wrap,
-  writeWraps,
-} from "./wraps.ts";
+  readWrappedKeys,
+  type WrappedKey,
+  writeWrappedKeys,
+} from "./wrapped-keys.ts";
 
 /** Offset of the sub-tag in a body, after version, request id and time. */
 export const subTagAt = 1 + requestBytes + 8;
@@ -41,7 +42,7 @@ export type KeyChange =
       readonly keyId: KeyId;
       readonly purpose: Purpose;
       readonly previous: KeyId;
-      readonly wraps: readonly Wrap[];
+      readonly wrappedKeys: readonly WrappedKey[];
     }
   /**
    * Second half of a rotation. The registrations are for `keyId` and include the proposer's own.
@@ -53,12 +54,12 @@ export type KeyChange =
       readonly previous: KeyId;
       readonly registrations: readonly Registration[];
     }
-  /** `replaces`: SHA-256 of the encoded wraps to be replaced. */
+  /** `replaces`: SHA-256 of the encoded wrapped keys to be replaced. */
   | {
       readonly kind: "rewrap";
       readonly keyId: KeyId;
       readonly replaces: Uint8Array;
-      readonly wraps: readonly Wrap[];
+      readonly wrappedKeys: readonly WrappedKey[];
     }
   | { readonly kind: "fence"; readonly keyId: KeyId }
   | { readonly kind: "retire"; readonly keyId: KeyId }
@@ -100,10 +101,13 @@ export const subTags = {
   "clear-index-key": 10,
 } as const satisfies Record<KeyChange["kind"], number>;
 
-/** Returns the SHA-256 of the encoded wraps, as used by `replaces`. */
-export function wrapsDigest(wraps: readonly Wrap[], sha256: (data: Uint8Array) => Buffer): Buffer {
+/** Returns the SHA-256 of the encoded wrapped keys, as used by `replaces`. */
+export function wrappedKeysDigest(
+  wrappedKeys: readonly WrappedKey[],
+  sha256: (data: Uint8Array) => Buffer,
+): Buffer {
   const writer = new ByteWriter(512);
-  writeWraps(writer, wraps);
+  writeWrappedKeys(writer, wrappedKeys);
   return sha256(writer.view());
 }
 
@@ -115,7 +119,7 @@ export function encodeKeyChange(change: KeyChange, stamp: Stamp = noStamp): Buff
   switch (change.kind) {
     case "add":
       writer.u32(change.keyId).u8(purposeNumber(change.purpose)).u32(change.previous);
-      writeWraps(writer, change.wraps);
+      writeWrappedKeys(writer, change.wrappedKeys);
       break;
     case "activate":
       writer.u32(change.keyId).u8(purposeNumber(change.purpose)).u32(change.previous);
@@ -124,7 +128,7 @@ export function encodeKeyChange(change: KeyChange, stamp: Stamp = noStamp): Buff
     case "rewrap":
       assert(change.replaces.length === digestBytes);
       writer.u32(change.keyId).bytes(change.replaces);
-      writeWraps(writer, change.wraps);
+      writeWrappedKeys(writer, change.wrappedKeys);
       break;
     case "fence":
     case "retire":
@@ -171,7 +175,7 @@ export function decodeKeyChange(body: Buffer): KeyChange {
 function readChange(reader: ByteReader): KeyChange {
   switch (reader.u8()) {
     case subTags.add:
-      return { kind: "add", ...readRotation(reader), wraps: readWraps(reader) };
+      return { kind: "add", ...readRotation(reader), wrappedKeys: readWrappedKeys(reader) };
     case subTags.activate: {
       const rotation = readRotation(reader);
       return { kind: "activate", ...rotation, registrations: readRegistrations(reader) };
@@ -179,7 +183,7 @@ function readChange(reader: ByteReader): KeyChange {
     case subTags.rewrap: {
       const keyId = readKeyId(reader);
       const replaces = Buffer.from(reader.bytes(digestBytes));
-      return { kind: "rewrap", keyId, replaces, wraps: readWraps(reader) };
+      return { kind: "rewrap", keyId, replaces, wrappedKeys: readWrappedKeys(reader) };
     }
     case subTags.fence:
       return { kind: "fence", keyId: readKeyId(reader) };

@@ -95,7 +95,7 @@ export function plausibleFrame(
 }
 
 /**
- * Returns true if the frame is complete and undamaged.
+ * Returns true if the frame is complete and intact.
  * @param bodyLength - From `plausibleFrame`.
  */
 export function frameIsWhole(

@@ -46,17 +46,18 @@ export function encodeFileHeader(kind: FileKind, body: Uint8Array): Buffer {
  * @throws FILE_HEADER_DAMAGED, or FORMAT_VERSION for an intact header of another version.
  */
 export function decodeFileHeader(kind: FileKind, block: Buffer, path: string): Buffer {
-  const damaged = (what: string) => new StrongroomError("FILE_HEADER_DAMAGED", `${path}: ${what}`);
-  if (block.length < blockBytes) throw damaged("the file is shorter than its header");
+  const corrupted = (what: string) =>
+    new StrongroomError("FILE_HEADER_DAMAGED", `${path}: ${what}`);
+  if (block.length < blockBytes) throw corrupted("the file is shorter than its header");
   if (block.readUInt32BE(crcAt) !== crc32(block.subarray(0, crcAt)))
-    throw damaged("the checksum of the header does not match");
-  if (block.toString("latin1", 0, 8) !== kind.magic) throw damaged("another kind of file");
+    throw corrupted("the checksum of the header does not match");
+  if (block.toString("latin1", 0, 8) !== kind.magic) throw corrupted("another kind of file");
   if (block.readUInt8(8) !== kind.version)
     throw new StrongroomError("FORMAT_VERSION", `${path}: version ${block.readUInt8(8)}`);
   const length = block.readUInt16BE(9);
-  if (length > headerBodyBytesMax) throw damaged("the header is longer than its block");
+  if (length > headerBodyBytesMax) throw corrupted("the header is longer than its block");
   for (let at = bodyAt + length; at < crcAt; at++)
-    if (block[at] !== 0) throw damaged("the header's padding is not zero");
+    if (block[at] !== 0) throw corrupted("the header's padding is not zero");
   return block.subarray(bodyAt, bodyAt + length);
 }
 

@@ -9,7 +9,7 @@
  *   | (entry length u32 | entry)*, `length` bytes in all | mac 32 (zero: no MAC) | crc32 u32
  *
  * The MAC covers everything before it. The checksum covers everything before itself, including the
- * MAC. This distinguishes accidental damage from forgery, and protects a manifest without a MAC
+ * MAC. This distinguishes accidental corruption from forgery, and protects a manifest without a MAC
  * from accidents.
  * @module
  */
@@ -81,7 +81,7 @@ export function decodeManifest(
   return { keyId, entries: readEntries(reader, path) };
 }
 
-const damagedAs = (path: string, what: string): StrongroomError =>
+const corruptedAs = (path: string, what: string): StrongroomError =>
   new StrongroomError("FILE_MANIFEST_DAMAGED", `${path}: ${what}`);
 
 /** Verifies the checksum and reads the fields before the entries. */
@@ -90,23 +90,23 @@ function readHead(
   data: Buffer,
   path: string,
 ): { readonly keyId: number; readonly reader: ByteReader } {
-  if (data.length < fixedBytes + endBytes) throw damagedAs(path, "it is too short");
-  if (data.length > manifestBytesMax) throw damagedAs(path, "it is too long");
+  if (data.length < fixedBytes + endBytes) throw corruptedAs(path, "it is too short");
+  if (data.length > manifestBytesMax) throw corruptedAs(path, "it is too long");
   if (crc32(data.subarray(0, data.length - 4)) !== data.readUInt32BE(data.length - 4))
-    throw damagedAs(path, "its checksum does not match");
-  if (data.toString("latin1", 0, 8) !== kind.magic) throw damagedAs(path, "another kind of file");
+    throw corruptedAs(path, "its checksum does not match");
+  if (data.toString("latin1", 0, 8) !== kind.magic) throw corruptedAs(path, "another kind of file");
   const reader = new ByteReader(data, 8, data.length - endBytes);
   const version = reader.u8();
   const flags = reader.u8();
   if (version !== kind.version || flags > 1)
     throw new StrongroomError("FORMAT_VERSION", `${path}: version ${version}, flags ${flags}`);
   const keyId = reader.u32();
-  if ((flags === 1) !== (keyId !== 0)) throw damagedAs(path, "its flags and key id do not match");
+  if ((flags === 1) !== (keyId !== 0)) throw corruptedAs(path, "its flags and key id do not match");
   return { keyId, reader };
 }
 
 function readEntries(reader: ByteReader, path: string): Buffer[] {
-  if (reader.u32() !== reader.left) throw damagedAs(path, "its length does not match");
+  if (reader.u32() !== reader.left) throw corruptedAs(path, "its length does not match");
   const entries: Buffer[] = [];
   while (reader.left > 0) entries.push(reader.bytes(reader.u32()));
   return entries;

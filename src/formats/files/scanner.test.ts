@@ -72,7 +72,7 @@ test("a torn last batch is truncated at every length", () => {
   }
 });
 
-test("damage below the durable offset of a later frame is refused with file and offset", () => {
+test("corruption below the durable offset of a later frame is refused with file and offset", () => {
   const whole = fileOf([[100], [5000, 50], [200], [300]]);
   const lastAt = whole.length - blockBytes;
   for (let at = blockBytes; at < lastAt; at++) {
@@ -86,7 +86,7 @@ test("damage below the durable offset of a later frame is refused with file and 
   expect(scan(flipBit(whole, lastAt * 8 + 300)).bodies.length).toBe(4);
 });
 
-test("a batch in the place of another one is damage", () => {
+test("a batch in the place of another one is corruption", () => {
   const whole = fileOf([[100], [100], [100], [100]]);
   const swapped = Buffer.from(whole);
   whole.copy(swapped, 4096, 8192, 12288);
@@ -96,7 +96,7 @@ test("a batch in the place of another one is damage", () => {
   expect(() => scan(zeroed)).toThrow("at offset 8192");
 });
 
-test("a valid frame after a torn one means damage only if the torn one was durable", () => {
+test("a valid frame after a torn one means corruption only if the torn one was durable", () => {
   const whole = fileOf([[100], [5000]]);
   const behind = Buffer.alloc(blockBytes);
   writeFrameHeader(behind, 0, 10, fileSeed(number), whole.length, 8192);

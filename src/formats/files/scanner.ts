@@ -1,8 +1,8 @@
 /**
- * Reads the frames of an append-only file in order and distinguishes a torn tail from damage.
+ * Reads the frames of an append-only file in order and distinguishes a torn tail from corruption.
  *
  * A crash can leave the last, unacknowledged batch incomplete. The frames then end at the first
- * invalid one, and the rest is ignored. Damage to durable data must never be mistaken for that.
+ * invalid one, and the rest is ignored. Corruption of durable data must never be mistaken for that.
  * After an invalid frame the scanner therefore searches every block boundary for a valid frame of
  * this file. If that frame proves that the data at the invalid one was durable (`synced_through`),
  * the scan throws. The scanner only reads.
@@ -73,7 +73,7 @@ export class FrameScanner {
     }
     this.finished = true;
     this.bodyLength = 0;
-    this.refuseDamageAt(this.cursor);
+    this.refuseCorruptionAt(this.cursor);
     return false;
   }
 
@@ -88,7 +88,7 @@ export class FrameScanner {
     return true;
   }
 
-  private refuseDamageAt(bad: number): void {
+  private refuseCorruptionAt(bad: number): void {
     for (let at = alignUp(bad + 1); at < this.fileEnd; at += blockBytes)
       if (this.frameAt(at) && this.syncedThrough > bad)
         throw new StrongroomError(

@@ -49,7 +49,8 @@ function isSame(found: Value | undefined, expected: Expected): boolean {
 }
 
 const equal = (part: string, words: readonly Word[], expected: Expected): Check => ({
-  ...{ part, words },
+  part,
+  words,
   accepts: (reply) => isSame(reply, expected),
 });
 
@@ -71,7 +72,8 @@ const each = (
   words: Word[],
   accepts: (item: Value, n: number) => boolean,
 ): Check => ({
-  ...{ part, words },
+  part,
+  words,
   accepts: (reply) => Array.isArray(reply) && reply.every(accepts),
 });
 
@@ -83,7 +85,8 @@ function checksOf(key: Buffer, { kind, words, expiries }: Piece, done: number): 
   if (kind === "list")
     return [equal("elements", ["LRANGE", key, `${done}`, `${done + words.length - 1}`], words)];
   if (kind === "set") return [each("members", ["SMISMEMBER", key, ...words], (has) => has === 1)];
-  const [even, odd] = [everySecond(words, 0), everySecond(words, 1)];
+  const even = everySecond(words, 0);
+  const odd = everySecond(words, 1);
   if (kind === "zset") {
     const isScore = (score: Value, n: number) => doubleOf(`${score}`) === doubleOf(`${even[n]}`);
     return [each("members or scores", ["ZMSCORE", key, ...odd], isScore)];
@@ -106,7 +109,8 @@ const lengthCommands = { list: "LLEN", set: "SCARD", hash: "HLEN", zset: "ZCARD"
 async function askCollection(input: RdbInput, entry: Entry, ask: Ask): Promise<number> {
   const { key } = entry;
   const times: number[] = [];
-  let [count, command] = [0, "EXISTS"];
+  let count = 0;
+  let command = "EXISTS";
   for await (const piece of piecesOf(input, entry)) {
     const { kind, words, expiries = [] } = piece;
     for (const check of checksOf(key, piece, count)) await ask(check);

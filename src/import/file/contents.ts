@@ -1,11 +1,11 @@
 /**
- * Reads all files of a source before anything is imported, so that a damaged copy changes no key.
+ * Reads all files of a source before anything is imported, so that a corrupted copy changes no key.
  * The first file may begin with RDB data. Everything after that is commands.
  * @module
  */
 import type { Findings } from "../findings.ts";
 import { ChangeReader } from "../live/changes.ts";
-import { damaged, RdbInput } from "../rdb/input.ts";
+import { corrupted, RdbInput } from "../rdb/input.ts";
 import { headerBytes, isRdb } from "../rdb/scanner.ts";
 import { checkStop, type Report } from "../report.ts";
 import type { Survey } from "../survey.ts";
@@ -42,7 +42,7 @@ export const beginsWithRdb = async (file: SourceFile): Promise<boolean> =>
 export async function logsOf(files: readonly SourceFile[], end: number): Promise<Log[]> {
   const [first] = files;
   const hasCommands = first.isLog || /^(\*\d|#TS)/.test(String(await bytesAt(first, end)));
-  if (!hasCommands && end === 0) throw damaged("it is neither an RDB nor an append-only file");
+  if (!hasCommands && end === 0) throw corrupted("it is neither an RDB nor an append-only file");
   let offset = 0;
   return (hasCommands ? files : [])
     .map((file, n) => {
@@ -96,7 +96,7 @@ export async function readContents(
     const left = await surveyLog(log, reading);
     if (left === 0) continue;
     // As with `aof-load-truncated yes`.
-    if (log.file !== files.at(-1)) throw damaged("a file before the last one ends too early");
+    if (log.file !== files.at(-1)) throw corrupted("a file before the last one ends too early");
     reading.report.note(`the last ${left} bytes are an incomplete write, and are left out`);
     // A copy that was cut short looks the same, and may lack much more.
     reading.report.differs?.();

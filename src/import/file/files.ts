@@ -10,7 +10,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { Pinned, typeOf } from "../../platform/disk/pinned.ts";
-import { damaged, type ReadPart } from "../rdb/input.ts";
+import { corrupted, type ReadPart } from "../rdb/input.ts";
 
 const partBytes = 256 * 1024;
 const manifestBytesMax = 1 << 20;
@@ -42,7 +42,7 @@ export function partsOf({ handle, size }: SourceFile, position: number): ReadPar
     const { bytesRead } = await reading("the file", () =>
       handle.read(buffer, 0, buffer.length, at),
     );
-    if (bytesRead === 0) throw damaged("the file has become shorter");
+    if (bytesRead === 0) throw corrupted("the file has become shorter");
     at += bytesRead;
     return buffer.subarray(0, bytesRead);
   };
@@ -67,14 +67,15 @@ function namesIn(manifest: string): string[] {
     .map((line) => {
       const words = line.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? [];
       const field = (name: string) => words.find((_, n) => n % 2 === 1 && words[n - 1] === name);
-      const [name, type = ""] = [unquoted(field("file") ?? ""), field("type")];
+      const name = unquoted(field("file") ?? "");
+      const type = field("type") ?? "";
       if (name === "" || name === ".." || name !== basename(name) || !/^[bih]$/.test(type))
-        throw damaged("a line of the manifest is invalid");
+        throw corrupted("a line of the manifest is invalid");
       return { name, type };
     });
   const [bases, increments] = ["b", "i"].map((kind) => rows.filter(({ type }) => type === kind));
   if (bases.length > 1 || bases.length + increments.length === 0)
-    throw damaged("the manifest names no file, or several base files");
+    throw corrupted("the manifest names no file, or several base files");
   return [...bases, ...increments].map(({ name }) => name);
 }
 
@@ -125,7 +126,7 @@ function fileAt(held: DisposableStack, place: Place, mayDescend = true): Place {
 async function readManifest(place: Place): Promise<string[]> {
   const { handle, size } = await openFile(place, false);
   await using _ = handle;
-  if (size > manifestBytesMax) throw damaged("the manifest is too long");
+  if (size > manifestBytesMax) throw corrupted("the manifest is too long");
   const { buffer, bytesRead } = await handle.read(Buffer.alloc(size), 0, size, 0);
   return namesIn(buffer.toString("latin1", 0, bytesRead));
 }

@@ -10,8 +10,8 @@ import { compare } from "../compare/compare.ts";
 import { keyText } from "../findings.ts";
 import { ChangeReader } from "../live/changes.ts";
 import { beginFinishing, ChangesTarget } from "../live/changes-target.ts";
-import { placeOf } from "../live/doubts.ts";
 import { restoreExpiries } from "../live/restore-expiries.ts";
+import { placeOf } from "../live/suspect-keys.ts";
 import { loadKeys } from "../load.ts";
 import { checkImport, findingsOf, type Plan, prepareTarget } from "../prepare.ts";
 import { RdbInput } from "../rdb/input.ts";
@@ -99,33 +99,39 @@ class FileImport {
       await client.call("SET", lane.recordKey, recordText({ ...start, phase: "following" }));
     }
     const changes = await ChangesTarget.claim(client, lane, (present) => ({ ...present, owner }));
-    for (const doubt of changes.record.unconfirmed ?? [])
-      this.plan.findings.alters(`unconfirmed: ${keyText(placeOf(doubt))}: ${unseenReply}`);
+    for (const suspectKey of changes.record.unconfirmed ?? [])
+      this.plan.findings.alters(`unconfirmed: ${keyText(placeOf(suspectKey))}: ${unseenReply}`);
     try {
       for (const log of logs) await this.replay(changes, lane, log);
     } finally {
       if (this.report.stopping && !client.isLost) await changes.save();
     }
-    await this.dropDoubts(changes);
+    await this.dropSuspectKeys(changes);
   }
 
   /** A file cannot say which value a key had after a command that the target has refused. */
-  private async dropDoubts(changes: ChangesTarget): Promise<void> {
+  private async dropSuspectKeys(changes: ChangesTarget): Promise<void> {
     const { findings } = this.plan;
     findings.collects = true;
-    for (const doubt of changes.doubts) findings.unsupported(refusedCommand, placeOf(doubt));
+    for (const suspectKey of changes.suspectKeys)
+      findings.unsupported(refusedCommand, placeOf(suspectKey));
     findings.collects = false;
     const refusal = findings.refusal();
     if (refusal !== null) throw refusal;
-    for (const doubt of changes.doubts)
-      await changes.settle(doubt, [["UNLINK", Buffer.from(placeOf(doubt).key)]]);
+    for (const suspectKey of changes.suspectKeys)
+      await changes.settle(suspectKey, [["UNLINK", Buffer.from(placeOf(suspectKey).key)]]);
   }
 
   private async load(client: RedisClient, lane: Lane, record: ImportRecord, version: number) {
     const { file, report, plan } = this;
     const input = new RdbInput(partsOf(file, record.position), record.position);
     await loadKeys({
-      ...{ client, lane, record, input, report, findings: plan.findings },
+      client,
+      lane,
+      record,
+      input,
+      report,
+      findings: plan.findings,
       from: { database: record.database, version },
       movesExpiries: this.contents.logs.length > 0,
       counted: () => this.keys++,
@@ -169,7 +175,10 @@ export function importFile(request: FileRequest): Promise<number> {
     if (request.filled === "merge" && contents.logs.length > 0)
       throw onlyKeys("--merge", "their commands would change the keys of the target");
     const plan: Plan = {
-      ...{ request, target, findings, lanes: target.lanesOf({ slots: null }) },
+      request,
+      target,
+      findings,
+      lanes: target.lanesOf({ slots: null }),
       continues: (records) =>
         records.every((one) => one === null || one.source === contents.source),
       survey: async () => survey,

@@ -3,7 +3,8 @@
  * transaction, so no change is lost or applied twice, whenever the import is interrupted. The
  * transaction watches the record, so that only one process can import. A transaction that the
  * target refuses as too large is split: into its parts, their commands, and steps of a command.
- * The keys of a command that fails, or that cannot be split, are in doubt afterwards (doubts.ts).
+ * The keys of a command that fails, or that cannot be split, are in doubt afterwards
+ * (suspect-keys.ts).
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -13,11 +14,18 @@ import { type RedisClient, replyText, sideError } from "../client.ts";
 import { type ImportRecord, parseRecord, recordKey, recordText } from "../record.ts";
 import type { ImportRequest } from "../report.ts";
 import { owns } from "../shards.ts";
-import { keyCounts, type Lane, needDatabase, type Target } from "../target.ts";
+import { keyCounts, type Lane, requireDatabase, type Target } from "../target.ts";
 import { type Changes, databasesIn, nameOf } from "./changes.ts";
-import { type Doubts, doubtsAfter, mayDiffer, mayFail, placeOf, usesDoubt } from "./doubts.ts";
 import { keysOf } from "./routing.ts";
 import { nextStep } from "./steps.ts";
+import {
+  mayDiffer,
+  mayFail,
+  placeOf,
+  type SuspectKeys,
+  suspectKeysAfter,
+  usesSuspectKey,
+} from "./suspect-keys.ts";
 
 /** Elements of the first step of a command that is split. Each refusal halves the number. */
 const stepElementsMax = 50_000;
@@ -36,8 +44,8 @@ type Outcome =
   /** The reply to each command. */
   | readonly Value[];
 
-/** Each transaction writes all doubts. */
-const doubtsMax = 50_000;
+/** Each transaction writes all suspect keys. */
+const suspectKeysMax = 50_000;
 const restoredAtOnce = 200;
 const pageKeys = 4000;
 /** The changes of other groups move the position, too. The source keeps only the newest ones. */
@@ -64,7 +72,7 @@ function isHarmless(words: readonly Word[], { message }: ReplyError, skips: bool
 export class ChangesTarget {
   record: ImportRecord;
   /** True if the stored record would make another process read keys of the source again. */
-  storesDoubts = false;
+  storesSuspectKeys = false;
   readonly lane: Lane;
   private readonly target: RedisClient;
   /** The target has at least so many databases. */
@@ -107,7 +115,7 @@ export class ChangesTarget {
 
   /** @throws IMPORT_TARGET_FAILED, IMPORT_TAKEN_OVER. */
   async apply(parts: readonly Changes[]): Promise<void> {
-    await this.needDatabases(parts.flatMap(({ commands }) => commands));
+    await this.requireDatabases(parts.flatMap(({ commands }) => commands));
     let from = 0;
     for (const [at, part] of parts.entries()) {
       const isBegun = at === 0 && this.record.partial !== undefined;
@@ -124,10 +132,10 @@ export class ChangesTarget {
    * @param commands - They give the key its value at the present position, and may be repeated.
    * @throws as `apply`.
    */
-  async settle(doubt: string, commands: Commands): Promise<void> {
-    const select = this.selecting(placeOf(doubt).database);
-    await this.needDatabases([select]);
-    for (let [at, count] = [0, restoredAtOnce]; at < commands.length; ) {
+  async settle(suspectKey: string, commands: Commands): Promise<void> {
+    const select = this.selecting(placeOf(suspectKey).database);
+    await this.requireDatabases([select]);
+    for (let at = 0, count = restoredAtOnce; at < commands.length; ) {
       const sent = [select, ...commands.slice(at, at + count)];
       const outcome = await this.transact(sent, this.record);
       const isRefused = outcome instanceof ReplyError;
@@ -137,11 +145,14 @@ export class ChangesTarget {
       if (isRefused) count >>= 1;
       else at += count;
     }
-    this.record = { ...this.record, doubts: this.doubts.filter((each) => each !== doubt) };
+    this.record = {
+      ...this.record,
+      suspectKeys: this.suspectKeys.filter((each) => each !== suspectKey),
+    };
   }
 
-  get doubts(): Doubts {
-    return this.record.doubts ?? [];
+  get suspectKeys(): SuspectKeys {
+    return this.record.suspectKeys ?? [];
   }
 
   /** Stores the record, so that another process knows that no reply is unseen. */
@@ -185,7 +196,8 @@ export class ChangesTarget {
     const start = this.record;
     const after = { ...start, position, database, partial: undefined };
     let { commands: at, elements: done } = start.partial ?? { commands: 0, elements: 0 };
-    let [count, size] = [commands.length, stepElementsMax];
+    let count = commands.length;
+    let size = stepElementsMax;
     const lastFlush = commands.findLastIndex(this.isSharedFlush);
     while (at < commands.length) {
       const selected = Number(
@@ -196,7 +208,7 @@ export class ChangesTarget {
       const isFlush = this.isSharedFlush(commands[at]);
       if (isFlush) await this.flushOwn(commands[at], selected);
       const words = isFlush ? ["SELECT", "0"] : commands[at];
-      const isLost = isSingle && (size === 0 || usesDoubt(this.doubts, words, selected));
+      const isLost = isSingle && (size === 0 || usesSuspectKey(this.suspectKeys, words, selected));
       const step = isSingle && !isLost ? await nextStep({ words, done, size, ask }) : null;
       const sent = isSingle ? [step?.words ?? words] : commands.slice(at, at + count);
       const elements = step?.done ?? 0;
@@ -207,7 +219,8 @@ export class ChangesTarget {
         if (isLost) size = stepElementsMax;
         // The commands after a large one may be small.
         if (elements === 0) count = Math.min(2 * count, commands.length);
-        [at, done] = [partial.commands, elements];
+        at = partial.commands;
+        done = elements;
       } else if (!isSingle) count = Math.ceil(sent.length / 2);
       else if (size > 1 || keysOf(words).length > 0) size >>= 1;
       else throw this.refused(commands[at], refusal);
@@ -232,16 +245,16 @@ export class ChangesTarget {
     given: ImportRecord,
     areLost = false,
   ): Promise<ReplyError | null> {
-    const after = (isWrong: (words: readonly Word[], at: number) => boolean): Doubts =>
-      doubtsAfter(this.doubts, commands, database, isWrong);
+    const after = (isWrong: (words: readonly Word[], at: number) => boolean): SuspectKeys =>
+      suspectKeysAfter(this.suspectKeys, commands, database, isWrong);
     // Only a running source can say what the result of a command was.
     const isWrong = (words: readonly Word[]) =>
       areLost || (given.stream !== "" && mayDiffer(words));
     const expected = new Set(after(isWrong));
     // This process may end before it reads the replies.
     const possible = after((words) => isWrong(words) || mayFail(words));
-    const unconfirmed = possible.filter((doubt) => !expected.has(doubt));
-    const next = { ...given, doubts: [...expected], unconfirmed };
+    const unconfirmed = possible.filter((suspectKey) => !expected.has(suspectKey));
+    const next = { ...given, suspectKeys: [...expected], unconfirmed };
     // Without commands there is nothing that could be applied twice.
     if (commands.length === 0 && next.position < this.savedPosition + unsavedBytesMax) {
       this.record = next;
@@ -253,13 +266,16 @@ export class ChangesTarget {
     const hasFailed = (at: number): boolean =>
       outcome[at] instanceof ReplyError && !isHarmless(sent[at], outcome[at], this.lane.skips);
     const failed = [...sent.keys()].filter(hasFailed);
-    const doubts =
-      failed.length === 0 ? next.doubts : after((words, at) => isWrong(words) || hasFailed(at + 1));
-    this.record = { ...next, doubts, unconfirmed: [] };
+    const suspectKeys =
+      failed.length === 0
+        ? next.suspectKeys
+        : after((words, at) => isWrong(words) || hasFailed(at + 1));
+    this.record = { ...next, suspectKeys, unconfirmed: [] };
     this.savedPosition = next.position;
     const keyless = failed.find((at) => keysOf(sent[at]).length === 0);
     if (keyless !== undefined) await this.abandon(this.refused(sent[keyless], outcome[keyless]));
-    if (doubts.length > doubtsMax) await this.abandon(sideError("target", "too many keys differ"));
+    if (suspectKeys.length > suspectKeysMax)
+      await this.abandon(sideError("target", "too many keys differ"));
     if (failed.length > 0) await this.save();
     return null;
   }
@@ -274,12 +290,12 @@ export class ChangesTarget {
    * Makes sure that each SELECT will work. In a transaction, the commands after a failed one would
    * change another database.
    */
-  private async needDatabases(commands: Commands): Promise<void> {
+  private async requireDatabases(commands: Commands): Promise<void> {
     const highest = [this.selecting(this.record.database), ...commands]
       .flatMap(databasesIn)
       .reduce((most, database) => Math.max(most, database || 0));
     if (highest < this.databaseCount) return;
-    await needDatabase(this.target, highest);
+    await requireDatabase(this.target, highest);
     this.databaseCount = highest + 1;
   }
 
@@ -326,7 +342,7 @@ export class ChangesTarget {
       if (!crowded.test(result.message)) throw this.refused(inner[refused - 1], reply);
     }
     if (!Array.isArray(result)) return { outcome: null, owner };
-    this.storesDoubts = Boolean(next.doubts?.length || next.unconfirmed?.length);
+    this.storesSuspectKeys = Boolean(next.suspectKeys?.length || next.unconfirmed?.length);
     // The budget has ended the transaction halfway.
     if (result.at(-1) instanceof ReplyError)
       await this.abandon(this.refused(["EXEC"], result.at(-1)));

@@ -81,7 +81,7 @@ test("changes: an idempotent XADD keeps its id, and a repeated one adds nothing"
   ]);
 });
 
-test("changes: a command without its arguments is damage", () => {
+test("changes: a command without its arguments is corruption", () => {
   for (const line of ["HGETDEL", "MSETEX 1", "SELECT", "SELECT 01", "SELECT 1 2"])
     expect(() => changesOf(line), line).toThrow("IMPORT_DATA_DAMAGED");
 });

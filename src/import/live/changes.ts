@@ -10,7 +10,7 @@ import { findListed } from "../../state/acl/catalog.ts";
 import { commandNamed } from "../../state/commands/table.ts";
 import type { Findings } from "../findings.ts";
 import { isForeignPayload } from "../rdb/foreign.ts";
-import { damaged } from "../rdb/input.ts";
+import { corrupted } from "../rdb/input.ts";
 import { missingDatabase } from "../rdb/scanner.ts";
 import { owns } from "../shards.ts";
 import type { Lane } from "../target.ts";
@@ -109,12 +109,12 @@ export class ChangeReader {
     if (name === "multi" || name === "exec") this.isOpen = name === "multi";
     else if (name === "select") {
       if (!/^(0|[1-9]\d*)$/.test(words.slice(1).join(" ")))
-        throw damaged("SELECT names no database");
+        throw corrupted("SELECT names no database");
       this.database = Number(String(words[1]));
       if (this.database < this.lane.databaseCount) this.commands.push(words);
     } else if (!connectionCommands.has(name)) {
       if (words.length < Math.abs(commandNamed(name)?.arity ?? 0))
-        throw damaged(`${shown(name)} lacks arguments`);
+        throw corrupted(`${shown(name)} lacks arguments`);
       checkOwnSlots(this.lane, name, words);
       if (!this.isSupported(name, words)) return;
       const own = routed(this.lane, name, words);

@@ -4,7 +4,7 @@
  * @module
  */
 import { stringBytesMax } from "../../state/commands/limits.ts";
-import { damaged } from "../rdb/input.ts";
+import { corrupted } from "../rdb/input.ts";
 
 const lineBytesMax = 1024;
 const [arrayMark, stringMark, commentMark] = Buffer.from("*$#");
@@ -12,7 +12,7 @@ const [arrayMark, stringMark, commentMark] = Buffer.from("*$#");
 /** @param words - Empty for a comment. @param bytes - Its size in the data. */
 export type TakeCommand = (words: Buffer[], bytes: number) => void;
 
-const invalid = () => damaged("a command has an invalid form");
+const invalid = () => corrupted("a command has an invalid form");
 
 export class CommandReader {
   private parts: Buffer[] = [];

@@ -10,9 +10,9 @@ import { checkStop, type Report } from "../report.ts";
 import { locate, type Shard, withClient } from "../shards.ts";
 import { ChangeReader, type Changes } from "./changes.ts";
 import type { ChangesTarget } from "./changes-target.ts";
-import type { Doubts } from "./doubts.ts";
 import { commandsFor, type Original, readOriginals } from "./originals.ts";
 import { ReplicationSource, type StreamPlace, streamPlaceIn } from "./source.ts";
+import type { SuspectKeys } from "./suspect-keys.ts";
 
 const lookMs = 500;
 /** The source may be away for this time, for example for a restart. */
@@ -118,13 +118,13 @@ export class SourceFollower {
     let reading: Promise<Buffer> | null = null;
     this.originals = [];
     for (;;) {
-      await this.settleDoubts();
+      await this.settleSuspectKeys();
       if (parts.length === 0) {
         reading ??= source.read();
         // A quiet source must not delay the next look at the doubts.
-        const pause = target.storesDoubts ? [delay(lookMs, null)] : [];
+        const pause = target.storesSuspectKeys ? [delay(lookMs, null)] : [];
         const bytes = await Promise.race([reading, ...pause]);
-        if (bytes === null && target.doubts.length === 0) await target.save();
+        if (bytes === null && target.suspectKeys.length === 0) await target.save();
         if (bytes === null) continue;
         reading = null;
         parts = reader.add(bytes, Date.now());
@@ -140,26 +140,30 @@ export class SourceFollower {
   }
 
   /** Asks the source for keys in doubt, and stores those that belong at the present position. */
-  private async settleDoubts(): Promise<void> {
+  private async settleSuspectKeys(): Promise<void> {
     const { target, findings } = this.request;
-    const { doubts } = target;
-    if (this.originals.length === 0 && doubts.length > 0 && Date.now() >= this.originalsDueMs) {
-      this.originals = await this.ask(doubts.slice(0, originalsAtOnce));
+    const { suspectKeys } = target;
+    if (
+      this.originals.length === 0 &&
+      suspectKeys.length > 0 &&
+      Date.now() >= this.originalsDueMs
+    ) {
+      this.originals = await this.ask(suspectKeys.slice(0, originalsAtOnce));
       // A key that is in doubt again and again must not keep the source busy.
-      if (doubts.length <= originalsAtOnce) this.originalsDueMs = Date.now() + lookMs;
+      if (suspectKeys.length <= originalsAtOnce) this.originalsDueMs = Date.now() + lookMs;
     }
     const { stream, position } = target.record;
     while (this.originals[0]?.position <= position) {
       const original = this.originals.shift() as Original;
       if (original.stream === stream && original.position === position)
-        await target.settle(original.doubt, await commandsFor(original, findings));
+        await target.settle(original.suspectKey, await commandsFor(original, findings));
     }
   }
 
-  private async ask(doubts: Doubts): Promise<Original[]> {
+  private async ask(suspectKeys: SuspectKeys): Promise<Original[]> {
     const opening = RedisClient.open(await locate(this.request.master, "source"), "source");
     try {
-      const originals = await withClient(opening, (client) => readOriginals(client, doubts));
+      const originals = await withClient(opening, (client) => readOriginals(client, suspectKeys));
       this.failedAsks = 0;
       return originals;
     } catch (error) {
@@ -195,7 +199,7 @@ export class SourceFollower {
         this.request.looked(this.commands, newest < 0 ? null : Math.max(0, newest - position));
         this.commands = 0;
         const isQuiet = newest === last;
-        if (finishes && isQuiet && position === newest && target.doubts.length === 0) return;
+        if (finishes && isQuiet && position === newest && target.suspectKeys.length === 0) return;
         if (finishes && !isQuiet && last >= 0 && position >= last && ++changed > changesMax)
           throw new StrongroomError("IMPORT_SOURCE_CHANGES");
         last = newest;

@@ -122,7 +122,7 @@ class LiveImport implements Plan {
    * @throws IMPORT_CHANGES_MISSING if no such process is at work.
    */
   private async awaitBacklog({ lane, master }: Flow): Promise<void> {
-    for (let [last, stillMs] = ["", 0]; ; stillMs += retryMs) {
+    for (let last = "", stillMs = 0; ; stillMs += retryMs) {
       const record = await withClient(this.target.connect(lane.group), (client) =>
         readRecord(client, lane.recordKey),
       );
@@ -135,7 +135,10 @@ class LiveImport implements Plan {
       // After a failover, INFO shows the earlier stream as the second one.
       const isKnown = info.includes(`:${record.stream}`);
       if (isKnown && Number(first) <= record.position + 1) return;
-      if (recordText(record) !== last) [last, stillMs] = [recordText(record), 0];
+      if (recordText(record) !== last) {
+        last = recordText(record);
+        stillMs = 0;
+      }
       if (!isKnown || stillMs >= stillMsMax) throw new StrongroomError("IMPORT_CHANGES_MISSING");
       this.report.progress("waiting until the running import has caught up");
       await delay(retryMs);
@@ -176,13 +179,23 @@ class LiveImport implements Plan {
     report.progress("waiting for the source's keys");
     const { stream, position } = await source.sync(null);
     const record: ImportRecord = {
-      ...{ source: this.source, phase: "loading", owner: this.request.owner },
-      ...{ position: 0, database: 0, stream },
+      source: this.source,
+      phase: "loading",
+      owner: this.request.owner,
+      position: 0,
+      database: 0,
+      stream,
     };
     const finishData = await source.beginData();
     const input = new RdbInput(source.read);
     const { streamDatabase: database } = await loadKeys({
-      ...{ client, lane, record, input, report, findings, movesExpiries: true },
+      client,
+      lane,
+      record,
+      input,
+      report,
+      findings,
+      movesExpiries: true,
       counted: () => this.keys++,
       progress: () => {
         flow.loadedBytes = input.position;
@@ -209,8 +222,13 @@ class LiveImport implements Plan {
         const target = await ChangesTarget.claim(client, lane, (present) => {
           const isTaken = !isFirst && present.owner !== owner;
           if (isTaken || present.phase !== "following") throw takenOver();
-          const { doubts = [], unconfirmed = [] } = present;
-          return { ...present, owner, doubts: [...doubts, ...unconfirmed], unconfirmed: [] };
+          const { suspectKeys = [], unconfirmed = [] } = present;
+          return {
+            ...present,
+            owner,
+            suspectKeys: [...suspectKeys, ...unconfirmed],
+            unconfirmed: [],
+          };
         });
         lostMs = 0;
         return await this.followerOf(flow, target).run(next);
@@ -232,7 +250,11 @@ class LiveImport implements Plan {
   private followerOf(flow: Flow, target: ChangesTarget): SourceFollower {
     const { report, findings, flows } = this;
     return new SourceFollower({
-      ...{ master: flow.master, target, findings, finishes: this.request.finishes, report },
+      master: flow.master,
+      target,
+      findings,
+      finishes: this.request.finishes,
+      report,
       looked: (commands, behind) => {
         flow.commands += commands;
         flow.behind = behind;

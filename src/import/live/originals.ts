@@ -12,21 +12,21 @@ import { encodeString } from "../../state/commands/rdb/strings.ts";
 import { type RedisClient, replyText } from "../client.ts";
 import type { Findings } from "../findings.ts";
 import { isForeignPayload } from "../rdb/foreign.ts";
-import { damaged, RdbInput } from "../rdb/input.ts";
+import { corrupted, RdbInput } from "../rdb/input.ts";
 import { RdbLoader } from "../rdb/loader.ts";
 import { marker } from "../rdb/scanner.ts";
-import { type Doubts, placeOf } from "./doubts.ts";
 import { type StreamPlace, streamPlaceIn } from "./source.ts";
+import { placeOf, type SuspectKeys } from "./suspect-keys.ts";
 
 export interface Original extends StreamPlace {
-  readonly doubt: string;
+  readonly suspectKey: string;
   /** Null: the source lacks the key. */
   readonly payload: Buffer | null;
   /** Milliseconds since 1970; below 0: none. */
   readonly expireAt: bigint;
 }
 
-function originalOf(doubt: string, replies: readonly Value[]): Original {
+function originalOf(suspectKey: string, replies: readonly Value[]): Original {
   const refusal = replies.flat().find((reply) => reply instanceof ReplyError);
   // Not IMPORT_SOURCE_FAILED, which the import would wait out.
   if (refusal !== undefined) throw new StrongroomError("IMPORT_DUMP_REFUSED", replyText(refusal));
@@ -35,32 +35,35 @@ function originalOf(doubt: string, replies: readonly Value[]): Original {
   const [seconds, microseconds] = Array.isArray(clock) ? clock.map(Number) : [0, 0];
   const nowMs = seconds * 1000 + Math.floor(microseconds / 1000);
   if (!isValid || !/^-?\d+$/.test(String(time)) || !Number.isInteger(nowMs))
-    throw damaged("a reply to DUMP is invalid");
+    throw corrupted("a reply to DUMP is invalid");
   const given = BigInt(String(time));
   const expireAt = given < 0n ? given : given + BigInt(nowMs);
-  return { ...streamPlaceIn(String(info)), doubt, payload, expireAt };
+  return { ...streamPlaceIn(String(info)), suspectKey, payload, expireAt };
 }
 
 /** In the order of their positions. @throws IMPORT_SOURCE_FAILED, IMPORT_DUMP_REFUSED. */
-export async function readOriginals(source: RedisClient, doubts: Doubts): Promise<Original[]> {
+export async function readOriginals(
+  source: RedisClient,
+  suspectKeys: SuspectKeys,
+): Promise<Original[]> {
   const [probe] = await source.exchange([["PEXPIRETIME", ""]]);
   // Redis 6 knows only the remaining time.
   const isOld = probe instanceof ReplyError && probe.message.includes("unknown command");
   // The keys of one transaction of a cluster must be in one slot.
-  const reads = doubts.map(async (doubt) => {
-    const { database, key } = placeOf(doubt);
+  const reads = suspectKeys.map(async (suspectKey) => {
+    const { database, key } = placeOf(suspectKey);
     const time = isOld ? [["PTTL", key], ["TIME"]] : [["PEXPIRETIME", key]];
     const inner = [["INFO", "replication"], ["DUMP", key], ...time];
     const commands = [["SELECT", `${database}`], ["MULTI"], ...inner, ["EXEC"]];
-    return originalOf(doubt, await source.exchange(commands));
+    return originalOf(suspectKey, await source.exchange(commands));
   });
   return Promise.all(reads);
 }
 
 /** The commands that make the key of the target equal to its original. */
 export async function commandsFor(original: Original, findings: Findings): Promise<Word[][]> {
-  const { doubt, payload, expireAt } = original;
-  const { database, key } = placeOf(doubt);
+  const { suspectKey, payload, expireAt } = original;
+  const { database, key } = placeOf(suspectKey);
   const commands: Word[][] = [["UNLINK", Buffer.from(key)]];
   if (payload === null) return commands;
   if (isForeignPayload(payload)) {
@@ -76,8 +79,12 @@ export async function commandsFor(original: Original, findings: Findings): Promi
     // Only data from the position 0 on has a header and a checksum.
     input: new RdbInput(async () => parts.shift() ?? null, 1),
     from: { database, version: versionIn(payload) },
-    ...{ findings, databaseCount: database + 1, movesExpiries: true },
-    ...{ takes: () => true, select: async () => {}, loaded: () => null },
+    findings,
+    databaseCount: database + 1,
+    movesExpiries: true,
+    takes: () => true,
+    select: async () => {},
+    loaded: () => null,
     send: (...words) => {
       commands.push(words);
       return null;

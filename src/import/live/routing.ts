@@ -8,7 +8,7 @@ import { CommandAccess } from "../../state/acl/access.ts";
 import { crossing, noSlot, slotOfKeys } from "../../state/acl/slots.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
-import { damaged } from "../rdb/input.ts";
+import { corrupted } from "../rdb/input.ts";
 import { owns, slotsMoved } from "../shards.ts";
 import type { Lane } from "../target.ts";
 
@@ -53,7 +53,7 @@ function singly(name: string, words: Command): Command[] | null {
   // The source has found the condition to be true.
   const options = words.slice(end).filter((word) => !/^[nx]x$/i.test(String(word)));
   const pairs = words.slice(first, end);
-  if (pairs.length % 2 !== 0) throw damaged("a key lacks its value");
+  if (pairs.length % 2 !== 0) throw corrupted("a key lacks its value");
   return pairs.flatMap((key, n) =>
     n % 2 === 0 ? [[Buffer.from("SET"), key, pairs[n + 1], ...options]] : [],
   );

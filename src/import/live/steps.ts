@@ -120,7 +120,8 @@ function idNumber(id: Word): bigint {
 /** XTRIM and XADD may follow steps that remove only entries which they would remove. */
 const trimStream: Splitter = async ({ words, done, size, ask }) => {
   const { trim, rule } = optionsOf(words);
-  const [key, threshold] = [words[1], trim.at(-1)];
+  const key = words[1];
+  const threshold = trim.at(-1);
   const whole = { words, done: null };
   if (threshold === undefined) return whole;
   const length = Number(await ask("XLEN", key));

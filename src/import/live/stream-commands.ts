@@ -22,8 +22,15 @@ export interface StreamOptions {
 
 const lengths: ReadonlyMap<string, number> = new Map(
   Object.entries({
-    ...{ nomkstream: 1, keepref: 1, delref: 1, acked: 1 },
-    ...{ maxlen: 2, minid: 2, limit: 2, idmpauto: 2, idmp: 3 },
+    nomkstream: 1,
+    keepref: 1,
+    delref: 1,
+    acked: 1,
+    maxlen: 2,
+    minid: 2,
+    limit: 2,
+    idmpauto: 2,
+    idmp: 3,
   }),
 );
 
@@ -51,7 +58,9 @@ const unlimited = { pay() {} } as unknown as Budget;
 export function forClients(words: readonly Buffer[]): Word[][] {
   const { trim, rule, message, kept, end } = optionsOf(words);
   if (message.length === 0) return [[...kept, ...words.slice(end)]];
-  const [key, id, fields] = [words[1], words[end], words.slice(end + 1)];
+  const key = words[1];
+  const id = words[end];
+  const fields = words.slice(end + 1);
   // A repeated message has added no entry.
   if (id === undefined || String(id) === "*") return [];
   const [producer, given = null] = message as Buffer[];

@@ -5,10 +5,10 @@
 import { rdbType } from "../../state/commands/rdb/payload.ts";
 import type { RdbReader } from "../../state/commands/rdb/strings.ts";
 import { idBytes } from "../../state/keyspace/streams/ids.ts";
-import { damaged } from "./input.ts";
+import { corrupted } from "./input.ts";
 
 function need(valid: boolean): void {
-  if (!valid) throw damaged("a value is invalid");
+  if (!valid) throw corrupted("a value is invalid");
 }
 
 export function countOf(reader: RdbReader): number {

@@ -4,7 +4,7 @@
  * @module
  */
 import { countOf } from "./extent.ts";
-import { damaged, type PartReader, type RdbInput } from "./input.ts";
+import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 
 export const moduleType = 7;
 export const arrayType = 28;
@@ -39,7 +39,7 @@ const moduleItems = [undefined, number, number, (r: PartReader) => r.take(4), ei
 const arrayItems = [string, eightBytes, eightBytes, string];
 
 function passItem(reader: PartReader, pass: Pass | undefined): void {
-  if (!pass?.(reader)) throw damaged("a value is invalid");
+  if (!pass?.(reader)) throw corrupted("a value is invalid");
 }
 
 export async function passModuleData(input: RdbInput): Promise<void> {

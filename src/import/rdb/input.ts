@@ -1,7 +1,7 @@
 /**
  * Reads RDB data that arrives in parts. A parse function runs synchronously on the bytes that are
  * there. If they end too early, it runs again from its beginning when more bytes have arrived.
- * Hazard: a damaged length could claim any number of bytes, so lengths are limited.
+ * Hazard: a corrupted length could claim any number of bytes, so lengths are limited.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -23,7 +23,7 @@ class Shortage extends Error {
   }
 }
 
-export function damaged(detail: string): StrongroomError {
+export function corrupted(detail: string): StrongroomError {
   return new StrongroomError("IMPORT_DATA_DAMAGED", detail);
 }
 
@@ -38,7 +38,7 @@ export class PartReader extends RdbReader {
   }
 
   override take(count: number): Buffer | null {
-    if (!(count >= 0 && count <= stringBytesMax)) throw damaged("a length is invalid");
+    if (!(count >= 0 && count <= stringBytesMax)) throw corrupted("a length is invalid");
     if (count > this.left) throw new Shortage(count - this.left);
     return super.take(count);
   }
@@ -72,7 +72,7 @@ export class PartReader extends RdbReader {
 /** @throws IMPORT_DATA_DAMAGED */
 export function stringOf(reader: PartReader): Buffer {
   const text = reader.string();
-  if (text === null) throw damaged("a string is invalid");
+  if (text === null) throw corrupted("a string is invalid");
   return text;
 }
 
@@ -174,7 +174,7 @@ export class RdbInput {
     const parts: Buffer[] = [];
     for (let left = bytes; left > 0; ) {
       const next = await this.part();
-      if (next === null) throw damaged("it ends too early");
+      if (next === null) throw corrupted("it ends too early");
       parts.push(next);
       left -= next.length;
     }

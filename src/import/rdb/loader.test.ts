@@ -1,5 +1,5 @@
 // Goal: an RDB file gives the same keys however it arrives, whether values are sent whole or split,
-// and a damaged file is refused.
+// and a corrupted file is refused.
 // Method: values of every type from DUMP, whose encoders are compared with redis-server elsewhere.
 import { expect, test } from "vitest";
 import { listpackOf } from "../../state/commands/rdb/listpack.ts";
@@ -105,7 +105,8 @@ test.each([
   ["scores as text", 3, [encodeLength(1), ...text("m"), Buffer.from("\x031.5")], ["ZSCORE", "m"]],
 ])("rdb: %s is the same when it is split", async (_, type, value, [command = "", ...more]) => {
   const row = Buffer.concat([Buffer.from([type]), ...text("k"), ...value]);
-  const [whole, split] = [new Database(), new Database()];
+  const whole = new Database();
+  const split = new Database();
   await whole.load(rdbFile([row]));
   await split.load(rdbFile([row]), 3, 0);
   expect(split.call(command, "k", ...more)).toEqual(whole.call(command, "k", ...more));

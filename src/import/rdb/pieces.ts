@@ -17,7 +17,7 @@ import {
   timedLayoutOf,
 } from "../../state/commands/rdb/timed-hash.ts";
 import { countOf } from "./extent.ts";
-import { damaged, type PartReader, type RdbInput } from "./input.ts";
+import { corrupted, type PartReader, type RdbInput } from "./input.ts";
 
 /** Limits of one piece. A single element may be longer. */
 const itemsMax = 1000;
@@ -43,7 +43,7 @@ type Decode = (bytes: Buffer) => Buffer[] | null;
 type Step = (reader: PartReader) => Word[];
 
 function need<Value>(value: Value | null): Value {
-  if (value === null) throw damaged("a value is invalid");
+  if (value === null) throw corrupted("a value is invalid");
   return value;
 }
 
@@ -51,7 +51,7 @@ const oneString: Step = (reader) => [need(reader.string())];
 const twoStrings: Step = (reader) => [need(reader.string()), need(reader.string())];
 
 function scored(member: Buffer, score: number): Word[] {
-  if (Number.isNaN(score)) throw damaged("a score is invalid");
+  if (Number.isNaN(score)) throw corrupted("a score is invalid");
   return [formatDouble(score), member];
 }
 
@@ -71,7 +71,7 @@ const packedScores =
   (decode: Decode): Step =>
   (reader) => {
     const rows = packed(decode)(reader);
-    if (rows.length % 2 !== 0) throw damaged("a value is invalid");
+    if (rows.length % 2 !== 0) throw corrupted("a value is invalid");
     return rows.flatMap((_, n) => (n % 2 === 0 ? [rows[n + 1], rows[n]] : []));
   };
 
@@ -103,7 +103,7 @@ async function* timedPieces(input: RdbInput, layout: TimedLayout): AsyncGenerato
     const found: TimedHash = { type: "hash", values: [], expiries: [] };
     return need(step(reader, found) ? found : null);
   };
-  if (count < 0) throw damaged("a value is invalid");
+  if (count < 0) throw corrupted("a value is invalid");
   for (let left = count; left > 0; ) {
     const steps = await input.readMany(Math.min(left, itemsMax / 2), itemBytesMax, read);
     left -= steps.length;
@@ -125,7 +125,7 @@ export async function* piecesOf(input: RdbInput, { type, version }: Typed): Asyn
     const steps = await input.readMany(Math.min(left, itemsMax / 2), itemBytesMax, step);
     left -= steps.length;
     const words = steps.flat();
-    if (kind === "hash" && words.length % 2 !== 0) throw damaged("a value is invalid");
+    if (kind === "hash" && words.length % 2 !== 0) throw corrupted("a value is invalid");
     for (let at = 0; at < words.length; at += itemsMax)
       yield { kind, words: words.slice(at, at + itemsMax) };
   }

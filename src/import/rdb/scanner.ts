@@ -9,7 +9,7 @@ import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Findings } from "../findings.ts";
 import { countOf } from "./extent.ts";
 import { arrayType, moduleType, passArray, passModuleData, readModule } from "./foreign.ts";
-import { damaged, type PartReader, type RdbInput, stringOf } from "./input.ts";
+import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts";
 import { isCollection, piecesOf } from "./pieces.ts";
 import { readStream } from "./stream.ts";
 
@@ -69,7 +69,7 @@ function headOf(reader: PartReader): Head {
       return { code, expireAt: time === -1 ? 0 : Math.max(1, time), key };
     }
   }
-  throw damaged("a key has too many attributes");
+  throw corrupted("a key has too many attributes");
 }
 
 /** Without knowing its end, the import cannot even skip such a part. */
@@ -127,13 +127,13 @@ export class RdbScanner {
     const sum = input.checksum();
     const stored = (await input.read((reader) => reader.take(8) as Buffer)).readBigUInt64LE(0);
     // A zero stands for a source without checksums (rdbchecksum no).
-    if (isWhole && stored !== 0n && stored !== sum) throw damaged("the checksum does not match");
+    if (isWhole && stored !== 0n && stored !== sum) throw corrupted("the checksum does not match");
     return this;
   }
 
   private async readHeader(): Promise<void> {
     const head = await this.options.input.read((reader) => reader.take(headerBytes) as Buffer);
-    if (!isRdb(head)) throw damaged("it does not begin like an RDB file");
+    if (!isRdb(head)) throw corrupted("it does not begin like an RDB file");
     this.version = Number(head.toString("latin1").replace(/^\D+/, ""));
     if (!isKnownVersion(this.version)) throw unreadable(`RDB version ${this.version}`);
   }

@@ -8,7 +8,7 @@ import { Invalid } from "../../state/commands/rdb/stream-reading.ts";
 import { RdbReader } from "../../state/commands/rdb/strings.ts";
 import { idBytes } from "../../state/keyspace/streams/ids.ts";
 import { countOf } from "./extent.ts";
-import { damaged, type PartReader, type RdbInput, stringOf } from "./input.ts";
+import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts";
 
 const partBytesMax = 256 * 1024;
 
@@ -56,7 +56,7 @@ export interface StreamState {
 
 function numberOf(reader: PartReader): bigint {
   const number = reader.long();
-  if (number === null) throw damaged("a number is invalid");
+  if (number === null) throw corrupted("a number is invalid");
   return number;
 }
 
@@ -67,19 +67,20 @@ const readId = (reader: PartReader): Id => (numberOf(reader) << 64n) | numberOf(
 /** The bytes of a node, still compressed. */
 function takeNode(reader: PartReader): Buffer {
   const start = reader.at;
-  if (!(reader.skipString() && reader.skipString())) throw damaged("a string is invalid");
+  if (!(reader.skipString() && reader.skipString())) throw corrupted("a string is invalid");
   return reader.since(start);
 }
 
 /** @param node - As `readStream` hands it over. @throws IMPORT_DATA_DAMAGED */
 export function entriesOf(node: Buffer): StreamEntry[] {
   const reader = new RdbReader(node, 0);
-  const [id, pack] = [reader.string(), reader.string()];
+  const id = reader.string();
+  const pack = reader.string();
   try {
     if (id?.length !== idBytes || pack === null) throw new Invalid();
     return readNode(id, pack).entries.map((entry) => ({ ...entry, id: idIn(entry.id) }));
   } catch (error) {
-    throw error instanceof Invalid ? damaged("a part of a stream is invalid") : error;
+    throw error instanceof Invalid ? corrupted("a part of a stream is invalid") : error;
   }
 }
 
@@ -101,13 +102,13 @@ async function readGroup(input: RdbInput, type: number): Promise<StreamGroup> {
   }));
   // The rows are in the order of their ids.
   const rowOf = (id: Id): PendingEntry => {
-    for (let [low, high] = [0, rows.length]; low < high; ) {
+    for (let low = 0, high = rows.length; low < high; ) {
       const middle = (low + high) >>> 1;
       if (rows[middle].id === id) return rows[middle];
       if (rows[middle].id < id) low = middle + 1;
       else high = middle;
     }
-    throw damaged("a consumer has an unknown pending entry");
+    throw corrupted("a consumer has an unknown pending entry");
   };
   const readOwned = async () => (await readList(input, takeId)).map(rowOf);
   const consumers = [];
@@ -121,7 +122,8 @@ async function readGroup(input: RdbInput, type: number): Promise<StreamGroup> {
 }
 
 async function readProducers(input: RdbInput): Promise<Producers> {
-  const [seconds, countMax] = [await input.read(countOf), await input.read(countOf)];
+  const seconds = await input.read(countOf);
+  const countMax = await input.read(countOf);
   const messages = [];
   for (let left = await input.read(countOf); left > 0; left--) {
     const producer = await input.read(stringOf);
@@ -140,7 +142,8 @@ export async function readStream(
 ): Promise<StreamState> {
   for (let left = await input.read(countOf); left > 0; left--)
     await take(await input.read(takeNode));
-  const [length, lastId] = [await input.read(countOf), await input.read(readId)];
+  const length = await input.read(countOf);
+  const lastId = await input.read(readId);
   const [, maxDeletedId, entriesAdded] =
     type === rdbType.oldStream
       ? [0n, 0n, BigInt(length)]

@@ -80,7 +80,9 @@ export class Database {
         return null;
       },
       select: async (number) => this.call("SELECT", String(number)),
-      ...{ movesExpiries: false, databaseCount: 16, takes: () => true },
+      movesExpiries: false,
+      databaseCount: 16,
+      takes: () => true,
       findings: new Findings({ ...silent, list: (line) => this.listed.push(line) }, this.skips),
       ...(wholeBytesMax === undefined ? {} : { wholeBytesMax }),
       loaded: () => null,

@@ -26,7 +26,9 @@ import {
 const minuteMs = 60_000;
 
 async function begin(backupKeepMs = 30 * minuteMs) {
-  const [objects, disk, { shift, clock }] = [new MemoryObjects(), new MemoryDisk(), shiftedClock()];
+  const objects = new MemoryObjects();
+  const disk = new MemoryDisk();
+  const { shift, clock } = shiftedClock();
   const node = await openWithBackup(disk, objects, { backupKeepMs }, { clock });
   await node.run("set", "t:1", "secret");
   await caughtUp(node);
@@ -107,7 +109,7 @@ test("backup: the timeline of a former group blocks the certificate", async () =
   const [{ name }] = await objects.list(`0/${statusOf(node).timeline}/keys/`);
   const place = { group: 2, timeline: "2".repeat(32) };
   const key = { ...decodeKeyObject(objects.objects.get(name) as Buffer, name), ...place };
-  const former = objectName(place, "keys", { claim: key.claim, id: place.timeline });
+  const former = objectName(place, "keys", { writerEpoch: key.writerEpoch, id: place.timeline });
   await objects.create(former, encodeKeyObject(key));
   const id = await eraseNow(node, "t:");
   await untilState(node, id, "expiring");

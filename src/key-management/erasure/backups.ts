@@ -13,7 +13,7 @@ import type {
   ErasureRow,
   Marks,
 } from "../../replica/shared/erasure-rows.ts";
-import { needLeader } from "./peers.ts";
+import { requireLeader } from "./peers.ts";
 
 /** An erasure as it is sent to other groups, and as a base lists it. */
 export interface MarkedOrder {
@@ -46,7 +46,7 @@ export const readListed = (bytes: Uint8Array): MarkedOrder =>
  * The next steps delete log entries. While uploads fail, that would tear a gap into the backup.
  * @throws ERASE_BLOCKED.
  */
-export function needUploads({ backup }: Replica): void {
+export function requireUploads({ backup }: Replica): void {
   const problem = backup?.status().problem ?? "";
   if (problem !== "") throw new StrongroomError("ERASE_BLOCKED", `the backup fails: ${problem}`);
 }
@@ -104,8 +104,9 @@ export class OldBackups {
     }
     // The next regular base may be a day away.
     if (hasOlder) await backup.prune(cycle.baseMs);
-    const { claims, versions } = await this.examine(backup, cycle.keys);
-    if (claims.length > 0) throw blocked(`${claims.length} claim(s) of the backup have old keys`);
+    const { writerEpochs, versions } = await this.examine(backup, cycle.keys);
+    if (writerEpochs.length > 0)
+      throw blocked(`${writerEpochs.length} writer epoch(s) of the backup have old keys`);
     if (versions.length > 0)
       throw blocked(
         `the bucket has old versions of ${versions.length} object(s), such as ${versions[0]}`,
@@ -114,11 +115,11 @@ export class OldBackups {
   }
 
   private async examine(backup: GroupBackup, keyIds: readonly number[]) {
-    needLeader(this.replica);
+    requireLeader(this.replica);
     const { timeline: own, state, problem } = backup.status();
     if (state !== "current") throw blocked(`the backup has no current base: ${problem || state}`);
     const found = await backup.leftovers(keyIds);
-    const other = found.claims.find(({ timeline }) => timeline !== own);
+    const other = found.writerEpochs.find(({ timeline }) => timeline !== own);
     if (other === undefined) return found;
     const { text, isLive } = await backup.describe(other);
     const advice = isLive

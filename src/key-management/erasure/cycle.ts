@@ -18,20 +18,20 @@ import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
 import { Args } from "../../state/commands/args.ts";
 import { forgetEvaluated } from "../../state/commands/server/erasure.ts";
 import { leftoverRow, SlotState } from "../../state/keyspace/slots/state.ts";
-import { needAllRunning } from "../members.ts";
+import { requireAllRunning } from "../members.ts";
 import { KeyRequests } from "../requests.ts";
 import { clearing, retire } from "../retirement.ts";
 import { Rotation } from "../rotation.ts";
-import { needUploads, takeCleanBase } from "./backups.ts";
+import { requireUploads, takeCleanBase } from "./backups.ts";
 import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
-import { atEveryNode, needLeader } from "./peers.ts";
-import { needEncryption } from "./schedule.ts";
+import { atEveryNode, requireLeader } from "./peers.ts";
+import { requireEncryption } from "./schedule.ts";
 import { changeRows, write } from "./writes.ts";
 
 const pollMs = 20;
 /** A small store is done soon, so the pause between two questions grows up to this limit. */
 const pollMsMax = 1000;
-/** A move of slots that takes longer is reported, and so is a rewrite without progress. */
+/** A slot migration that takes longer is reported, and so is a rewrite without progress. */
 const stallMsMax = 60_000;
 
 const fullIdOf = (id: bigint): string => id.toString(16).padStart(16, "0");
@@ -54,7 +54,7 @@ async function withHolders(
 /** Records the beginning of the next cycle. The last one must be done. */
 export async function beginCycle(replica: Replica): Promise<void> {
   const { erasures, node } = replica;
-  needEncryption(replica);
+  requireEncryption(replica);
   const last = erasures.get("cycle");
   const holders = await withHolders(replica, last?.holders ?? {});
   const number = (last?.number ?? 0) + 1;
@@ -69,7 +69,9 @@ export async function beginCycle(replica: Replica): Promise<void> {
     node.audit.note({ event: "erasure", what: "cycle", detail: { cycle: number } });
 }
 
-/** A move that is under way may have copies of deleted keys, and leaves its keys at the source. */
+/**
+ * A move that is in progress may have copies of deleted keys, and leaves its keys at the source.
+ */
 async function awaitMoves(replica: Replica): Promise<void> {
   const { node, engine } = replica;
   const moves = (): string[] => {
@@ -84,9 +86,9 @@ async function awaitMoves(replica: Replica): Promise<void> {
   const endMs = node.clock.monotonicMs() + stallMsMax;
   while (engine.slots.rows.has(leftoverRow) || moves().some((move) => begun.includes(move))) {
     if (node.clock.monotonicMs() > endMs)
-      throw new StrongroomError("ERASE_BLOCKED", "a move of slots has not ended");
+      throw new StrongroomError("ERASE_BLOCKED", "a slot migration has not ended");
     await node.scheduler.delay(pollMs);
-    needLeader(replica);
+    requireLeader(replica);
   }
 }
 
@@ -124,8 +126,8 @@ export function oldKeys({ control }: Replica, sinceIndex: number): KeyRow[] {
 
 const flush: Step = async (replica, cycle) => {
   const { machine, cluster } = replica;
-  await needAllRunning(replica);
-  needUploads(replica);
+  await requireAllRunning(replica);
+  requireUploads(replica);
   // A node that joins from now on gets a store, and cannot apply the old entries again.
   if (cluster !== null) await purgeLog(clearing(replica));
   await atEveryNode(replica, flushCall, machine.appliedIndex);
@@ -134,7 +136,7 @@ const flush: Step = async (replica, cycle) => {
   return {
     commitTs: String(lastCommitTs(replica)),
     keys: old.map(({ id }) => id),
-    keks: [...new Set(old.flatMap(({ wraps }) => wraps.map(({ kekId }) => kekId)))],
+    keks: [...new Set(old.flatMap(({ wrappedKeys }) => wrappedKeys.map(({ kekId }) => kekId)))],
     holders,
   };
 };
@@ -161,7 +163,7 @@ const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
     if (now.atMs - last.atMs > stallMsMax)
       throw new StrongroomError("ERASE_BLOCKED", "the rewrite stands still: is a disk full?");
     await node.scheduler.delay(pauseMs);
-    needLeader(replica);
+    requireLeader(replica);
   }
 };
 
@@ -171,13 +173,13 @@ const retireKeys: Step = async (replica, cycle, progressed) => {
   const requests = new KeyRequests(replica);
   // A node may have taken an older store since the last step.
   await rewrite(replica, cycle, progressed);
-  needUploads(replica);
+  requireUploads(replica);
   for (const keyId of keys) {
     if ((control.keys.get(keyId)?.state ?? "retired") === "retired") continue;
     await retire(requests, requests.derived("erasure", "retire", keyId).toString("hex"), keyId);
     node.audit.note({ event: "keys", what: "retire", detail: { keyId, reason: "erasure" } });
   }
-  // An earlier leader may have stopped before it removed the entries with wraps.
+  // An earlier leader may have stopped before it removed the entries with wrapped keys.
   await purgeLog(clearing(replica));
   await replica.shareKeyring();
   const nodes = await atEveryNode(replica, countCall, machine.appliedIndex, { keys, commitTs });
@@ -204,7 +206,7 @@ const steps: Record<Exclude<CycleStep, "done">, Step> = {
 /**
  * Runs the remaining steps of the cycle that has begun.
  * @param progressed - Called after each step, and while a long one advances.
- * @throws as `needLeader`, and whatever blocks a step.
+ * @throws as `requireLeader`, and whatever blocks a step.
  */
 export async function continueCycle(replica: Replica, progressed: () => void): Promise<void> {
   const { erasures } = replica;
@@ -213,7 +215,7 @@ export async function continueCycle(replica: Replica, progressed: () => void): P
     cycle !== null && cycle.step !== "done";
     cycle = erasures.get("cycle")
   ) {
-    needLeader(replica);
+    requireLeader(replica);
     const found = await steps[cycle.step](replica, cycle, progressed);
     const next = { ...cycle, ...found, step: cycleSteps[cycleSteps.indexOf(cycle.step) + 1] };
     const ended = next.step === "done" ? [erasures.step("ended", next.number, null, next)] : [];

@@ -13,8 +13,8 @@ import type { ErasureOrder, ErasureRow, Marks } from "../../replica/shared/erasu
 import { hasUnknownBackup } from "../backup-keys.ts";
 import { reused } from "../requests.ts";
 import { type MarkedOrder, markedOrderOf } from "./backups.ts";
-import { allGroups, atOtherGroups, defineCall, needLeader } from "./peers.ts";
-import { needEncryption } from "./schedule.ts";
+import { allGroups, atOtherGroups, defineCall, requireLeader } from "./peers.ts";
+import { requireEncryption } from "./schedule.ts";
 import { beginSearch, continueSearch, searchedMax } from "./search.ts";
 import { servedSlots, uncoveredSlots } from "./slots.ts";
 import { summaryOf } from "./summary.ts";
@@ -27,7 +27,7 @@ const openMax = 10_000;
 export async function record(replica: Replica, { order, marks }: MarkedOrder): Promise<boolean> {
   const { erasures } = replica;
   const { id } = order;
-  needLeader(replica);
+  requireLeader(replica);
   if (erasures.get("erasure", id) !== null) return false;
   const row = { ...order, state: "deleting", keys: 0, slots: "none", index: 0, cycle: 0 } as const;
   const steps = [erasures.step("erasure", id, null, row), erasures.step("marks", id, null, marks)];
@@ -36,13 +36,13 @@ export async function record(replica: Replica, { order, marks }: MarkedOrder): P
 
 /** Asks a group whether it can erase. @returns its slots. */
 export const readyCall = defineCall("ready", async (replica: Replica) => {
-  needLeader(replica);
-  needEncryption(replica);
+  requireLeader(replica);
+  requireEncryption(replica);
   return servedSlots(replica);
 });
 
 /** @throws ERASE_REFUSED unless all groups are ready, and every slot is in one of them. */
-async function needAllSlots(replica: Replica): Promise<void> {
+async function requireAllSlots(replica: Replica): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     const others = await atOtherGroups(replica, readyCall).catch((error) => {
       const isOfGroup = isStrongroomError(error, "ERASE_BLOCKED");
@@ -80,7 +80,7 @@ export const eraseCall = defineCall(
     }
     if (summaryOf(replica).open >= openMax && !asked.urgent)
       throw new StrongroomError("ERASE_REFUSED", `${openMax} erasures wait for their certificate`);
-    await needAllSlots(replica);
+    await requireAllSlots(replica);
     const order = { ...asked, requestedMs: node.clock.nowMs(), groups: allGroups(replica) };
     const changed = await record(replica, { order, marks });
     return { appliedIndex: machine.appliedIndex, changed };

@@ -11,7 +11,7 @@ import type { CycleRow, NodeCounts } from "../../replica/shared/erasure-rows.ts"
 import { keyOperations } from "../operations.ts";
 import { proofOf } from "../proof.ts";
 import { purgeRetiredKeys } from "../retirement.ts";
-import { defineCall, needServing } from "./peers.ts";
+import { defineCall, requireServing } from "./peers.ts";
 import { rewriteBytesPerSecond } from "./schedule.ts";
 
 const behindMsMax = 5000;
@@ -21,7 +21,7 @@ const pollMs = 10;
 async function reach(replica: Replica, index: number): Promise<void> {
   const { machine, storageKeys, executor, node } = replica;
   for (let waitedMs = 0; ; waitedMs += pollMs) {
-    needServing(replica);
+    requireServing(replica);
     const isThere = machine.appliedIndex >= index && !executor.effectsPending;
     if (isThere && storageKeys.mayWrite && replica.phase === "serving") return;
     if (waitedMs >= behindMsMax)
@@ -34,17 +34,20 @@ async function reach(replica: Replica, index: number): Promise<void> {
 export const flushCall = defineCall("flush", async (replica: Replica, index: number) => {
   await reach(replica, index);
   await flushDeletions(replica);
-  needServing(replica);
+  requireServing(replica);
   return true;
 });
 
 /** Starts the rewrite of a key, unless it runs. @returns its remaining bytes; 0 only at its end. */
 async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
   const { store, rewrites, node } = replica;
-  const { bytesLeft, segmentsLeft, damaged } = store.compactor.rewriteProgress(keyId);
+  const { bytesLeft, segmentsLeft, corrupted } = store.compactor.rewriteProgress(keyId);
   const state = rewrites.info(keyId)?.state;
-  if (damaged > 0 && damaged === segmentsLeft)
-    throw new StrongroomError("ERASE_BLOCKED", `key ${keyId} has ${damaged} damaged segment(s)`);
+  if (corrupted > 0 && corrupted === segmentsLeft)
+    throw new StrongroomError(
+      "ERASE_BLOCKED",
+      `key ${keyId} has ${corrupted} corrupted segment(s)`,
+    );
   if (segmentsLeft === 0) return state === "running" ? 1 : 0;
   if (state === "paused")
     throw new StrongroomError("ERASE_BLOCKED", `the rewrite of key ${keyId} is paused`);
@@ -71,8 +74,9 @@ export const rewriteCall = defineCall(
     for (const keyId of [0, ...keys.filter((id) => control.keys.get(id)?.purpose === "storage")])
       bytesLeft += await rewriteKey(replica, keyId);
     if (bytesLeft > 0) return bytesLeft;
-    const damaged = store.closedSegments().filter(({ damage }) => damage !== null).length;
-    if (damaged > 0) throw new StrongroomError("ERASE_BLOCKED", `${damaged} damaged segment(s)`);
+    const corrupted = store.closedSegments().filter(({ corruption }) => corruption !== null).length;
+    if (corrupted > 0)
+      throw new StrongroomError("ERASE_BLOCKED", `${corrupted} corrupted segment(s)`);
     return store.compactor.clearTombstones(BigInt(commitTs));
   },
 );

@@ -18,8 +18,8 @@ import { lastCertificate, signerOf, usedPublicKeys } from "./certify.ts";
 import { eraseCall, readyCall, shareCall } from "./deletion.ts";
 import { marksOf } from "./marks.ts";
 import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
-import { atLeader, type Call, defineCall, needLeader, ownGroup } from "./peers.ts";
-import { needEncryption } from "./schedule.ts";
+import { atLeader, type Call, defineCall, ownGroup, requireLeader } from "./peers.ts";
+import { requireEncryption } from "./schedule.ts";
 import { searchedShare } from "./search.ts";
 import { summaryOf } from "./summary.ts";
 import { remindCall } from "./work.ts";
@@ -57,7 +57,7 @@ const statusCall = defineCall(
   "status",
   async (replica: Replica, id: string): Promise<ErasureStatus> => {
     const { erasures } = replica;
-    needLeader(replica);
+    requireLeader(replica);
     const summary = summaryOf(replica);
     const rows = erasures.list("erasure").filter((row) => id === "" || row.id === id);
     const newest = rows.sort((one, other) => one.requestedMs - other.requestedMs).slice(-listedMax);
@@ -77,7 +77,7 @@ const statusCall = defineCall(
 
 const statementCall = defineCall("statement", async (replica: Replica, id: string) => {
   const { erasures } = replica;
-  needLeader(replica);
+  requireLeader(replica);
   const row = erasures.get("erasure", id);
   const found =
     id === "latest" ? lastCertificate(replica) : erasures.get("certificate", row?.cycle ?? id);
@@ -110,7 +110,7 @@ export function erasureOperations(present: () => Replica): ErasureOperations {
           "ERASE_REFUSED",
           `it takes up to ${prefixesMax} prefixes, and no empty one`,
         );
-      needEncryption(replica);
+      requireEncryption(replica);
       const secret = () => keystore.macKey(replica.control.active("index")?.id ?? 0, "erasure");
       const marks = prefixes.length === 0 ? null : marksOf(primitives, secret(), prefixes);
       const asked = { id, prefixes: prefixes.length, urgent: urgent || now, now };

@@ -7,7 +7,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
-import { needAllRunning } from "../members.ts";
+import { requireAllRunning } from "../members.ts";
 
 /** A function that a node runs for itself or for another one. Its arguments and result are JSON. */
 export type Call<Args extends unknown[], Result> = {
@@ -26,15 +26,15 @@ export function defineCall<Args extends unknown[], Result>(
 }
 
 /** @throws NODE_STOPPING, or the reason why the node does not apply the log. */
-export function needServing({ phase, waits, applier }: Replica): void {
+export function requireServing({ phase, waits, applier }: Replica): void {
   const error = waits ?? applier.haltedBy;
   if (error !== null) throw error;
   if (phase === "stopping") throw new StrongroomError("NODE_STOPPING");
 }
 
-/** @throws NODE_NOT_LEADER, and as `needServing`. */
-export function needLeader(replica: Replica): void {
-  needServing(replica);
+/** @throws NODE_NOT_LEADER, and as `requireServing`. */
+export function requireLeader(replica: Replica): void {
+  requireServing(replica);
   if (replica.following !== null) throw replica.following;
 }
 
@@ -77,7 +77,7 @@ export async function atEveryNode<Args extends unknown[], Result>(
   ...args: Args
 ): Promise<Result[]> {
   const { cluster, node } = replica;
-  await needAllRunning(replica);
+  await requireAllRunning(replica);
   const others = (cluster === null ? [] : liveOthers(cluster)).map((member) =>
     send(replica, { member }, call, args).catch(blockedAt(`node ${member.nodeId}`)),
   );

@@ -55,9 +55,10 @@ async function rewrite(replica: Replica, keyId: number, progress: Progress): Pro
   const { bytesLeft: bytes } = compactor.rewriteProgress(keyId);
   compactor.order({ keyId, bytesPerSecond: Number.POSITIVE_INFINITY, paused: false });
   for (; ; await node.scheduler.delay(pollMs)) {
-    const { segmentsLeft, damaged, bytesLeft } = compactor.rewriteProgress(keyId);
+    const { segmentsLeft, corrupted, bytesLeft } = compactor.rewriteProgress(keyId);
     if (segmentsLeft === 0) break;
-    if (damaged > 0) throw new StrongroomError("KEY_IN_USE", `key ${keyId} has damaged segments`);
+    if (corrupted > 0)
+      throw new StrongroomError("KEY_IN_USE", `key ${keyId} has corrupted segments`);
     // A full disk or a failed write ends the wait here.
     await replica.flusher.flush();
     progress(`erasing the records of key ${keyId}`, 1 - bytesLeft / bytes);

@@ -39,7 +39,7 @@ export function checkDeadline(options: NodeOptions, keepMs: number, storeBytes: 
 }
 
 /** @throws ERASE_REFUSED: data that was never encrypted cannot be erased by destroying keys. */
-export function needEncryption({ control }: Replica): void {
+export function requireEncryption({ control }: Replica): void {
   if (control.logCutover === 0)
     throw new StrongroomError("ERASE_REFUSED", "the database is not fully encrypted");
 }

@@ -18,7 +18,7 @@ import { erasedKeys, erasedKeysArgs } from "../../state/commands/server/erasure.
 import type { Database } from "../../state/keyspace/api.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import { PrefixMatcher } from "./marks.ts";
-import { needLeader } from "./peers.ts";
+import { requireLeader } from "./peers.ts";
 import { heldSlots } from "./slots.ts";
 import { changeRows, write } from "./writes.ts";
 
@@ -75,7 +75,7 @@ class Findings {
   }
 }
 
-/** @throws STORE_RECORD_DAMAGED: a damaged record may belong to any key. */
+/** @throws STORE_RECORD_DAMAGED: a corrupted record may belong to any key. */
 function readPart(
   replica: Replica,
   matcher: PrefixMatcher,
@@ -107,7 +107,7 @@ function readPart(
       failure = error;
     }
   });
-  needLeader(replica);
+  requireLeader(replica);
   replica.engine.read(read, 0, new Args(), discardReply);
   if (failure !== null) throw failure;
 }
@@ -131,7 +131,7 @@ async function findKeys(replica: Replica, matcher: PrefixMatcher, search: Search
 async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: SearchRow["found"]) {
   const found = { ...before };
   for (let after = ""; replica.hasQueues; await replica.node.scheduler.delay(pauseMs)) {
-    needLeader(replica);
+    requireLeader(replica);
     const read = (db: Database) => new Catalog(db).list(after, stepKeysMax);
     const page = await readOwn(() => replica.engine, read);
     if (page.length === 0) break;
@@ -149,7 +149,7 @@ async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: Sear
 /**
  * Continues the recorded search until its end, or until another leader has continued it.
  * @param progressed - Called after each write.
- * @throws as `needLeader`; STORE_RECORD_DAMAGED; the refusal of a write.
+ * @throws as `requireLeader`; STORE_RECORD_DAMAGED; the refusal of a write.
  */
 export async function continueSearch(
   replica: Replica,
@@ -159,7 +159,8 @@ export async function continueSearch(
   const { erasures, node } = replica;
   const marks = [...erasures.all("marks")].filter(([id]) => id in from.found);
   using matcher = new PrefixMatcher(node.primitives, marks);
-  let [written, search] = [from, from];
+  let written = from;
+  let search = from;
   while (search.keyspaces.length > 0 && marks.length > 0) {
     const { keys, next } = await findKeys(replica, matcher, search);
     const [keyspaceId] = search.keyspaces;

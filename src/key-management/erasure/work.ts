@@ -10,7 +10,7 @@ import { listedErasures, OldBackups } from "./backups.ts";
 import { certify } from "./certify.ts";
 import { beginCycle, continueCycle } from "./cycle.ts";
 import { confirmDeletions, deleteKeys } from "./deletion.ts";
-import { atLeader, defineCall, needLeader } from "./peers.ts";
+import { atLeader, defineCall, requireLeader } from "./peers.ts";
 import { isCycleDue, nextCycleMs } from "./schedule.ts";
 import { summaryOf } from "./summary.ts";
 import { changeRows } from "./writes.ts";
@@ -29,7 +29,7 @@ const remindMs = 2000;
 /** Asks the leader to begin the cycle after this one. */
 export const remindCall = defineCall("remind", async (replica: Replica, last: number) => {
   const { erasures } = replica;
-  needLeader(replica);
+  requireLeader(replica);
   const cycle = erasures.get("cycle");
   if ((cycle?.number ?? 0) !== last) return false;
   const unchanged = erasures.step("cycle", "", cycle, cycle);

@@ -11,7 +11,7 @@ import { noQueue } from "../../state/commands/queues/queue.ts";
 import { rowsChanged } from "../../state/commands/server/change-rows.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
-import { needLeader } from "./peers.ts";
+import { requireLeader } from "./peers.ts";
 
 const pollMs = 2;
 
@@ -21,7 +21,7 @@ function refusalOf(replica: Replica, reply: string): StrongroomError {
 
 /** @returns false if a row had another content. Nothing has changed then. */
 export async function changeRows(replica: Replica, ...changes: RowChange[]): Promise<boolean> {
-  needLeader(replica);
+  requireLeader(replica);
   try {
     return await replica.erasures.change(...changes);
   } catch (error) {
@@ -36,7 +36,8 @@ export async function write<Parsed>(
   args: Args,
 ): Promise<boolean> {
   const { engine, node } = replica;
-  for (needLeader(replica); engine.busy; needLeader(replica)) await node.scheduler.delay(pollMs);
+  for (requireLeader(replica); engine.busy; requireLeader(replica))
+    await node.scheduler.delay(pollMs);
   const refusal = errorIn(await call(engine, spec as CommandSpec, 0, args));
   if (refusal !== null && refusal !== rowsChanged && refusal !== noQueue)
     throw refusalOf(replica, refusal);

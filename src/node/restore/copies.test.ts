@@ -37,7 +37,8 @@ async function originalAndCopy() {
 
 test("copies: the operator decides about an erasure of another timeline", async () => {
   const { rig, original, copy, shift } = await originalAndCopy();
-  const [own, other] = [timelineOf(original), timelineOf(copy)];
+  const own = timelineOf(original);
+  const other = timelineOf(copy);
   const id = await erase(copy, "customer:");
   await untilState(copy, id, "expiring");
   const advice = await untilBlocked(copy, id, shift);
@@ -67,7 +68,8 @@ test("copies: a timeline that cannot be read may have erasures", async () => {
 
 test("copies: the list shows the origin and the writer of each timeline", async () => {
   const { rig, original, copy } = await originalAndCopy();
-  const [own, other] = [timelineOf(original), timelineOf(copy)];
+  const own = timelineOf(original);
+  const other = timelineOf(copy);
   await copy.node.close();
   const { timelines } = await rig.reading((all) => listTimelines(all, Date.now()));
   expect(Object.fromEntries(timelines.map((one) => [one.timeline, one]))).toMatchObject({

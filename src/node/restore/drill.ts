@@ -47,9 +47,9 @@ export function drill(request: DrillRequest, deps: RestoreDeps): Promise<Drilled
       const step = `group ${group}: verifying the restored data`;
       source.progress(step, 0);
       const system = { disk, random, primitives, stateDir: "" };
-      const [damage] = (await verifyWithKeks(system, dataDir, kekSet.keks)).damage;
-      if (damage !== undefined) {
-        const detail = `the restore of group ${group}, ${damage.path}: ${damage.problem}`;
+      const [corruption] = (await verifyWithKeks(system, dataDir, kekSet.keks)).corruption;
+      if (corruption !== undefined) {
+        const detail = `the restore of group ${group}, ${corruption.path}: ${corruption.problem}`;
         throw new StrongroomError("VERIFY_DAMAGED", detail);
       }
       source.progress(step, 1);

@@ -64,7 +64,8 @@ function exportGroup(system: NodeSystem, cut: Cut, encoder: RdbEncoder, deps: Re
 /** @throws as `restore`. */
 export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Exported> {
   const path = resolve(request.file);
-  const [work, partial] = [`${path}.restoring`, `${path}.partial`];
+  const work = `${path}.restoring`;
+  const partial = `${path}.partial`;
   return withSystems({ ...request, dataDir: work }, deps, async (systemAt) => {
     const { disk } = systemAt(work);
     checkFile(disk, path);

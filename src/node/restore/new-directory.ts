@@ -27,7 +27,7 @@ export function removeTree(disk: Disk, path: string): void {
  * with links to files of this user, which the restore would delete.
  * @throws RESTORE_TARGET_UNSAFE.
  */
-function needNotPlanted(disk: Disk, path: string): void {
+function requireNotPlanted(disk: Disk, path: string): void {
   for (const place of [resolve(path), disk.realPath(path)]) {
     const parent = disk.status(disk.realPath(dirname(place)));
     if (disk.status(place)?.isForeign && ((parent?.mode ?? 0) & 0o002) !== 0)
@@ -40,8 +40,8 @@ function needNotPlanted(disk: Disk, path: string): void {
  * @throws RESTORE_TARGET_NOT_EMPTY unless the directory is missing, empty or a killed restore's;
  *   RESTORE_TARGET_UNSAFE.
  */
-export function needVacant(disk: Disk, path: string, isOwn = (_name: string) => false): void {
-  needNotPlanted(disk, path);
+export function requireVacant(disk: Disk, path: string, isOwn = (_name: string) => false): void {
+  requireNotPlanted(disk, path);
   const kind = disk.status(disk.realPath(path))?.kind ?? "directory";
   if (kind !== "directory")
     throw new StrongroomError("RESTORE_TARGET_NOT_EMPTY", `${path} is a file`);
@@ -50,7 +50,7 @@ export function needVacant(disk: Disk, path: string, isOwn = (_name: string) => 
   const isEmptyLock = (name: string) =>
     name === folders.lock && disk.status(`${path}/${name}`)?.bytes === 0;
   for (const name of disk.list(path))
-    if (isOwn(name)) needVacant(disk, `${path}/${name}`);
+    if (isOwn(name)) requireVacant(disk, `${path}/${name}`);
     else if (name !== ofVolumes && !isEmptyLock(name))
       throw new StrongroomError("RESTORE_TARGET_NOT_EMPTY", `${path} is not empty`);
 }
@@ -68,12 +68,12 @@ export class NewDirectory implements Disposable {
   constructor(disk: Disk, path: string) {
     this.disk = disk;
     this.path = path;
-    needVacant(disk, path);
+    requireVacant(disk, path);
     this.hadLock = disk.status(`${path}/${folders.lock}`) !== null;
     this.lock = lockDirectory(disk, path);
     try {
       // A node may have begun a database here before the lock was taken.
-      needVacant(disk, path);
+      requireVacant(disk, path);
       if (disk.status(markerOf(path)) === null)
         disk.open(markerOf(path), { mode: "create" }).close();
       disk.syncDirectory(path);

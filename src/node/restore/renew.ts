@@ -5,13 +5,13 @@
  * @module
  */
 import type { Cut } from "../../backup/read/plan.ts";
-import { checkSignal, patiently } from "../../backup/read/source.ts";
+import { checkSignal, withRetries } from "../../backup/read/source.ts";
 import { writeTimelineRow } from "../../backup/timeline-row.ts";
 import { assert } from "../../base/assert.ts";
 import { requestBytes } from "../../formats/codec/stamp.ts";
 import { repeatErasures } from "../../key-management/erasure/restored.ts";
 import { register } from "../../key-management/register.ts";
-import { purgeRemovedWraps } from "../../key-management/removed-wraps.ts";
+import { purgeRemovedWrappedKeys } from "../../key-management/removed-wrapped-keys.ts";
 import { KeyRequests } from "../../key-management/requests.ts";
 import { purgeRetiredKeys } from "../../key-management/retirement.ts";
 import { Rewrapping } from "../../key-management/rewrap.ts";
@@ -45,7 +45,7 @@ async function repeatLaterErasures(replica: Replica, { group, erasures, overview
     source.progress(`group ${group}: ${step}`, part);
   };
   const count = await repeatErasures(replica, erasures, progress, (work) =>
-    patiently(source, work),
+    withRetries(source, work),
   );
   if (count > 0) source.warn(`group ${group}: the keys of ${count} later erasure(s) are left out`);
 }
@@ -54,14 +54,14 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   const requests = new KeyRequests(replica);
   const { source } = cut.overview.reader;
   const { random } = replica.node;
-  await patiently(source, () => new Rewrapping(requests).adopt(random.bytes(requestBytes)));
+  await withRetries(source, () => new Rewrapping(requests).adopt(random.bytes(requestBytes)));
   await repeatLaterErasures(replica, cut);
   // A rotation does this, too, but within a time limit.
   await replica.deleteExpired();
-  // The first rotation may only complete one that was under way in the backup.
+  // The first rotation may only complete one that was in progress in the backup.
   for (const purpose of ["storage", "log", "peer"] as const)
     while ((replica.control.active(purpose)?.created ?? 0) <= cut.index)
-      await patiently(source, () => new Rotation(requests).because("restore", purpose));
+      await withRetries(source, () => new Rotation(requests).because("restore", purpose));
 }
 
 /** Afterwards the store has everything. @throws KEK_*, STORE_*, LOG_*. */
@@ -74,7 +74,7 @@ export async function renew(replica: Replica, cut: Cut): Promise<void> {
   await dropUndoneMoves(replica, cut);
   await renewKeys(replica, cut);
   await purgeRetiredKeys(replica);
-  await purgeRemovedWraps(replica);
+  await purgeRemovedWrappedKeys(replica);
   await flusher.flush();
   assert(store.durable.appliedIndex === log.last, "an entry that is not in the store");
 }

@@ -1,8 +1,8 @@
 /**
  * Builds the state of a cut in a new directory: writes the base, and applies the entries after it.
- * The data keys come from the backup's claims, so the KEKs of that time are not needed. The entries
- * go from the backup to the state machine and are flushed like a follower's, so memory is bounded.
- * The directory's own log begins behind them. docs/decisions/0112-restore.md.
+ * The data keys come from the backup's writer epochs, so the KEKs of that time are not needed. The
+ * entries go from the backup to the state machine and are flushed like a follower's, so memory is
+ * bounded. The directory's own log begins behind them. docs/decisions/0112-restore.md.
  * @module
  */
 import { writeBaseFiles } from "../../backup/read/base-files.ts";
@@ -62,7 +62,7 @@ function firstDocument({ cut, nodeId }: Replay, base: Base, keystore: Keystore) 
     state: "active",
     created: 2,
     localEpoch: 0,
-    wraps: [],
+    wrappedKeys: [],
   };
   return {
     ...beforeFirstEntry,
@@ -186,7 +186,7 @@ export async function withReplayed<T>(replay: Replay, work: (replica: Replica) =
     if (replay.cut.index > replay.cut.base.index) await applyEntries(replica, replay.cut);
     // The backup is no longer needed, and these links would keep erased records.
     removeTree(replay.system.disk, downloadsOf(replay));
-    // A claim may have had keys that only later entries add.
+    // A writer epoch may have had keys that only later entries add.
     const { keystore } = replica.node;
     for (const { keyId } of keystore.list())
       if ((replica.control.keys.get(keyId)?.state ?? "retired") === "retired") keystore.drop(keyId);

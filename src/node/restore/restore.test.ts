@@ -30,7 +30,8 @@ const counter = (node: TestNode): Promise<string> => node.run("incrby", "n", "0"
 /** A node whose clock is a month behind, and that the test advances. */
 async function started() {
   const objects = new MemoryObjects();
-  const [rig, disk] = [new BackupRig(objects), new MemoryDisk()];
+  const rig = new BackupRig(objects);
+  const disk = new MemoryDisk();
   const time = { nowMs: Date.now() - 30 * 86_400_000 };
   const clock = { ...systemClock, nowMs: () => time.nowMs };
   const node = await rig.open(disk, {}, { clock });
@@ -46,7 +47,8 @@ async function started() {
 
 test("a restore to a time has the writes up to it, and accepts writes a month later", async () => {
   const { rig, node, later } = await started();
-  const [first, second] = [await later("incr", "n"), await later("incr", "n")];
+  const first = await later("incr", "n");
+  const second = await later("incr", "n");
   await later("incr", "n");
   await node.node.close();
   expect(await rig.restored({ target: atTime(second.timeMs - 1) }, counter)).toBe(":1\r\n");
@@ -92,7 +94,8 @@ test("a time in a gap is refused, and the times around it are restored", async (
 
 test("an entry that was skipped after the target is left out", async () => {
   const objects = new MemoryObjects();
-  const [rig, disk] = [new BackupRig(objects), new MemoryDisk()];
+  const rig = new BackupRig(objects);
+  const disk = new MemoryDisk();
   const unflushed = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
   const node = await rig.open(disk, unflushed);
   await shipped(node);
@@ -137,7 +140,7 @@ test("hidden newest records are noticed with the head from the audit log", async
   await expect(rig.restore({ expected })).rejects.toThrow("BACKUP_HEAD_HIDDEN");
 });
 
-test("with a damaged head, only an earlier time is restored", async () => {
+test("with a corrupted head, only an earlier time is restored", async () => {
   const { objects, rig, node, later } = await started();
   const { index } = await later("incr", "n");
   await shipped(node);

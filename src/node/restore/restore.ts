@@ -14,7 +14,7 @@ import type { NodeSystem } from "../../replica/node-context.ts";
 import { newNodeId } from "../key-material.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";
-import { NewDirectory, needVacant, removeTree, suspended } from "./new-directory.ts";
+import { NewDirectory, removeTree, requireVacant, suspended } from "./new-directory.ts";
 import { renew } from "./renew.ts";
 import { withReplayed } from "./replay.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
@@ -36,7 +36,7 @@ export interface RestoredGroup {
 
 /** Checks the target before the backup is read. @throws RESTORE_TARGET_NOT_EMPTY. */
 export function checkTarget(disk: Disk, dataDir: string): void {
-  needVacant(disk, dataDir, (name) => /^group-\d+$/.test(name));
+  requireVacant(disk, dataDir, (name) => /^group-\d+$/.test(name));
 }
 
 /** The path may have held another database, whose return a start would insist on. */

@@ -29,7 +29,8 @@ class Workload {
   async run(node: TestNode, count: number): Promise<void> {
     const pick = (below: number): number => Math.floor(this.draw() * below);
     for (let left = count; left > 0; left--) {
-      const [key, text] = [`${pick(6)}`, `${this.draw()}`];
+      const key = `${pick(6)}`;
+      const text = `${this.draw()}`;
       const [name, ...args] = [
         ["set", `s${key}`, text.repeat(pick(200)), "ex", "100000"],
         ["incr", `n${key}`],
@@ -72,7 +73,9 @@ async function problemsOf(rig: BackupRig, isFull: boolean): Promise<string> {
  */
 export function restoreSuite(kind: string, open: () => ObjectStore, withClusters = true): void {
   test(`${kind}: restores equal the live data, across changes of keys and compaction`, async () => {
-    const [rig, work, disk] = [new BackupRig(open()), new Workload(1), new MemoryDisk()];
+    const rig = new BackupRig(open());
+    const work = new Workload(1);
+    const disk = new MemoryDisk();
     let node = await rig.open(disk);
     await shipped(node);
     await work.run(node, 25);
@@ -100,8 +103,10 @@ export function restoreSuite(kind: string, open: () => ObjectStore, withClusters
     await rig.restored({ target: atIndex(retired.index) }, async (restored) => {
       expect(hashOf(restored)).toBe(retired.hash);
       const { keys } = replicaOf(restored).control;
-      const wraps = [...keys.values()].flatMap((key) => key.wraps.map(({ kekId }) => kekId));
-      expect([...new Set(wraps)]).toEqual(["test:b"]);
+      const wrappedKeys = [...keys.values()].flatMap((key) =>
+        key.wrappedKeys.map(({ kekId }) => kekId),
+      );
+      expect([...new Set(wrappedKeys)]).toEqual(["test:b"]);
       const active = [...keys.values()].filter(({ state }) => state === "active");
       const old = active.filter(({ created }) => created <= retired.index);
       expect(old.map(({ purpose }) => purpose)).toEqual(["index"]);
@@ -110,7 +115,8 @@ export function restoreSuite(kind: string, open: () => ObjectStore, withClusters
   });
 
   test(`${kind}: each changed, missing or swapped object is reported by name`, async () => {
-    const [rig, work] = [new BackupRig(open()), new Workload(3)];
+    const rig = new BackupRig(open());
+    const work = new Workload(3);
     const { objects } = rig;
     const node = await rig.open(new MemoryDisk(), { backupIntervalMs: 60_000 });
     await replicaOf(node).backup?.takeBase();
@@ -156,7 +162,9 @@ export function restoreSuite(kind: string, open: () => ObjectStore, withClusters
 
 function clusterSuite(kind: string, open: () => ObjectStore): void {
   test(`${kind}: the backup of a cluster gives a single node, across failovers`, async () => {
-    const [rig, work, cluster] = [new BackupRig(open()), new Workload(2), new TestCluster()];
+    const rig = new BackupRig(open());
+    const work = new Workload(2);
+    const cluster = new TestCluster();
     const start = (name: string) => cluster.open(name, rig.options, rig.deps);
     const nodes = [await start("a"), await start("b")];
     for (let term = 0; term < sized(2, 6); term++) {

@@ -65,10 +65,10 @@ export interface PageCounts {
 }
 
 /**
- * Damages pages in the store. The pages must not be in memory.
+ * Corrupts pages in the store. The pages must not be in memory.
  * @param picks - Gets the place of each page in the index. @returns the number of all pages.
  */
-export function damagePages(node: StrongroomNode, disk: MemoryDisk, picks = (_: number) => true) {
+export function corruptPages(node: StrongroomNode, disk: MemoryDisk, picks = (_: number) => true) {
   const { state } = partsOf(node);
   let pages = 0;
   new IndexCursor(state.index).walk(Number.POSITIVE_INFINITY, (words, at) => {

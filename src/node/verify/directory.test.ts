@@ -1,5 +1,6 @@
-// Goal: `verify` reports no damage exactly if a start would succeed. Missing or mismatched parts
-// are reported with the error code of the start. Problems that a start repairs are not damage.
+// Goal: `verify` reports no corruption exactly if a start would succeed. Missing or mismatched
+// parts are reported with the error code of the start. Problems that a start repairs are not
+// corruption.
 // Method: copy a simulated disk before each case, verify the copy, then start a node with it.
 import { expect, test } from "vitest";
 import { diskEndingWith } from "../../key-management/testing/halting.ts";
@@ -70,10 +71,10 @@ async function started(disk: MemoryDisk, options: Partial<NodeOptions> = {}): Pr
   }
 }
 
-/** The codes of the damage, or of the error that prevented the verification. */
+/** The codes of the corruption, or of the error that prevented the verification. */
 async function codes(disk: MemoryDisk, keks = [kek]): Promise<string> {
   const all = (result: VerifyResult) =>
-    result.damage.map(({ problem }) => /^\[(\w+)\]/.exec(problem)?.[1]).join();
+    result.corruption.map(({ problem }) => /^\[(\w+)\]/.exec(problem)?.[1]).join();
   return verified(disk, keks).then(all, (error: { code?: string }) => String(error.code));
 }
 
@@ -104,9 +105,11 @@ test("verify: a log with another history is reported with advice, as at a start"
   await use(disk, (node) => fill(node, 300));
   await use(fork, (node) => fill(node, 400));
   const mixed = replace(copyOf(disk), "log", fork);
-  const { damage } = await verified(mixed);
-  expect(damage.map(({ path }) => path)).toEqual(["."]);
-  expect(damage[0]?.problem).toMatch(/^\[NODE_LOG_FOREIGN\] .*different hist.*; restore the log/);
+  const { corruption } = await verified(mixed);
+  expect(corruption.map(({ path }) => path)).toEqual(["."]);
+  expect(corruption[0]?.problem).toMatch(
+    /^\[NODE_LOG_FOREIGN\] .*different hist.*; restore the log/,
+  );
   expect(await started(mixed)).toBe("NODE_LOG_FOREIGN");
 });
 
@@ -118,8 +121,8 @@ test("verify: mismatched parts are still checked", async () => {
     older = copyOf(disk);
     await fill(node);
   });
-  const { damage, counts } = await verified(replace(disk, "log", older));
-  expect(damage).toHaveLength(1);
+  const { corruption, counts } = await verified(replace(disk, "log", older));
+  expect(corruption).toHaveLength(1);
   expect(counts["log entries"]).toBeGreaterThan(0);
   expect(counts.records).toBeGreaterThan(60);
 });
@@ -134,14 +137,14 @@ test("verify: a directory without data is refused, and nothing is created", asyn
   expect([...disk.contents().keys()].sort()).toEqual(["/data/lock", "/data/photos/one.jpg"]);
 });
 
-const rebuiltByStart = "keyring file missing, a start rebuilds it (no damage)";
+const rebuiltByStart = "keyring file missing, a start rebuilds it (no corruption)";
 
-test("verify: a keyring file that a start rebuilds from the store is not damage", async () => {
+test("verify: a keyring file that a start rebuilds from the store is not corruption", async () => {
   const whole = await filled();
   const { counts } = await verified(whole);
   const disk = remove(copyOf(whole), "encryption");
   const without = await verified(disk);
-  expect(without).toMatchObject({ damage: [], counts });
+  expect(without).toMatchObject({ corruption: [], counts });
   expect(Object.keys(without.counts)).toContain(rebuiltByStart);
   expect(disk.status(keyringFile)).toBeNull();
   expect(await codes(disk, [])).toBe("KEK_NOT_CONFIGURED");
@@ -151,7 +154,7 @@ test("verify: a keyring file that a start rebuilds from the store is not damage"
   expect(await started(clear, { encryption: "off" })).toBe("SIDECAR_MISSING");
 });
 
-test("verify: a keyring file that a start rebuilds from the log is not damage", async () => {
+test("verify: a keyring file that a start rebuilds from the log is not corruption", async () => {
   for (const encryption of ["on", "off"] as const) {
     const live = new MemoryDisk();
     const options = { encryption, flushBytes: 1 << 20, flushIntervalMs: 3_600_000 };
@@ -159,8 +162,8 @@ test("verify: a keyring file that a start rebuilds from the log is not damage", 
     await node.run("set", "k", "v");
     const disk = remove(copyOf(live), "encryption");
     await node.node.close();
-    const { counts, damage } = await verified(disk, encryption === "on" ? [kek] : []);
-    expect(damage).toEqual([]);
+    const { counts, corruption } = await verified(disk, encryption === "on" ? [kek] : []);
+    expect(corruption).toEqual([]);
     expect(Object.keys(counts)).toContain(rebuiltByStart);
     expect(await started(disk, options)).toBe("");
   }
@@ -180,15 +183,15 @@ test("verify: keys missing from an old keyring file come from the store and the 
   for (const copy of copies) {
     const forked = copyOf(disk);
     rewriteFile(forked, keyringFile, copy);
-    const { counts, damage } = await verified(forked);
-    expect(damage).toEqual([]);
+    const { counts, corruption } = await verified(forked);
+    expect(corruption).toEqual([]);
     for (const what of ["records", "log entries", "control entries"])
       expect([what, counts[what]]).toEqual([what, whole[what]]);
     expect(await started(forked)).toBe("");
   }
 });
 
-test("verify: no damage after a kill or during a migration to encryption", async () => {
+test("verify: no corruption after a kill or during a migration to encryption", async () => {
   const disk = new MemoryDisk();
   const off = { encryption: "off", flushIntervalMs: 3_600_000 } as const;
   const node = await openTestNode(disk, off);
@@ -208,16 +211,18 @@ test("verify: an undecodable entry is reported, also after it was skipped", asyn
   const { disk, index } = await diskEndingWith((node) => node.run("set", "k", "v"), cut);
   expect(await codes(disk)).toBe("FORMAT_TRUNCATED,FORMAT_TRUNCATED");
   await use(disk, (node) => node.node.keys.skip(request(1), index, "of a test"));
-  const { damage } = await verified(disk);
-  expect(damage.map(({ path }) => path)).toEqual(["log"]);
+  const { corruption } = await verified(disk);
+  expect(corruption.map(({ path }) => path)).toEqual(["log"]);
   expect(await started(disk)).toBe("");
 });
 
-test("verify: a different database in the same place is damage", async () => {
+test("verify: a different database in the same place is corruption", async () => {
   const disk = await filled();
   const other = await filled();
   for (const folder of ["store", "log", "encryption"]) replace(disk, folder, other);
-  const { damage } = await verified(disk);
-  expect(damage.map(({ problem }) => problem.split(" ", 1)[0])).toEqual(["[DATA_DIR_EXCHANGED]"]);
+  const { corruption } = await verified(disk);
+  expect(corruption.map(({ problem }) => problem.split(" ", 1)[0])).toEqual([
+    "[DATA_DIR_EXCHANGED]",
+  ]);
   expect(await started(disk)).toBe("DATA_DIR_EXCHANGED");
 });

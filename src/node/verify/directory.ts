@@ -17,7 +17,7 @@ import { type GroupPlace, keyringGroup } from "../../replica/api/data-directory.
 import { StorageKeyProvider } from "../../replica/keystate/storage-keys.ts";
 import { recoverLog } from "../../storage/log/segments/recover.ts";
 import { readState } from "../../storage/store/segments/format/manifest.ts";
-import { isMember, needData } from "../directory-kind.ts";
+import { isMember, requireData } from "../directory-kind.ts";
 import { type KeyMaterial, openKeyMaterial, type Rebuild } from "../key-material.ts";
 import { checkKnown } from "../known-database.ts";
 import { Findings, type VerifyResult } from "./findings.ts";
@@ -80,7 +80,7 @@ class DirectoryCheck {
     const { dataDir, findings } = this;
     const keyringFile = readKeyringFile(this.deps.disk, dataDir);
     if (keyringFile === null) {
-      findings.count("keyring file missing, a start rebuilds it (no damage)");
+      findings.count("keyring file missing, a start rebuilds it (no corruption)");
       return this.rebuilt();
     }
     const { clear, nodeId, generation } = keyringFile.document;
@@ -88,7 +88,7 @@ class DirectoryCheck {
     const foundation = await this.lay(encryption, null);
     if (!this.isOlderThanStore(foundation)) return foundation;
     foundation.keystore.close();
-    findings.count("keyring file older than the store, a start rebuilds it (no damage)");
+    findings.count("keyring file older than the store, a start rebuilds it (no corruption)");
     return this.lay(encryption, { formerNodeId: nodeId, generation });
   }
 
@@ -172,12 +172,12 @@ export async function verifyDirectory(
   dataDir: string,
   specs: readonly string[],
 ): Promise<VerifyResult> {
-  needData(deps.disk, dataDir);
+  requireData(deps.disk, dataDir);
   const opened = await openKeks(specs);
   try {
     const result = await verifyWithKeks(deps, dataDir, opened.keks);
     // The operator would otherwise believe that this KEK opens the directory, too.
-    if (result.damage.length === 0 && opened.broken.length > 0) throw opened.broken[0].error;
+    if (result.corruption.length === 0 && opened.broken.length > 0) throw opened.broken[0].error;
     return result;
   } finally {
     opened.close();

@@ -1,12 +1,12 @@
 /**
- * The counters and the damage that `verify` reports.
+ * The counters and the corruption that `verify` reports.
  * @module
  */
 import { isAbsolute, relative } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 
-/** One damaged or inconsistent place. */
-export interface Damage {
+/** One corrupted or inconsistent place. */
+export interface Corruption {
   /** Relative to the data directory. */
   readonly path: string;
   /** Offset in the file; -1: the whole file. */
@@ -18,12 +18,12 @@ export interface Damage {
 /** Number of checked items by kind ("records", "log entries", …). */
 export interface VerifyResult {
   readonly counts: Readonly<Record<string, number>>;
-  readonly damage: readonly Damage[];
+  readonly corruption: readonly Corruption[];
 }
 
 export class Findings implements VerifyResult {
   readonly counts: Record<string, number> = {};
-  readonly damage: Damage[] = [];
+  readonly corruption: Corruption[] = [];
   private readonly dataDir: string;
 
   constructor(dataDir: string) {
@@ -35,7 +35,7 @@ export class Findings implements VerifyResult {
   }
 
   /**
-   * Runs `check` and records an error as damage at `path`.
+   * Runs `check` and records an error as corruption at `path`.
    * @returns undefined after an error.
    */
   attempt<T>(path: string, check: () => T, offset = -1): T | undefined {
@@ -50,7 +50,7 @@ export class Findings implements VerifyResult {
   /** Records that parts of the directory do not fit together, and what to do about it. */
   addWhole(error: unknown): void {
     const problem = error instanceof StrongroomError ? error.explain() : problemOf(error);
-    this.damage.push({ path: ".", offset: -1, problem });
+    this.corruption.push({ path: ".", offset: -1, problem });
   }
 
   /**
@@ -59,7 +59,7 @@ export class Findings implements VerifyResult {
   add(path: string, offset: number, error: unknown): void {
     const place = isAbsolute(path) || path.startsWith(this.dataDir);
     const where = place ? relative(this.dataDir, path) || "." : path;
-    this.damage.push({ path: where, offset, problem: problemOf(error) });
+    this.corruption.push({ path: where, offset, problem: problemOf(error) });
   }
 }
 

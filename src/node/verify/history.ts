@@ -11,7 +11,7 @@ import type { GroupId, LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
-import { advance, advancePassed, classifyRead, needSameHistory } from "../../control/admit.ts";
+import { advance, advancePassed, classifyRead, requireSameHistory } from "../../control/admit.ts";
 import { applyControl, readSkip } from "../../control/apply.ts";
 import {
   bootstrapDeks,
@@ -112,7 +112,7 @@ class HistoryCheck {
       const skip = this.skips.get(index);
       const passed = skip !== undefined && equalBytes(skip.digest, state.deps.sha256(entry));
       const header = passed ? entryHeaderIn(entry) : readEntryHeader(entry);
-      if (!passed && header !== null) needSameHistory(state, header, index);
+      if (!passed && header !== null) requireSameHistory(state, header, index);
       state.logDigest = passed ? skip.next : logDigestOf(entry, state.deps.sha256);
       if (header === null) continue;
       const control = controlOf(index, entry);
@@ -152,7 +152,7 @@ class HistoryCheck {
     const { cluster, keys } = this.state;
     const row = keys.get(keyId);
     if (row === undefined || cluster === null) throw new StrongroomError("CRYPTO_KEY_UNKNOWN");
-    await this.open({ keyId: row.id, purpose: row.purpose, wraps: row.wraps }, cluster);
+    await this.open({ keyId: row.id, purpose: row.purpose, wrappedKeys: row.wrappedKeys }, cluster);
   }
 
   private async open(key: WrappedDek, cluster: Uint8Array): Promise<void> {
@@ -171,7 +171,7 @@ function controlOf(index: number, entry: Buffer): ControlEntry | null {
 }
 
 /**
- * Records every error that would refuse a start as damage.
+ * Records every error that would refuse a start as corruption.
  * @throws KEK_*: the keys cannot be opened at all.
  */
 export async function verifyHistory(input: HistoryInput, findings: Findings): Promise<void> {

@@ -78,7 +78,7 @@ class LogCheck {
   run(): void {
     const { disk, directory, survey } = this.input;
     const { findings } = this;
-    const before = findings.damage.length;
+    const before = findings.corruption.length;
     const first = survey.files[0];
     if (first === undefined) return;
     const all = () => readEntries(disk, survey.files, first.firstIndex, survey.last);
@@ -89,14 +89,14 @@ class LogCheck {
       for (const { index, entry } of all())
         findings.attempt(directory, () => visit(index, readEntryHeader(entry), entry));
     };
-    findings.attempt(directory, () => needOneHistory(all()));
+    findings.attempt(directory, () => requireOneHistory(all()));
     findings.attempt(directory, () => {
       this.bootstrapAt = bootstrapOf(all());
     });
     findings.attempt(directory, () =>
       each((index, header, entry) => this.learn(index, header, entry)),
     );
-    if (findings.damage.length === before)
+    if (findings.corruption.length === before)
       findings.attempt(directory, () =>
         each((index, header, entry) => this.entry(index, header, entry)),
       );
@@ -214,7 +214,7 @@ function bootstrapOf(entries: Iterable<LogEntry>): number {
  * Checks that every entry contains the digest of the previous one.
  * @throws LOG_HISTORY_BROKEN.
  */
-function needOneHistory(entries: Iterable<LogEntry>): void {
+function requireOneHistory(entries: Iterable<LogEntry>): void {
   let digest: Uint8Array | null = null;
   for (const { index, entry } of entries) {
     const previous = entryHeaderIn(entry)?.previous;

@@ -61,7 +61,7 @@ class StoreCheck implements VerifiedStore {
       const segment = segmentPath(directory, listed.number);
       findings.attempt(segment, () => this.segment(listed, segment));
     }
-    if (findings.damage.length === 0)
+    if (findings.corruption.length === 0)
       this.recovered = findings.attempt(directory, () => recover(input)) ?? null;
     return this;
   }
@@ -99,14 +99,15 @@ class StoreCheck implements VerifiedStore {
   }
 
   /**
-   * A wrong hint is not damage, because a start then reads the segment itself. It is only counted.
+   * A wrong hint is not corruption, because a start then reads the segment itself. It is only
+   * counted.
    */
   private hint(segment: ClosedSegment): void {
     const { disk, directory } = this.input;
     if (readHint(this.input, segment) !== null) this.findings.count("hints");
     else if (disk.status(hintPath(directory, segment.header.number)) === null)
-      this.findings.count("hints missing (no damage)");
-    else this.findings.count("hints not usable (no damage)");
+      this.findings.count("hints missing (no corruption)");
+    else this.findings.count("hints not usable (no corruption)");
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * CRC-32 (ISO 3309, as in zlib), computed by the native addon if it is loaded and by node:zlib
- * otherwise. Both return the same value. A CRC detects accidental damage, not forgery.
+ * otherwise. Both return the same value. A CRC detects accidental corruption, not forgery.
  * @module
  */
 import { crc32 } from "node:zlib";

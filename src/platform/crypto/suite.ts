@@ -74,10 +74,10 @@ function aeadSuite(primitives: Primitives): void {
     const sealed = layout(Buffer.from("secret text"), Buffer.from("aad"));
     aead.seal(sealed, 0, 3, 11);
     for (let bit = 0; bit < sealed.length * 8; bit++) {
-      const damaged = Buffer.from(sealed);
-      damaged[bit >> 3]! ^= 1 << (bit & 7);
-      expect(aead.open(damaged, 0, 3, 11)).toBe(false);
-      expect(damaged.subarray(15, 26).every((byte) => byte === 0)).toBe(true);
+      const corrupted = Buffer.from(sealed);
+      corrupted[bit >> 3]! ^= 1 << (bit & 7);
+      expect(aead.open(corrupted, 0, 3, 11)).toBe(false);
+      expect(corrupted.subarray(15, 26).every((byte) => byte === 0)).toBe(true);
     }
     expect(aead.open(sealed, 0, 3, 11)).toBe(true);
   });
@@ -94,7 +94,8 @@ function aeadSuite(primitives: Primitives): void {
   });
 
   test("the key and the prefix are copied: zeroing them changes nothing", () => {
-    const [ownKey, ownPrefix] = [Buffer.from(key), Buffer.from(prefix)];
+    const ownKey = Buffer.from(key);
+    const ownPrefix = Buffer.from(prefix);
     const aead = primitives.aead(ownKey, ownPrefix);
     ownKey.fill(0);
     ownPrefix.fill(0);
@@ -127,7 +128,8 @@ function batchSuite(primitives: Primitives): void {
     expect(together.equals(Buffer.concat(rows))).toBe(true);
 
     const mac = primitives.mac(key);
-    const [one, many] = [Buffer.alloc(40), Buffer.alloc(40)];
+    const one = Buffer.alloc(40);
+    const many = Buffer.alloc(40);
     mac.signMany(together, Uint32Array.of(0, 7, 3, 40), 2, many, 4, 16);
     mac.sign(together, 0, 7, one, 4, 16);
     mac.sign(together, 3, 40, one, 20, 16);
@@ -150,15 +152,16 @@ function batchSuite(primitives: Primitives): void {
     const textsOf = (all: Buffer) => [all.subarray(15, 45), all.subarray(107, 124)];
     expect(textsOf(buffer)).toEqual(textsOf(wanted));
 
-    const damaged = Buffer.concat(texts);
-    damaged[20]! ^= 1;
-    primitives.openMany([keys[0]!, keys[0]!, keys[1]!], damaged, rows, 3);
+    const corrupted = Buffer.concat(texts);
+    corrupted[20]! ^= 1;
+    primitives.openMany([keys[0]!, keys[0]!, keys[1]!], corrupted, rows, 3);
     expect([rows[4], rows[9], rows[14]]).toEqual([0, 0, 1]);
-    expect(textsOf(damaged)).toEqual([Buffer.alloc(30), textsOf(wanted)[1]]);
+    expect(textsOf(corrupted)).toEqual([Buffer.alloc(30), textsOf(wanted)[1]]);
   });
 
   test("a batch with one bad row opens nothing", () => {
-    const [live, dead] = [primitives.aead(key, prefix), primitives.aead(key, prefix)];
+    const live = primitives.aead(key, prefix);
+    const dead = primitives.aead(key, prefix);
     dead.dispose();
     const buffer = layout(Buffer.alloc(30, 1), Buffer.alloc(5, 2));
     live.seal(buffer, 0, 5, 30);
@@ -282,7 +285,8 @@ function misuseSuite(primitives: Primitives): void {
   });
 
   test("a disposed key is refused, even after its slot is reused", () => {
-    const [dead, deadMac] = [primitives.aead(key, prefix), primitives.mac(key)];
+    const dead = primitives.aead(key, prefix);
+    const deadMac = primitives.mac(key);
     for (const one of [dead, deadMac]) {
       one.dispose();
       one.dispose();

@@ -22,7 +22,7 @@ const open = promisify(fs.open);
 let hasDescriptors = false;
 
 /** Without this check, every pinned file would seem to be missing. */
-function needDescriptors(): void {
+function requireDescriptors(): void {
   hasDescriptors ||= fs.existsSync(descriptors);
   if (!hasDescriptors) throw new StrongroomError("DISK_PROC_MISSING");
 }
@@ -47,12 +47,12 @@ export class Pinned implements Disposable {
 
   /** Pins a directory that the operator has named. Links in this path are followed. */
   static rootSync(path: string): Pinned {
-    needDescriptors();
+    requireDescriptors();
     return new Pinned(fs.openSync(path, pathOnly | O_DIRECTORY), path);
   }
 
   static async root(path: string): Promise<Pinned> {
-    needDescriptors();
+    requireDescriptors();
     return new Pinned(await open(path, pathOnly | O_DIRECTORY), path);
   }
 

@@ -135,7 +135,8 @@ test("listener: a connection in a reused slot gets no data of its predecessor", 
     socket.watchReading(true);
     near.push(socket);
   };
-  const [first, second] = [open(), open()];
+  const first = open();
+  const second = open();
   await until(() => near.length === 2);
   // All three events occur in the same tick, in this order.
   first.write("closes");

@@ -94,7 +94,8 @@ test("sockets: an unwatched socket is not read, but a reset is reported", async 
 });
 
 test("sockets: a row reports a full or closed socket, and other rows are sent", async () => {
-  const [one, two] = [await pair(), await pair()];
+  const one = await pair();
+  const two = await pair();
   one.client.pause();
   const data = Buffer.alloc(4 << 20, 1);
   const gone = await pair();

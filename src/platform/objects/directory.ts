@@ -24,7 +24,7 @@ import {
   type ListOptions,
   type ObjectStore,
   objectBytesMax,
-  patienceMs,
+  requestTimeoutMs,
   type Space,
   type StoredObject,
   within,
@@ -196,7 +196,7 @@ export class DirectoryObjects implements ObjectStore {
 
   create(name: string, bytes: Uint8Array, options?: CallOptions): Promise<"created" | "exists"> {
     assertName(name);
-    return this.#call(patienceMs(bytes.length), options, async (call) => {
+    return this.#call(requestTimeoutMs(bytes.length), options, async (call) => {
       await this.#sweep(call);
       if (call.root === null) await makeFolder(this.url);
       let { root } = call;
@@ -216,7 +216,7 @@ export class DirectoryObjects implements ObjectStore {
   get(name: string, options?: CallOptions): Promise<Buffer | null> {
     assertName(name);
     const { folders, last } = split(name);
-    return this.#call(patienceMs(8 << 20), options, async ({ root, held }) => {
+    return this.#call(requestTimeoutMs(8 << 20), options, async ({ root, held }) => {
       const folder = await folderAt(held, root, folders);
       using entry = folder === null ? null : await unless(["ENOENT"], folder.entry(last), null);
       if (entry !== null) return await readObject(entry);
@@ -229,7 +229,7 @@ export class DirectoryObjects implements ObjectStore {
   list(prefix: string, options: ListOptions = {}): Promise<StoredObject[]> {
     const { after = "", limit = Number.POSITIVE_INFINITY } = options;
     const path = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    return this.#call(patienceMs(8 << 20), options, async ({ root, held }) => {
+    return this.#call(requestTimeoutMs(8 << 20), options, async ({ root, held }) => {
       const found: StoredObject[] = [];
       const folder = await folderAt(held, root, split(prefix).folders);
       if (folder !== null) await walk(folder, path, { prefix, after, limit }, found);
@@ -238,7 +238,7 @@ export class DirectoryObjects implements ObjectStore {
   }
 
   folders(prefix: string, options?: CallOptions): Promise<string[]> {
-    return this.#call(patienceMs(), options, async ({ root, held }) => {
+    return this.#call(requestTimeoutMs(), options, async ({ root, held }) => {
       const folder = await folderAt(held, root, split(prefix).folders);
       if (folder === null) return [];
       const names: string[] = [];
@@ -253,7 +253,7 @@ export class DirectoryObjects implements ObjectStore {
   delete(name: string, options?: CallOptions): Promise<void> {
     assertName(name);
     const { folders, last } = split(name);
-    return this.#call(patienceMs(), options, async (call) => {
+    return this.#call(requestTimeoutMs(), options, async (call) => {
       if (call.root === null) return;
       await this.#sweep(call);
       const chain = await descend(call.held, call.root, folders);
@@ -270,11 +270,11 @@ export class DirectoryObjects implements ObjectStore {
   }
 
   oldVersions(_prefix: string, options?: CallOptions): Promise<StoredObject[]> {
-    return this.#call(patienceMs(), options, async () => []);
+    return this.#call(requestTimeoutMs(), options, async () => []);
   }
 
   space(directory: string, options?: CallOptions): Promise<Space> {
-    return this.#call(patienceMs(), options, async () => {
+    return this.#call(requestTimeoutMs(), options, async () => {
       let path = this.url;
       while ((await unless(["ENOENT"], fs.stat(path), null)) === null) path = dirname(path);
       const { bavail, blocks, bsize } = await fs.statfs(path);

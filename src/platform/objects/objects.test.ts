@@ -53,11 +53,16 @@ test("S3 takes its settings from the environment, and removes the credentials th
     AWS_SECRET_ACCESS_KEY: "secret",
   };
   expect(parseDestination("s3://b//p/q/", { environment })).toMatchObject({
-    ...{ url: "s3://b/p/q", bucket: "b", path: "p/q/", endpoint: "http://s3:1" },
+    url: "s3://b/p/q",
+    bucket: "b",
+    path: "p/q/",
+    endpoint: "http://s3:1",
   });
   expect(environment).not.toHaveProperty("AWS_SECRET_ACCESS_KEY");
   expect(parseDestination("s3://b", { environment, endpoint: "https://flag" })).toMatchObject({
-    ...{ path: "", endpoint: "https://flag", credentials: { secretAccessKey: "secret" } },
+    path: "",
+    endpoint: "https://flag",
+    credentials: { secretAccessKey: "secret" },
   });
 });
 

@@ -70,7 +70,7 @@ export function assertName(name: string): void {
 }
 
 /** The time for an answer, and for `bytes` on a link with 32 kB/s. */
-export const patienceMs = (bytes = 0): number => 20_000 + Math.ceil(bytes / 32);
+export const requestTimeoutMs = (bytes = 0): number => 20_000 + Math.ceil(bytes / 32);
 
 /**
  * Gives up on `work` after `ms`, or when the caller aborts, even if `work` ignores its signal.

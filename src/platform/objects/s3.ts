@@ -16,7 +16,7 @@ import {
   type ListOptions,
   type ObjectStore,
   objectBytesMax,
-  patienceMs,
+  requestTimeoutMs,
   type StoredObject,
   within,
 } from "./objects.ts";
@@ -78,16 +78,21 @@ export class S3Objects implements ObjectStore {
     // A bucket with Object Lock requires a checksum.
     const body = { Body: bytes, ContentMD5: hash("md5", bytes, "base64"), IfNoneMatch: "*" };
     const request = { ...this.#object(name), ...body };
-    return this.#call(patienceMs(bytes.length), options, async ({ sdk, client }, abortSignal) => {
-      try {
-        await client.send(new sdk.PutObjectCommand(request), { abortSignal });
-        return "created";
-      } catch (error) {
-        if (statusOf(error) === 412) return "exists";
-        if (statusOf(error) === 501) throw new StrongroomError("DESTINATION_UNSUITABLE", this.url);
-        throw error;
-      }
-    });
+    return this.#call(
+      requestTimeoutMs(bytes.length),
+      options,
+      async ({ sdk, client }, abortSignal) => {
+        try {
+          await client.send(new sdk.PutObjectCommand(request), { abortSignal });
+          return "created";
+        } catch (error) {
+          if (statusOf(error) === 412) return "exists";
+          if (statusOf(error) === 501)
+            throw new StrongroomError("DESTINATION_UNSUITABLE", this.url);
+          throw error;
+        }
+      },
+    );
   }
 
   async get(name: string, options?: CallOptions): Promise<Buffer | null> {
@@ -100,17 +105,21 @@ export class S3Objects implements ObjectStore {
     );
     if (answer === null) return null;
     const body = answer.Body as Readable;
-    const reading = this.#call(patienceMs(answer.ContentLength ?? 8 << 20), options, async () => {
-      const pieces: Buffer[] = [];
-      let bytes = 0;
-      for await (const piece of body) {
-        bytes += piece.length;
-        if (bytes > objectBytesMax)
-          throw new StrongroomError("DESTINATION_REFUSED", `${name} is too large`);
-        pieces.push(piece);
-      }
-      return Buffer.concat(pieces);
-    });
+    const reading = this.#call(
+      requestTimeoutMs(answer.ContentLength ?? 8 << 20),
+      options,
+      async () => {
+        const pieces: Buffer[] = [];
+        let bytes = 0;
+        for await (const piece of body) {
+          bytes += piece.length;
+          if (bytes > objectBytesMax)
+            throw new StrongroomError("DESTINATION_REFUSED", `${name} is too large`);
+          pieces.push(piece);
+        }
+        return Buffer.concat(pieces);
+      },
+    );
     return reading.finally(() => body.destroy());
   }
 
@@ -196,7 +205,7 @@ export class S3Objects implements ObjectStore {
     options: CallOptions | undefined,
     work: (loaded: Loaded, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    return this.#call(patienceMs(), options, async (loaded, signal) => {
+    return this.#call(requestTimeoutMs(), options, async (loaded, signal) => {
       for (let attempt = 1; ; attempt++) {
         try {
           return await work(loaded, signal);
@@ -238,7 +247,7 @@ function failureOf(error: unknown, url: string): StrongroomError {
       "DESTINATION_REFUSED",
       `${url}: no credentials were found, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
     );
-  // 409 means that another write of the name is under way.
+  // 409 means that another write of the name is in progress.
   const passing = [408, 409, 429].includes(status) || name === "RequestTimeout";
   const refused = status >= 300 && status < 500 && !passing;
   return new StrongroomError(refused ? "DESTINATION_REFUSED" : "DESTINATION_UNREACHABLE", detail);

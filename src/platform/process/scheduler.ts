@@ -11,7 +11,7 @@ export const systemScheduler: Scheduler = {
 };
 
 /** The same, but a pending delay keeps the process alive. */
-export const patientScheduler: Scheduler = {
+export const keepAliveScheduler: Scheduler = {
   yieldNow: () => immediate(),
   delay: (ms) => timeout(ms),
 };

@@ -65,7 +65,7 @@ interface Fault {
 export class MemoryDisk implements Disk {
   readonly descriptorsMax = Number.POSITIVE_INFINITY;
   #tree = new MemoryTree();
-  #life = 0;
+  #incarnation = 0;
   #stopAt = Number.POSITIVE_INFINITY;
   #crashed = false;
   #faults: Fault[] = [];
@@ -94,7 +94,7 @@ export class MemoryDisk implements Disk {
   /** Simulates a power failure and a restart: open files are invalid, locks and faults are gone. */
   crash(variant: CrashVariant): void {
     this.#tree = this.#afterCrash(variant);
-    this.#life++;
+    this.#incarnation++;
     this.#crashed = false;
     this.#stopAt = Number.POSITIVE_INFINITY;
     this.#faults = [];
@@ -187,8 +187,8 @@ export class MemoryDisk implements Disk {
   }
 
   /** Number of crashes. A file that was opened before the last crash is invalid. */
-  get life(): number {
-    return this.#life;
+  get incarnation(): number {
+    return this.#incarnation;
   }
 
   /** Bytes by which files can still grow. */
@@ -260,7 +260,8 @@ export class MemoryDisk implements Disk {
   }
 
   rename(givenFrom: string, givenTo: string): void {
-    const [from, to] = [resolve(givenFrom), resolve(givenTo)];
+    const from = resolve(givenFrom);
+    const to = resolve(givenTo);
     // Directories cannot be moved, because their children would have to move with them.
     if (this.#existing(from) === "directory") throw diskError("EISDIR", from);
     if (this.#tree.names.get(to) === "directory") throw diskError("EISDIR", to);
@@ -322,9 +323,10 @@ export class MemoryDisk implements Disk {
 
   /** Runs later work after other ready callbacks, in one step. A crash in between cancels it. */
   async #later(): Promise<void> {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     await new Promise<void>((resolve) => void setImmediate(resolve));
-    if (life !== this.#life) throw new CrashError("of a life before this one");
+    if (incarnation !== this.#incarnation)
+      throw new CrashError("of an incarnation before this one");
   }
 
   async replaceFileAsync(path: string, data: Uint8Array): Promise<void> {
@@ -359,14 +361,14 @@ export class MemoryDisk implements Disk {
     const made = !this.#tree.names.has(path);
     if (made) this.open(path, { mode: "create" }).close();
     this.#locks.add(path);
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     let held = true;
     const release = (): void => {
-      if (held && life === this.#life) this.#locks.delete(path);
+      if (held && incarnation === this.#incarnation) this.#locks.delete(path);
       held = false;
     };
     const remove = (): void => {
-      if (held && life === this.#life) this.unlink(path);
+      if (held && incarnation === this.#incarnation) this.unlink(path);
       release();
     };
     return { made, release, remove };

@@ -21,7 +21,7 @@ export class MemoryFile implements DiskFile {
   readonly #disk: MemoryDisk;
   readonly #inode: MemoryInode;
   readonly #options: OpenOptions;
-  readonly #life: number;
+  readonly #incarnation: number;
   #open = true;
 
   constructor(disk: MemoryDisk, path: string, inode: MemoryInode, options: OpenOptions) {
@@ -30,13 +30,13 @@ export class MemoryFile implements DiskFile {
     this.#disk = disk;
     this.#inode = inode;
     this.#options = options;
-    this.#life = disk.life;
+    this.#incarnation = disk.incarnation;
   }
 
   #check(): void {
     assert(this.#open, "use of a closed file");
     this.#disk.checkAlive();
-    if (this.#life !== this.#disk.life) throw diskError("EBADF", this.path);
+    if (this.#incarnation !== this.#disk.incarnation) throw diskError("EBADF", this.path);
   }
 
   #checkWritable(): void {

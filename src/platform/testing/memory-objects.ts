@@ -8,7 +8,7 @@ import {
   type CallOptions,
   type ListOptions,
   type ObjectStore,
-  patienceMs,
+  requestTimeoutMs,
   type Space,
   type StoredObject,
   within,
@@ -104,7 +104,7 @@ export class MemoryObjects implements ObjectStore {
   close(): void {}
 
   #call<T>(call: ObjectCall, name: string, options: CallOptions | undefined, work: () => T) {
-    return within({ ...options, url: this.url, ms: patienceMs() }, async () => {
+    return within({ ...options, url: this.url, ms: requestTimeoutMs() }, async () => {
       const fault = await this.fault(call, name);
       if (fault === null) return work();
       if (fault === "lost") work();

@@ -8,14 +8,14 @@ export class MemoryPageCache {
   /** Reads for which the calling thread has waited. */
   blockingReads = 0;
   /**
-   * Reads on other threads, and the rounds in which they ended. All reads under way end together.
+   * Reads on other threads, and the rounds in which they ended. All reads in progress end together.
    */
   fetches = 0;
   rounds = 0;
   /** True: the kernel drops each range at once. */
   forgets = false;
   private readonly ranges = new Set<string>();
-  private readonly underWay: (() => void)[] = [];
+  private readonly inFlight: (() => void)[] = [];
   private isHeld = false;
   /** The range that `has` has just denied. Only readers of single records ask. */
   private missed = "";
@@ -38,7 +38,7 @@ export class MemoryPageCache {
 
   fetch(end: () => void): void {
     this.fetches++;
-    if (this.underWay.push(end) === 1) setImmediate(() => this.endRound());
+    if (this.inFlight.push(end) === 1) setImmediate(() => this.endRound());
   }
 
   /** While it is true, no fetch ends. */
@@ -48,8 +48,8 @@ export class MemoryPageCache {
   }
 
   private endRound(): void {
-    if (this.isHeld || this.underWay.length === 0) return;
+    if (this.isHeld || this.inFlight.length === 0) return;
     this.rounds++;
-    for (const end of this.underWay.splice(0)) end();
+    for (const end of this.inFlight.splice(0)) end();
   }
 }

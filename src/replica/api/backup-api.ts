@@ -47,7 +47,7 @@ export interface BackupStatus {
 
 /** The places at the destination from which data can still be decrypted. */
 export interface Leftovers {
-  readonly claims: readonly (TimelineName & { readonly claim: number })[];
+  readonly writerEpochs: readonly (TimelineName & { readonly writerEpoch: number })[];
   /** Names of deleted objects of which a versioned bucket keeps an old version. */
   readonly versions: readonly string[];
 }
@@ -64,8 +64,8 @@ export interface GroupBackup {
   /** The source of the erasures that each base lists. It is called for the base's record. */
   erasures: () => readonly Uint8Array[];
   /**
-   * Takes a base with everything that was applied before the call, under a new claim. Resolves
-   * once it is at the destination, with all its parts and all entries up to it.
+   * Takes a base with everything that was applied before the call, under a new writer epoch.
+   * Resolves once it is at the destination, with all its parts and all entries up to it.
    * @throws DESTINATION_*, KEK_* or BACKUP_* once uploads have failed for some seconds. The node
    *   goes on with the base, and the call may be repeated.
    */
@@ -78,12 +78,14 @@ export interface GroupBackup {
    */
   prune(beforeMs: number): Promise<Pruned>;
   /**
-   * The surfaces of a proof: the claims of all timelines of this database, and the old versions of
-   * objects, that hold the key. A destination that cannot be examined counts, too. Any node can.
+   * The surfaces of a proof: the writer epochs of all timelines of this database, and the old
+   * versions of objects, that hold the key. A destination that cannot be examined counts, too. Any
+   * node can.
    */
   surfaces(keyId: number): Promise<ProofCount[]>;
   /**
-   * The claims that hold one of these keys, and all claims of the database's other timelines.
+   * The writer epochs that hold one of these keys, and all writer epochs of the database's other
+   * timelines.
    * @throws DESTINATION_*.
    */
   leftovers(keyIds: readonly number[]): Promise<Leftovers>;
@@ -105,19 +107,19 @@ export interface GroupBackup {
   readBack(base: BasePlace): Promise<void>;
   /** Lets the log delete its present entries. Waits up to 10 s for uploads, then risks a gap. */
   releaseFiles(): Promise<void>;
-  /** Removes the links of a base that is under way. The base begins again with today's files. */
+  /** Removes the links of a base that is in progress. The base begins again with today's files. */
   releaseLinks(): Promise<void>;
   /** Begins a base. Waits at most 2 s until it has chosen its state, and not for its uploads. */
   requestBase(): Promise<void>;
   /**
    * Call it before a KEK leaves the keyring. Wraps the backup keys of this timeline under the KEKs
-   * that stay, and opens each of these wraps.
+   * that stay, and opens each of these wrapped keys.
    * @throws BACKUP_NEEDS_KEK if another timeline opens only with that KEK; DESTINATION_*, KEK_*.
    */
   prepareRemoval(kekId: string, keks: readonly KekProvider[]): Promise<void>;
   /**
-   * Call it after a change of KEKs. Begins a new backup key, adds the missing wraps, and deletes
-   * those of removed KEKs. After a failure the node goes on with it.
+   * Call it after a change of KEKs. Begins a new backup key, adds the missing wrapped keys, and
+   * deletes those of removed KEKs. After a failure the node goes on with it.
    * @param renewed - The id of a KEK whose wraps are replaced by fresh ones.
    * @throws DESTINATION_*, KEK_*.
    */

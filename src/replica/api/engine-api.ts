@@ -149,8 +149,8 @@ export interface EngineCounters {
   readonly stalePercent: number;
   /** Steps of active expiry that found more expired keys than they propose to delete. */
   readonly expiryLimited: number;
-  /** Damaged records and pages that the node has tried to read. */
-  readonly damagedRecords: number;
+  /** Corrupted records and pages that the node has tried to read. */
+  readonly corruptedRecords: number;
   readonly keyspaceHits: number;
   readonly keyspaceMisses: number;
 }

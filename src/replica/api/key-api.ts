@@ -129,7 +129,7 @@ export interface Proof {
   readonly purpose: KeyPurpose;
   readonly state: KeyLife;
   /**
-   * True if no remaining data is sealed under the key. For a retired key, no wrap may remain
+   * True if no remaining data is sealed under the key. For a retired key, no wrapped key may remain
    * either. An active key is never clean, and neither is a key that the backup holds.
    */
   readonly clean: boolean;
@@ -138,7 +138,9 @@ export interface Proof {
   readonly appliedIndex: number;
   readonly timeMs: number;
   readonly counted: readonly ProofCount[];
-  /** Places outside the node that can hold wraps of the key, and that it cannot examine. */
+  /**
+   * Places outside the node that can hold wrapped copies of the key, and that it cannot examine.
+   */
   readonly unchecked: readonly string[];
   readonly filesExamined: number;
   /** Id of the log DEK that signs the proof, and HMAC-SHA-256 over the other fields. */
@@ -197,7 +199,7 @@ export interface KeyOperations {
   /** Starts a new incarnation of this node under the active keys: new epochs, salts and session. */
   registerWriter(request: RequestId): Promise<Applied>;
   /**
-   * Wraps every DEK under this KEK too, and verifies each wrap.
+   * Wraps every DEK under this KEK too, and verifies each wrapped key.
    * @param kek - Spec or id of a KEK in the configuration.
    * @throws KEK_NOT_ALLOWED.
    */

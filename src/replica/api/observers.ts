@@ -26,7 +26,7 @@ type Report = (a: unknown, b: unknown, c: unknown, d: unknown, e: unknown) => vo
 
 export class Observers {
   private readonly alarm: Alarm;
-  /** Replaced at each change, so that an observer may detach while a report is under way. */
+  /** Replaced at each change, so that an observer may detach while a report is in progress. */
   all: readonly EngineObserver[] = [];
   /** Belongs to the present engine, which collects only the key events that somebody wants. */
   onChange: () => void = () => {};

@@ -15,7 +15,7 @@ import type {
   ClusterLog,
   ClusterRoot,
   KnownNode,
-  LifeKeys,
+  LivenessKeys,
   Member,
 } from "../../storage/log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
@@ -76,7 +76,7 @@ export interface PeerCalls {
    */
   snapshot(need: SnapshotNeed, held?: HeldFiles): AsyncIterable<Buffer>;
   /**
-   * Asks the leader of another group for a step of a move of slots (`cluster/slots/wire.ts`).
+   * Asks the leader of another group for a step of a slot migration (`cluster/slots/wire.ts`).
    * @throws NODE_NOT_LEADER.
    */
   slots(request: Buffer): Promise<Buffer>;
@@ -118,7 +118,7 @@ export interface NodeTrust extends PeerKeys {
   /** The lowest peer key that this node accepts, by group: its own, and those in its list. */
   readonly floors: Readonly<Record<number, number>>;
   /** For the log of this node's group. */
-  readonly lifeKeys: LifeKeys;
+  readonly livenessKeys: LivenessKeys;
   /** Raises an alarm about a record of the shared storage. May be called often. */
   report(problem: StrongroomError): void;
 }

@@ -38,7 +38,7 @@ function attempting<Result>(
 /**
  * Reads the internal database of this node as it is now.
  * @param read - It may run more than once, and must change nothing outside of its result.
- * @throws CommandError of `read`, for a damaged record, or after a halt.
+ * @throws CommandError of `read`, for a corrupted record, or after a halt.
  */
 export function readOwn<Result>(
   engine: () => CommandEngine,

@@ -155,7 +155,8 @@ function member(shared: SharedLog, isShared = false) {
 
 test("apply: own entries and entries from the log give the same state", async () => {
   const log = new SharedLog();
-  const [leader, follower] = [member(log), member(log)];
+  const leader = member(log);
+  const follower = member(log);
   for (const value of ["one", "two", "three"]) {
     leader.write(value);
     log.pending.shift()?.(null, log.last);
@@ -169,7 +170,8 @@ test("apply: own entries and entries from the log give the same state", async ()
 
 test("apply: an own entry that only the log reports is applied once and answered", async () => {
   const log = new SharedLog();
-  const [deposed, follower] = [member(log), member(log)];
+  const deposed = member(log);
+  const follower = member(log);
   deposed.write("one");
   deposed.write("two");
   // The append ended without an answer, but the entries are in the log.
@@ -184,7 +186,8 @@ test("apply: an own entry that only the log reports is applied once and answered
 
 test("apply: a halted node gives no error reply for an entry that other nodes apply", async () => {
   const log = new SharedLog();
-  const [halted, other] = [member(log, true), member(log, true)];
+  const halted = member(log, true);
+  const other = member(log, true);
   halted.write("one");
   halted.applier.halt(new StrongroomError("STORE_WRITE_FAILED"));
   log.pending.shift()?.(null, log.last);
@@ -196,7 +199,8 @@ test("apply: a halted node gives no error reply for an entry that other nodes ap
 
 test("apply: a halted node takes no more entries of other nodes", async () => {
   const log = new SharedLog();
-  const [leader, halted] = [member(log, true), member(log, true)];
+  const leader = member(log, true);
+  const halted = member(log, true);
   leader.write("one");
   halted.applier.halt(new StrongroomError("STORE_WRITE_FAILED"));
   await expect(halted.applier.follow()).rejects.toMatchObject({ code: "STORE_WRITE_FAILED" });

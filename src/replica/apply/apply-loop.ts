@@ -16,8 +16,8 @@ import {
   advance,
   advancePassed,
   classifyRead,
-  needHonestEntry,
-  needSameHistory,
+  requireHonestEntry,
+  requireSameHistory,
 } from "../../control/admit.ts";
 import type { KeyringFileKeeper } from "../../control/keeper.ts";
 import type { ControlState } from "../../control/state.ts";
@@ -185,7 +185,7 @@ export class ApplyLoop implements Applier {
       if (pending.length > 0) pending[pending.length - 1] = { index, entry: Buffer.from(entry) };
     }
     assert(pending.length === 0, "the log has ended before its last entry");
-    this.needRunning();
+    this.requireRunning();
   }
 
   /**
@@ -196,7 +196,7 @@ export class ApplyLoop implements Applier {
     const { state, guard, observer, isShared } = this.deps;
     const { index, entry } = first;
     await observer.next(index);
-    this.needRunning();
+    this.requireRunning();
     try {
       if (this.passes(this.skips.get(index), entry)) return true;
       if (index === observer.heldEntry && guard.omittedFrom === 0)
@@ -230,7 +230,7 @@ export class ApplyLoop implements Applier {
   }
 
   /** The entries of other nodes do not end with a halt of this one, whose memory is limited. */
-  private needRunning(): void {
+  private requireRunning(): void {
     if (this.deps.isShared && this.haltedBy !== null) throw this.haltedBy;
   }
 
@@ -239,8 +239,8 @@ export class ApplyLoop implements Applier {
     const { state, opener } = this.deps;
     const logged = new LoggedEntry(entry, state.deps.sha256, opener);
     if (logged.isControl) await this.recording;
-    if (this.deps.isShared) needHonestEntry(state, logged, index, this.deps.keeper.document);
-    else needSameHistory(state, logged, index);
+    if (this.deps.isShared) requireHonestEntry(state, logged, index, this.deps.keeper.document);
+    else requireSameHistory(state, logged, index);
     return logged;
   }
 
@@ -297,7 +297,7 @@ export class ApplyLoop implements Applier {
     own: PendingBatch | null,
   ): Promise<void> | null {
     const { machine, state } = this.deps;
-    needSameHistory(state, entry, index);
+    requireSameHistory(state, entry, index);
     if (entry.isControl) return this.applyControl(index, entry, own?.control ?? null);
     const admission = classifyRead(state, entry, index);
     if (admission === "apply") this.applyCommands(index, entry, own);

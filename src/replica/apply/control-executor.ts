@@ -26,7 +26,7 @@ import type { ControlState, KeyRow } from "../../control/state.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import { bootstrapIn, type ControlOpcode, controlOpcodes } from "../../formats/codec/control.ts";
 import type { EntryHeader, EntryTurn } from "../../formats/codec/log-entry.ts";
-import { sameWraps, type Wrap } from "../../formats/codec/wraps.ts";
+import { sameWrappedKeys, type WrappedKey } from "../../formats/codec/wrapped-keys.ts";
 import { isDiskFull } from "../../formats/files/batch-file.ts";
 import type { ControlApplier } from "../../state/machine/ports.ts";
 import type { GroupLog } from "../../storage/log/group-log.ts";
@@ -74,7 +74,10 @@ export class ControlExecutor implements ControlApplier {
   private stopped = false;
   /** The incarnations that this process has planned, to recognize their registrations. */
   private readonly own: { readonly salt: Uint8Array; readonly passing: readonly string[] }[] = [];
-  private readonly prepared = new Map<number, { wraps: readonly Wrap[]; raw: Buffer }>();
+  private readonly prepared = new Map<
+    number,
+    { wrappedKeys: readonly WrappedKey[]; raw: Buffer }
+  >();
 
   constructor(deps: ControlExecutorDeps) {
     this.deps = deps;
@@ -137,12 +140,13 @@ export class ControlExecutor implements ControlApplier {
 
   /**
    * Keeps the DEK that this node is about to add, so that applying the entry needs no KEK. The DEK
-   * is used only if the entry has the same wraps. A second DEK with the same id replaces the first.
+   * is used only if the entry has the same wrapped keys. A second DEK with the same id replaces the
+   * first.
    * @param raw - Owned by the executor from now on, which zeroes it.
    */
-  prepare(keyId: number, wraps: readonly Wrap[], raw: Buffer): void {
+  prepare(keyId: number, wrappedKeys: readonly WrappedKey[], raw: Buffer): void {
     this.prepared.get(keyId)?.raw.fill(0);
-    this.prepared.set(keyId, { wraps, raw });
+    this.prepared.set(keyId, { wrappedKeys, raw });
   }
 
   /** Zeroes DEKs that no entry used. Call it at the end of a key operation. */
@@ -156,7 +160,7 @@ export class ControlExecutor implements ControlApplier {
     const prepared = this.prepared.get(row.id);
     if (prepared === undefined) return false;
     this.prepared.delete(row.id);
-    const same = sameWraps(prepared.wraps, row.wraps);
+    const same = sameWrappedKeys(prepared.wrappedKeys, row.wrappedKeys);
     if (same) this.deps.keystore.add(row.id, row.purpose, prepared.raw);
     prepared.raw.fill(0);
     return same;
@@ -275,7 +279,10 @@ export class ControlExecutor implements ControlApplier {
     if (row === undefined || state.cluster === null)
       throw new StrongroomError("CRYPTO_KEY_UNKNOWN");
     if (this.takePrepared(row)) return;
-    await this.open({ keyId: row.id, purpose: row.purpose, wraps: row.wraps }, state.cluster);
+    await this.open(
+      { keyId: row.id, purpose: row.purpose, wrappedKeys: row.wrappedKeys },
+      state.cluster,
+    );
   }
 
   /** Unwraps a DEK into the keystore. Retries while no KEK can be reached. */

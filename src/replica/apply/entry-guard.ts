@@ -122,8 +122,10 @@ export class EntryGuard {
       throw new StrongroomError("NODE_ENTRY_FAILED", this.deps.describe(failure));
     const isOwn = progress.isUnacknowledged(entry.session, index);
     const drops = isOpen && isOwn && isPoison(failure);
-    const patience = drops ? takeoverTimeouts : isOpen && !isOwn ? verdictTimeouts : 0;
-    const learned = mayLead ? await this.askCluster(failure, index + later.length, patience) : null;
+    const waitTimeouts = drops ? takeoverTimeouts : isOpen && !isOwn ? verdictTimeouts : 0;
+    const learned = mayLead
+      ? await this.askCluster(failure, index + later.length, waitTimeouts)
+      : null;
     if (learned !== null || !drops) return learned ?? "apply";
     this.dropped = failure;
     return this.omit(index, entry);

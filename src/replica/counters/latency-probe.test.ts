@@ -22,7 +22,8 @@ async function timedNode() {
     ran.push([spec.name, ...words].join(" "));
   };
   // Every client of the test takes durations.
-  const [write, exec] = [engine.write.bind(engine), engine.exec.bind(engine)];
+  const write = engine.write.bind(engine);
+  const exec = engine.exec.bind(engine);
   engine.write = (client, ...rest) => write({ ...client, ran: timed }, ...rest);
   engine.exec = (client, ...rest) => exec({ ...client, ran: timed }, ...rest);
   engine.attach({ measured: (name) => events.add(name) });

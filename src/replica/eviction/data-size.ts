@@ -85,7 +85,9 @@ export class DataSize {
     const { databases, store, flusher } = this.deps;
     const { entries, dirty, dropped } = databases.resident;
     const unflushed = { all: 0, volatile: 0, bytes: 0 };
-    let [stored, replaced, place] = [0, 0, 0];
+    let stored = 0;
+    let replaced = 0;
+    let place = 0;
     const add = (id: number): void => {
       if (!isAmong(databases.ids, keyspaceOf(entries.keyspace(id)))) return;
       if (entries.expireAt(id) !== 0) unflushed.volatile++;
@@ -110,7 +112,9 @@ export class DataSize {
   private storedBytesOf(id: number): number {
     const { databases, store, keys } = this.deps;
     const { entries } = databases.resident;
-    const [flags, buffer, at] = [entries.flags(id), entries.buffer(id), entries.physicalAt(id)];
+    const flags = entries.flags(id);
+    const buffer = entries.buffer(id);
+    const at = entries.physicalAt(id);
     if ((flags & flag.physical) === 0) {
       const keyAt = entries.keyAt(id);
       keys.root(entries.keyspace(id), buffer, keyAt, keyAt + entries.keyLength(id), buffer, at);

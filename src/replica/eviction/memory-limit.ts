@@ -184,7 +184,8 @@ export class MemoryLimit {
     const endMs = clock.monotonicMs() + roundMs;
     const nowMs = Math.max(machine.timeMs, clock.nowMs());
     const found: Victim[] = [];
-    let [left, namesBytes] = [bytes, 0];
+    let left = bytes;
+    let namesBytes = 0;
     reclaim();
     this.victims.forget();
     do

@@ -42,13 +42,14 @@ export interface VictimsDeps {
   readonly databases: Databases;
   readonly store: Store;
   readonly source: RecordLoader;
-  /** 1 for each hash slot of this group; null: all. Keys of other slots are copies under way. */
+  /** 1 for each hash slot of this group; null: all. Keys of other slots are copies in progress. */
   readonly slots: () => Uint8Array | null;
 }
 
 /** The position behind all candidates with at least this rank. Their ranks descend. */
 function placeOf(rank: number, candidates: readonly Candidate[]): number {
-  let [low, high] = [0, candidates.length];
+  let low = 0;
+  let high = candidates.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (candidates[middle].rank >= rank) low = middle + 1;
@@ -172,7 +173,7 @@ export class Victims {
     return true;
   }
 
-  /** Null for a damaged record, too: its readers get the error. */
+  /** Null for a corrupted record, too: its readers get the error. */
   private read(physical: Buffer): LoadedName | null {
     try {
       return this.deps.source.loadPhysical(physical, 0);

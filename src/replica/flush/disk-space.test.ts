@@ -8,9 +8,17 @@ import { DiskSpace, type DiskSpaceDeps } from "./disk-space.ts";
 function spaceOf(disk: MemoryDisk, more: Partial<DiskSpaceDeps> = {}): DiskSpace {
   const none = (): number => 0;
   return new DiskSpace({
-    ...{ disk, dataDir: "/data", reserve: "/data/reserve", reserveBytes: 6 << 20 },
-    ...{ unflushedBytes: none, reclaimableBytes: none, preparedBytes: none, deadBytes: none },
-    ...{ monotonicMs: none, changed() {}, ...more },
+    disk,
+    dataDir: "/data",
+    reserve: "/data/reserve",
+    reserveBytes: 6 << 20,
+    unflushedBytes: none,
+    reclaimableBytes: none,
+    preparedBytes: none,
+    deadBytes: none,
+    monotonicMs: none,
+    changed() {},
+    ...more,
   });
 }
 

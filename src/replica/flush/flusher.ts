@@ -48,8 +48,8 @@ const waitShareMin = 3 / 16;
  */
 const pinnedMax = 256 << 20;
 /** Factors by which a flush may wait longer: in changed bytes, and in time. */
-const patienceBytes = 24;
-const patienceTime = 2;
+const deferredBytesFactor = 24;
+const deferredTimeFactor = 2;
 
 /** Size of a run's buffer: all unflushed data with its overhead. Unused pages cost nothing. */
 export function runBytesFor(cacheBytes: number): number {
@@ -138,14 +138,14 @@ export class Flusher implements FrozenEntryObserver {
       this.oldestDirtyMs = 0;
       return;
     }
-    const patient = this.repeating;
-    const most = patient ? this.room : this.flushBytes;
+    const defers = this.repeating;
+    const most = defers ? this.room : this.flushBytes;
     const behindBytes = this.deps.appliedBytes() - this.frozenAtBytes;
-    const due = resident.dirtyBytes >= most || behindBytes >= this.flushBytes * patienceBytes;
+    const due = resident.dirtyBytes >= most || behindBytes >= this.flushBytes * deferredBytesFactor;
     if (!due && !this.deps.hurried()) {
       const now = clock.monotonicMs();
       if (this.oldestDirtyMs === 0) this.oldestDirtyMs = now;
-      const intervalMs = limits.flushIntervalMs * (patient ? patienceTime : 1);
+      const intervalMs = limits.flushIntervalMs * (defers ? deferredTimeFactor : 1);
       if (now - this.oldestDirtyMs < intervalMs) return;
     }
     void this.start();

@@ -115,7 +115,7 @@ export class PageReclaimer {
     }
   }
 
-  /** Pages below a damaged page cannot be found. They stay until the database is flushed. */
+  /** Pages below a corrupted page cannot be found. They stay until the database is flushed. */
   private failed(error: unknown): void {
     if (!isStrongroomError(error)) throw error;
     this.alarm("pages-lost", error, `a deleted collection still uses disk space: ${error.message}`);

@@ -73,12 +73,7 @@ function play({ entries, changed }: { entries: Drawn[]; changed: number[] }, one
   const frozen = resident.freeze();
   const run = new SegmentRun(ownMemory, 4096);
   run.reserve(resident.frozenBytes);
-  const encoder = new Encoder(
-    { ...deps, ...{ resident } },
-    run,
-    0x1_0000_0002n << 16n,
-    ...many(one),
-  );
+  const encoder = new Encoder(deps, run, 0x1_0000_0002n << 16n, ...many(one));
   for (const n of changed) if (n < frozen.length) encoder.beforeChange(frozen[n]!);
   for (let at = encoder.slice(frozen, 0); at < frozen.length; ) at = encoder.slice(frozen, at);
   const physicalOf = (id: number): string =>

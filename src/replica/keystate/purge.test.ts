@@ -1,5 +1,5 @@
-// Goal: after a key is retired or a KEK removed, no file contains one of their wraps in any form.
-// All other data is intact.
+// Goal: after a key is retired or a KEK removed, no file contains one of their wrapped copies in
+// any form. All other data is intact.
 
 import { expect, test } from "vitest";
 import { openKek } from "../../crypto/kek/open.ts";
@@ -19,11 +19,11 @@ interface Keyring {
 /** Parts of the key's wraps as bytes and as base64 text, at every alignment. */
 function formsOf(disk: MemoryDisk, keyId: number, by?: string): Buffer[] {
   const { keys } = JSON.parse(disk.readFile("/data/encryption/keys.json").toString()) as Keyring;
-  const wraps = (keys[keyId]?.wraps ?? [])
+  const wrappedKeys = (keys[keyId]?.wraps ?? [])
     .filter(({ kek }) => by === undefined || kek === by)
     .map(({ data }) => Buffer.from(data, "base64"));
-  return wraps.flatMap((bytes) => {
-    // Rows contain the wraps within longer base64 text, where each alignment gives other
+  return wrappedKeys.flatMap((bytes) => {
+    // Rows contain the wrapped keys within longer base64 text, where each alignment gives other
     // characters.
     const texts = [0, 1, 2].map((skip) =>
       bytes
@@ -41,7 +41,7 @@ function holders(disk: MemoryDisk, forms: readonly Buffer[]): string[] {
     .map(([path]) => path);
 }
 
-test("retire: no file holds a wrap of the key, also after a restart", async () => {
+test("retire: no file holds a wrapped copy of the key, also after a restart", async () => {
   const disk = new MemoryDisk();
   let node = await openTestNode(disk);
   for (let n = 0; n < 60; n++) await node.run("set", `k${n}`, `${n}`.padEnd(1500, "v"));
@@ -82,8 +82,8 @@ const deps = {
 };
 const firstId = (node: TestNode): string => node.node.keys.keyring().keks[0]?.id as string;
 
-/** Every wrap by this KEK in the keyring file, in every form. */
-const wrapsBy = (disk: MemoryDisk, kekId: string): Buffer[] =>
+/** Every wrapped key by this KEK in the keyring file, in every form. */
+const wrappedKeysBy = (disk: MemoryDisk, kekId: string): Buffer[] =>
   [1, 2, 3].flatMap((id) => formsOf(disk, id, kekId));
 
 async function twoKeks(): Promise<{ disk: MemoryDisk; node: TestNode }> {
@@ -105,20 +105,20 @@ async function served(node: TestNode): Promise<void> {
   await node.node.close();
 }
 
-test("rewrap: no file holds a wrap that was removed, replaced or renewed", async () => {
+test("rewrap: no file holds a wrapped key that was removed, replaced or renewed", async () => {
   const { disk, node } = await twoKeks();
   const { keys } = node.node;
   const first = firstId(node);
-  const old = wrapsBy(disk, first);
+  const old = wrappedKeysBy(disk, first);
   expect(old.length).toBeGreaterThan(3);
   expect(holders(disk, old).some((path) => path.endsWith(".segment"))).toBe(true);
   await keys.removeKek(fresh(), first);
   expect(holders(disk, old)).toEqual([]);
   const other = firstId(node);
-  const anew = wrapsBy(disk, other);
+  const anew = wrappedKeysBy(disk, other);
   expect(await keys.replaceKek(fresh(), other, second)).toMatchObject({ kekId: other });
   expect(holders(disk, anew)).toEqual([]);
-  const before = wrapsBy(disk, other);
+  const before = wrappedKeysBy(disk, other);
   expect(before).toHaveLength(anew.length);
   await keys.replaceKek(fresh(), other, "env:STRONGROOM_TEST_KEK");
   expect(holders(disk, before)).toEqual([]);
@@ -131,10 +131,10 @@ test("rewrap: the same request completes an interrupted purge", async () => {
   const { disk, node } = await twoKeks();
   const first = firstId(node);
   await node.node.close();
-  const old = wrapsBy(disk, first);
+  const old = wrappedKeysBy(disk, first);
   const both = { keks: [second, "env:STRONGROOM_TEST_KEK"] };
   const begun = disk.fork({ kind: "kept" });
-  const life = async (on: MemoryDisk, id: string): Promise<void> => {
+  const incarnation = async (on: MemoryDisk, id: string): Promise<void> => {
     const opened = await openTestNode(on, both, deps);
     try {
       await opened.node.keys.removeKek(id, first);
@@ -143,13 +143,13 @@ test("rewrap: the same request completes an interrupted purge", async () => {
     }
   };
   const before = begun.operations;
-  await life(begun, fresh());
+  await incarnation(begun, fresh());
   const operations = begun.operations - before;
   for (let stop = 5; stop < operations; stop += 7) {
     const stopped = disk.fork({ kind: "kept" });
     const id = fresh();
     stopped.stopAfter(stop);
-    await life(stopped, id).catch(() => {});
+    await incarnation(stopped, id).catch(() => {});
     const rest = stopped.fork({ kind: "kept" });
     const next = await openTestNode(rest, both, deps);
     // Either the request succeeds, or it finds that everything was done before.

@@ -1,6 +1,7 @@
 /**
  * Permanently removes old data from the files: all present log entries, and old versions of control
- * records. After a retirement no file of this node contains a wrap of the key. docs/operations.
+ * records. After a retirement no file of this node contains a wrapped copy of the key.
+ * docs/operations.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -50,10 +51,13 @@ export async function purgeLog(deps: ClearingDeps): Promise<void> {
 
 /**
  * Removes every older version of these keys' rows, and the log entries that made them. No file then
- * contains the keys' earlier wraps. Used for retired keys and after the removal of a KEK.
+ * contains the keys' earlier wrapped keys. Used for retired keys and after the removal of a KEK.
  * @throws CLEARING_INCOMPLETE, and errors of flush, log and compactor.
  */
-export async function purgeWraps(deps: ClearingDeps, keyIds: readonly number[]): Promise<void> {
+export async function purgeWrappedKeys(
+  deps: ClearingDeps,
+  keyIds: readonly number[],
+): Promise<void> {
   await purgeLog(deps);
   const rows = keyIds.map((id) => ({ table: controlTables.keyring, key: keyringKey(id) }));
   const left = await deps.store.compactor.clearControls(rows);

@@ -29,7 +29,10 @@ test("requests: a repeated step of a rewrite has no effect after a kill", async 
   const disk = new MemoryDisk();
   const node = await filled(disk);
   const { keys } = node.node;
-  const [started, paused, resumed, throttled] = [fresh(), fresh(), fresh(), fresh()];
+  const started = fresh();
+  const paused = fresh();
+  const resumed = fresh();
+  const throttled = fresh();
   const first = await keys.startRewrite(started, 1, 1000);
   expect(first).toMatchObject({ changed: true, state: "running" });
   const pause = await keys.pauseRewrite(paused, 1);
@@ -71,7 +74,9 @@ test("requests: a keyring file is repaired once, and the repeated request says s
 test("requests: an id belongs to one change, in the log or not, also after a kill", async () => {
   const disk = new MemoryDisk();
   let node = await filled(disk);
-  const [rewrite, rotation, fence] = [fresh(), fresh(), fresh()];
+  const rewrite = fresh();
+  const rotation = fresh();
+  const fence = fresh();
   await node.node.keys.startRewrite(rewrite, 1, 1000);
   await node.node.keys.rotate(rotation, "log", 0);
   await node.node.keys.fence(fence, 1);

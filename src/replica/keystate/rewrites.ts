@@ -96,7 +96,7 @@ export class RewriteJobs {
    *   REWRITE_RATE, and errors of the flush.
    */
   async start(keyId: number, bytesPerSecond: number, note: PendingRequest): Promise<RewriteInfo> {
-    needRate(bytesPerSecond);
+    requireRate(bytesPerSecond);
     const purpose = this.purposeOf(keyId);
     if (this.retired(keyId)) return nothingLeft(keyId);
     const known = this.rows.get(keyId);
@@ -125,7 +125,7 @@ export class RewriteJobs {
   }
 
   throttle(keyId: number, bytesPerSecond: number, note: PendingRequest): Promise<RewriteInfo> {
-    needRate(bytesPerSecond);
+    requireRate(bytesPerSecond);
     return this.change(keyId, { bytesPerSecond }, ["running", "paused"], note);
   }
 
@@ -159,8 +159,11 @@ export class RewriteJobs {
     samples.push({ ms, bytes: row.bytesTotal - left.bytesLeft });
     while (samples.length > 2 && ms - samples[0].ms > windowMs) samples.shift();
     if (left.segmentsLeft === 0) this.finish(row).catch(() => {});
-    else if (left.segmentsLeft === left.damaged) {
-      this.deps.alarm("rewrite-damaged", `key ${row.keyId}: ${left.damaged} damaged segments left`);
+    else if (left.segmentsLeft === left.corrupted) {
+      this.deps.alarm(
+        "rewrite-damaged",
+        `key ${row.keyId}: ${left.corrupted} corrupted segments left`,
+      );
       this.end(row, "paused");
     }
   }
@@ -312,7 +315,7 @@ export class RewriteJobs {
   }
 }
 
-function needRate(bytesPerSecond: number): void {
+function requireRate(bytesPerSecond: number): void {
   const known = Number.isSafeInteger(bytesPerSecond) && bytesPerSecond >= 0;
   if (!known || bytesPerSecond > bytesPerSecondMax)
     throw new StrongroomError("REWRITE_RATE", `${bytesPerSecond} bytes per second`);

@@ -67,7 +67,7 @@ export function refuseBlocked(
   if (refusal !== null) throw commandErrorOf(refusal, prefix);
 }
 
-/** The error reply for a read that met a damaged record, or whose reply has no room. */
+/** The error reply for a read that met a corrupted record, or whose reply has no room. */
 export function readError(error: unknown): unknown {
   if (isStrongroomError(error, "REPLY_TOO_LARGE")) return commandErrorOf(error, "ERR ");
   return error instanceof StrongroomError ? new CommandError(`ERR ${error.message}`) : error;

@@ -6,7 +6,7 @@
  */
 import { Queue } from "../../base/queue.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
-import type { Pending } from "../../state/keyspace/rehearsal/renamed.ts";
+import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
 import type { PageCheck } from "./page-check.ts";
 
 /** Commands of these groups find their pages by their arguments, or read all pages or none. */

@@ -2,9 +2,9 @@
  * Checks all pages of a collection for a write whose dry run may not find the pages that it needs.
  * A dry run sees the data without the writes in flight, and without the earlier commands of its
  * transaction or script. Hazard: these can move the write to any page of the collection, and a
- * damaged page that a logged write meets cannot become an error reply.
+ * corrupted page that a logged write meets cannot become an error reply.
  *
- * A collection with a damaged page therefore takes only writes whose dry run is exact. The check
+ * A collection with a corrupted page therefore takes only writes whose dry run is exact. The check
  * keeps no page in memory, and takes a bounded share of the time. For a very large collection it
  * continues with later writes. docs/decisions/0080-load-before-propose.md.
  * @module
@@ -18,7 +18,7 @@ import type { ResidentSet } from "../../state/keyspace/resident/resident.ts";
 /** The share of the time for checks, and the most of it that can be saved up. */
 const timeShare = 1 / 32;
 const savedMsMax = 250;
-/** A page can be damaged at any time, so a collection is checked again, in short steps. */
+/** A page can be corrupted at any time, so a collection is checked again, in short steps. */
 const validMs = 60_000;
 const stepMsMax = 2;
 /** The number of pages that one fetch reads from the disk. */
@@ -29,9 +29,9 @@ const pagesPerLook = 16;
 const collectionsMax = 10_000;
 
 interface Progress {
-  /** The next page. The check goes down from the newest one, and stays at a damaged one. */
+  /** The next page. The check goes down from the newest one, and stays at a corrupted one. */
   page: number;
-  isDamaged: boolean;
+  isCorrupted: boolean;
   /** Monotonic time at which the last pass has ended; null during the first one. */
   endedMs: number | null;
 }
@@ -67,7 +67,7 @@ export class PageCheck {
     const beginMs = this.clock.monotonicMs();
     const progress = this.progressOf(root, beginMs);
     if (progress.page === 0) return;
-    if (progress.isDamaged) this.verify(progress);
+    if (progress.isCorrupted) this.verify(progress);
     this.savedMs = Math.min(savedMsMax, this.savedMs + (beginMs - this.lastMs) * timeShare);
     this.lastMs = beginMs;
     const endMs =
@@ -89,7 +89,7 @@ export class PageCheck {
       return known;
     const { entries } = this.resident;
     const page = entries.buffer(root).readUIntBE(entries.valueAt(root) + nextPageOffset, 6) - 1;
-    const progress = { page, isDamaged: false, endedMs: known?.endedMs ?? null };
+    const progress = { page, isCorrupted: false, endedMs: known?.endedMs ?? null };
     if (this.progress.size >= collectionsMax) this.progress.clear();
     this.progress.set(id, progress);
     return progress;
@@ -100,10 +100,10 @@ export class PageCheck {
       this.pages.verify(progress.page);
     } catch (error) {
       if (isStrongroomError(error, "STORE_RECORD_COLD")) this.fetchBelow(progress.page);
-      else progress.isDamaged = true;
+      else progress.isCorrupted = true;
       throw error;
     }
-    progress.isDamaged = false;
+    progress.isCorrupted = false;
     progress.page--;
   }
 
@@ -114,7 +114,7 @@ export class PageCheck {
       try {
         this.pages.verify(page);
       } catch {
-        // The check reports a damaged page when it gets there.
+        // The check reports a corrupted page when it gets there.
       }
   }
 }

@@ -1,7 +1,7 @@
 // Goal: an accepted write has the same result on every replica, whichever records of this one are
-// damaged. A write that does not need the damaged record is accepted.
+// corrupted. A write that does not need the corrupted record is accepted.
 // Method: random writes run on two keyspaces. One keeps everything in memory. The other loads the
-// needed records before each write, and has other damaged records each time. Time passes between
+// needed records before each write, and has other corrupted records each time. Time passes between
 // the check of a write and its application.
 
 import { expect, test, vi } from "vitest";
@@ -92,17 +92,17 @@ class Replicas {
   readonly choices: Choices;
   nowMs = 1_700_000_000_000;
   readonly whole = new ResidentSubject(this.nowMs);
-  readonly damaged = new ResidentSubject(this.nowMs);
-  private readonly contexts = [contextsOf(this.whole), contextsOf(this.damaged)];
+  readonly corrupted = new ResidentSubject(this.nowMs);
+  private readonly contexts = [contextsOf(this.whole), contextsOf(this.corrupted)];
   private readonly pending = { ...noSwaps };
   private readonly needed: WritePreloader;
   refused = 0;
-  /** Number of accepted writes although one of their keys was damaged. */
+  /** Number of accepted writes although one of their keys was corrupted. */
   past = 0;
 
   constructor(seed: number) {
     this.choices = new Choices(seed);
-    const { keyspace } = this.damaged;
+    const { keyspace } = this.corrupted;
     const contexts = this.contexts[1];
     this.needed = new WritePreloader(
       keyspace,
@@ -113,23 +113,23 @@ class Replicas {
     );
   }
 
-  /** @param share - One in so many records is damaged. */
+  /** @param share - One in so many records is corrupted. */
   write(spec: CommandSpec, args: Args, text: string, share = 2): void {
-    const { choices, damaged, whole } = this;
+    const { choices, corrupted, whole } = this;
     this.pending.written++;
-    damaged.unload();
-    const { shelf } = damaged;
+    corrupted.unload();
+    const { shelf } = corrupted;
     this.nowMs += choices.of(pauses);
-    shelf.damaged.clear();
-    for (const name of shelf.records.keys()) if (choices.once(share)) shelf.damaged.add(name);
+    shelf.corrupted.clear();
+    for (const name of shelf.records.keys()) if (choices.once(share)) shelf.corrupted.add(name);
     if (!this.admits(spec, args)) {
       this.refused++;
       return;
     }
-    if (shelf.damaged.has(`1:${args.count > 0 ? args.text(0) : ""}`)) this.past++;
+    if (shelf.corrupted.has(`1:${args.count > 0 ? args.text(0) : ""}`)) this.past++;
     this.nowMs += choices.of(delays);
-    if (choices.once(2)) damaged.resident.evictAll();
-    const replies = [whole, damaged].map((subject, n) => {
+    if (choices.once(2)) corrupted.resident.evictAll();
+    const replies = [whole, corrupted].map((subject, n) => {
       subject.nextEntry();
       subject.keyspace.nowMs = this.nowMs;
       const writer = new RespWriter();
@@ -162,7 +162,7 @@ test("preload: a write to a long string needs only the chunks that it uses", () 
   expect(replicas.refused).toBeGreaterThan(20);
 });
 
-test("preload: with all records in memory, the sizes of large keys replace the rehearsal", () => {
+test("preload: with all records in memory, the sizes of large keys replace the dry run", () => {
   const subject = new ResidentSubject();
   const { keyspace, resident } = subject;
   const set = keyspace.database(0).set(Buffer.from("set"));
@@ -190,7 +190,8 @@ test("preload: with all records in memory, the sizes of large keys replace the r
       visits.mockRestore();
     }
   };
-  const [exact, brief] = [load("some"), load("all")];
+  const exact = load("some");
+  const brief = load("all");
   expect(brief.visits).toBeLessThan(exact.visits / 4);
   expect(brief.bytes).toBeGreaterThanOrEqual(exact.bytes);
   expect(brief.units).toBeGreaterThanOrEqual(exact.units);
@@ -202,7 +203,7 @@ test("preload: a push needs the destination of a client that waits in BLMOVE", (
   const { keyspace, shelf } = subject;
   keyspace.database(0).setString(Buffer.from("two"), Buffer.from("v"));
   subject.unload();
-  shelf.damaged.add("1:two");
+  shelf.corrupted.add("1:two");
   const queue = new WaitingQueue(keyspace);
   const needed = new WritePreloader(keyspace, contextsOf(subject), noSwaps, queue, openScripts());
   const args = Args.of("one", "element");
@@ -276,12 +277,12 @@ test("preload: an expired key is deleted without its record, except for one seco
     [1_700_000_002_999, null],
     [1_700_000_003_000, true],
   ] as const) {
-    const subjects = [true, false].map((damaged) => {
+    const subjects = [true, false].map((corrupted) => {
       const subject = new ResidentSubject();
       const database = subject.keyspace.database(0);
       database.setString(key, Buffer.from("v"), { expireAt });
       subject.unload();
-      if (damaged) subject.shelf.damaged.add("1:a");
+      if (corrupted) subject.shelf.corrupted.add("1:a");
       subject.nextEntry();
       subject.keyspace.nowMs = nowMs;
       return subject;
@@ -300,7 +301,7 @@ test("preload: an expired key is deleted without its record, except for one seco
     const [one, other] = subjects.map((subject) => {
       const watched = subject.keyspace.database(0).modified(key);
       subject.unload();
-      subject.shelf.damaged.clear();
+      subject.shelf.corrupted.clear();
       return [watched, subject.keyspace.database(0).getString(key), contents(subject)];
     });
     expect(one).toEqual(other);
@@ -309,7 +310,7 @@ test("preload: an expired key is deleted without its record, except for one seco
 });
 
 test.each(sized([1], [1, 2, 3]))(
-  "preload: replicas agree whichever records are damaged, seed %i",
+  "preload: replicas agree whichever records are corrupted, seed %i",
   (seed) => {
     const replicas = new Replicas(seed);
     for (let n = 0; n < writeCount; n++) {
@@ -320,8 +321,8 @@ test.each(sized([1], [1, 2, 3]))(
       if (!isWrite(spec) || !arityFits(spec.arity, rest.length)) continue;
       replicas.write(spec, Args.of(...rest), `${n}: ${[name, ...rest].join(" ")}`);
     }
-    replicas.damaged.shelf.damaged.clear();
-    expect(contents(replicas.damaged)).toEqual(contents(replicas.whole));
+    replicas.corrupted.shelf.corrupted.clear();
+    expect(contents(replicas.corrupted)).toEqual(contents(replicas.whole));
     expect(replicas.refused).toBeGreaterThan(100);
     expect(replicas.past).toBeGreaterThan(100);
   },

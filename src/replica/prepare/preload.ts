@@ -2,7 +2,7 @@
  * Loads the records that a write needs before it is proposed. Once a write is in the log it must be
  * applied, and an unreadable record would then halt the node, because every replica must give the
  * same reply. Here the write only fails for one client, and nothing has changed. Hazard: one
- * damaged record and one ordinary write could stop the whole node.
+ * corrupted record and one ordinary write could stop the whole node.
  *
  * A collection with pages loads those that the write will need: the write runs once without
  * changing anything. If that dry run may be inexact, all pages are checked (dependent-writes.ts).
@@ -30,11 +30,11 @@ import { swapdb } from "../../state/commands/server/swapdb.ts";
 import type { Database } from "../../state/keyspace/api.ts";
 import { Budget, budgetMax, OverBudget, price } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
+import { DryRunKeyspace } from "../../state/keyspace/dry-run/database.ts";
+import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
-import { RehearsalKeyspace } from "../../state/keyspace/rehearsal/database.ts";
-import type { Pending } from "../../state/keyspace/rehearsal/renamed.ts";
 import { existsByIndex, unreadable } from "../../state/keyspace/removal.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import {
@@ -53,32 +53,32 @@ import type { QueuedCommand } from "../api/engine-api.ts";
 import { type ChangeEstimate, estimateChange } from "../propose/change-estimate.ts";
 import { commandErrorOf } from "./admission.ts";
 import { DependentWrites } from "./dependent-writes.ts";
+import { DryRunCommands, type LoadKeys } from "./dry-run-commands.ts";
 import { PageCheck } from "./page-check.ts";
-import { type LoadKeys, RehearsedCommands } from "./rehearsed-commands.ts";
 import { ServedWaiters } from "./served-waiters.ts";
 
 /** A write is applied within this time. The decision must stay valid as long. */
 const applyMsMax = 60_000;
-/** A write to a larger collection is always rehearsed, because it may change too much. */
-const unrehearsedBytesMax = 64 << 20;
+/** A write to a larger collection always gets a dry run, because it may change too much. */
+const directBytesMax = 64 << 20;
 /** The same for a write that may pass or copy the whole collection. */
-const unrehearsedRangeBytesMax = 1 << 20;
+const directRangeBytesMax = 1 << 20;
 /** A write with more arguments may change too many pages to go without an estimate. */
 const shortArgumentsMax = 64;
 /**
- * The most units that a write without a rehearsal can spend: for a byte of its keys, and besides.
+ * The most units that a write without a dry run can spend: for a byte of its keys, and besides.
  */
 const unitsPerByteMax = 16;
 const unitsPerArgumentMax = 65_536;
 /** The most bytes that it changes for a byte of its keys: a set can become a sorted set. */
 const resultPerByteMax = 2;
-/** While all records are in memory, a rehearsal may end after so many units: a few milliseconds. */
+/** While all records are in memory, a dry run may end after so many units: a few milliseconds. */
 const briefUnitsMax = 500_000;
 /** A request keeps so many bytes of its records in memory, however full that is. */
 const keptBytesMin = 4 << 20;
 /** Room for the names and records beside a value of the greatest size. */
 const overheadShare = 1 / 512;
-/** The parts of the budget for the rehearsal of a transaction, and for those of its scripts. */
+/** The parts of the budget for the dry run of a transaction, and for those of its scripts. */
 const transactionShare = 1 / 2;
 const scriptsShare = 1 / 8;
 
@@ -110,24 +110,24 @@ export class WritePreloader implements KeyPreload {
   /** The most elements that the current write may add to a list. */
   private addedMax = 0;
   private nowMs = 0;
-  readonly rehearsal: RehearsalKeyspace;
-  private readonly scripts: RehearsedCommands;
+  readonly dryRun: DryRunKeyspace;
+  private readonly scripts: DryRunCommands;
   private readonly whole: WholeCollections;
   private readonly dependent: DependentWrites;
   /** Entry of a collection that the current write uses, and whose pages may be on disk. Or 0. */
   private paged = 0;
   limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits };
-  /** Work of the rehearsals since the engine has reset it. */
+  /** Work of the dry runs since the engine has reset it. */
   turnUnits = 0;
-  /** Counts the rehearsal of the current request. */
+  /** Counts the dry run of the current request. */
   private readonly budget = new Budget();
   /** Bytes of the values and pages under the keys that the current request has named. */
   private namedBytes = 0;
   /** True if the current write may pass or copy whole values. */
   private isWide = false;
-  /** True if the current write must be rehearsed even if it uses no pages. */
-  private isRehearsed = false;
-  /** Units that the rehearsals of the request's scripts may still use. */
+  /** True if the current write must have a dry run even if it uses no pages. */
+  private needsDryRun = false;
+  /** Units that the dry runs of the request's scripts may still use. */
   private scriptUnitsLeft = 0;
   /** False while memory is full: pages will be evicted, so writes must not rely on them. */
   hasRoom = true;
@@ -148,17 +148,17 @@ export class WritePreloader implements KeyPreload {
     this.pending = pending;
     this.waiting = waiting;
     this.served = new ServedWaiters(pending);
-    this.rehearsal = new RehearsalKeyspace(databases, pending);
+    this.dryRun = new DryRunKeyspace(databases, pending);
     const permissions = new ScriptPermissions(databases);
     const loadKeys: LoadKeys = (spec, parsed, db, args) => {
       databases.collections.reset();
       this.loadKeys(spec, parsed, db, args);
-      // The script itself rehearses the command in its database.
+      // The script itself dry-runs the command in its database.
       if (this.everywhere && this.paged !== 0) this.loadElsewhere(spec, args, db);
       this.loadAfter(spec, args);
       databases.collections.reset();
     };
-    this.scripts = new RehearsedCommands(scripts, permissions, this.rehearsal, loadKeys);
+    this.scripts = new DryRunCommands(scripts, permissions, this.dryRun, loadKeys);
     this.dependent = new DependentWrites(new PageCheck(databases.resident, clock), pending);
     this.whole = new WholeCollections(databases.resident);
   }
@@ -188,8 +188,8 @@ export class WritePreloader implements KeyPreload {
     }
     this.dependent.accept();
     const { changed, used } = this.budget;
-    const unrehearsed = isWide(spec) && this.paged === 0 ? this.namedBytes : 0;
-    const units = used + Math.min(unrehearsed, unrehearsedRangeBytesMax) * unitsPerByteMax;
+    const directBytes = isWide(spec) && this.paged === 0 ? this.namedBytes : 0;
+    const units = used + Math.min(directBytes, directRangeBytesMax) * unitsPerByteMax;
     const expanded = spec.unitsMax?.(parsed) ?? 0;
     if (units + expanded > 0) this.pending.expect(changed, units + expanded);
     estimateChange(this.pending.changeEstimate, this.databases, spec, db, args, parsed);
@@ -246,7 +246,7 @@ export class WritePreloader implements KeyPreload {
 
   /**
    * Loads the keys of a transaction, as long as it stays far below all limits in the worst case.
-   * @returns false if the transaction must be rehearsed.
+   * @returns false if the transaction must have a dry run.
    */
   private loadLight(writes: readonly Write[], bytes: number): boolean {
     const unitsMax = this.budget.left;
@@ -259,16 +259,16 @@ export class WritePreloader implements KeyPreload {
       units += (args.count + 1) * unitsPerArgumentMax;
       const { namedBytes } = this;
       const isSmall =
-        namedBytes <= Math.min(unrehearsedBytesMax, this.limits.memory.entryChangeMax) &&
+        namedBytes <= Math.min(directBytesMax, this.limits.memory.entryChangeMax) &&
         units + namedBytes * unitsPerByteMax <= unitsMax;
-      return isSmall && this.paged === 0 && !this.isRehearsed;
+      return isSmall && this.paged === 0 && !this.needsDryRun;
     });
   }
 
   /** Forgets what a refused write has noted. @returns the error for its client. */
   private refusal(error: unknown, prefix: string): unknown {
-    this.rehearsal.renamed.forgetRequest();
-    this.rehearsal.changes.forgetRequest();
+    this.dryRun.renamed.forgetRequest();
+    this.dryRun.changes.forgetRequest();
     return commandErrorOf(error, prefix);
   }
 
@@ -285,7 +285,7 @@ export class WritePreloader implements KeyPreload {
     if (this.targets.size > 0) this.targets.clear();
     this.namedBytes = 0;
     this.scriptUnitsLeft = workBudget * scriptsShare;
-    this.rehearsal.changes.beginRequest();
+    this.dryRun.changes.beginRequest();
     this.dependent.beginRequest();
     budget.reset();
     budget.allow(workBudget * share);
@@ -301,7 +301,7 @@ export class WritePreloader implements KeyPreload {
     this.turnUnits += this.budget.used;
   }
 
-  /** @param always - The write is rehearsed in any case, for the estimate of its transaction. */
+  /** @param always - The write gets a dry run in any case, for the estimate of its transaction. */
   private loadFor(
     spec: CommandSpec,
     parsed: unknown,
@@ -316,16 +316,16 @@ export class WritePreloader implements KeyPreload {
     }
     const usesPages = this.paged !== 0 && spec.changes !== "replaces";
     if (usesPages && !always && this.isBoundBySizes(args)) this.runBriefly(spec, args, db);
-    else if (usesPages || this.isRehearsed || (always && isRehearsable(spec)))
+    else if (usesPages || this.needsDryRun || (always && supportsDryRun(spec)))
       this.run(spec, args, db);
-    if (this.everywhere && (usesPages || this.isRehearsed)) this.loadElsewhere(spec, args, db);
+    if (this.everywhere && (usesPages || this.needsDryRun)) this.loadElsewhere(spec, args, db);
     this.loadAfter(spec, args);
   }
 
   /** Loads the records of the keys that a write names. */
   private loadKeys(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
     this.paged = 0;
-    this.isRehearsed = false;
+    this.needsDryRun = false;
     if (spec.readsNothing?.(parsed) === true) return;
     this.dependent.beginCommand();
     this.isWide = isWide(spec);
@@ -379,14 +379,14 @@ export class WritePreloader implements KeyPreload {
    * @throws OverBudget; StrongroomError if a record cannot be read.
    */
   private run(spec: CommandSpec, args: Args, db: number): void {
-    const { databases, rehearsal, budget } = this;
+    const { databases, dryRun, budget } = this;
     databases.nowMs = this.nowMs;
     databases.counting = databases.accesses.noting = false;
     databases.collections.reset();
-    rehearsal.beginCommand();
+    dryRun.beginCommand();
     try {
       payForArguments(budget, spec, args);
-      spec.run({ keyspace: rehearsal, db: rehearsal.database(db) }, spec.parse(args), discardReply);
+      spec.run({ keyspace: dryRun, db: dryRun.database(db) }, spec.parse(args), discardReply);
     } catch (error) {
       // The command itself will reply with any other error.
       if (isStrongroomError(error) || error instanceof OverBudget) throw error;
@@ -397,7 +397,7 @@ export class WritePreloader implements KeyPreload {
   /** True if the write needs no record, and the sizes of its keys keep it within its limits. */
   private isBoundBySizes(args: Args): boolean {
     const { namedBytes, limits } = this;
-    if (!this.holdsAll || this.isRehearsed || this.everywhere) return false;
+    if (!this.holdsAll || this.needsDryRun || this.everywhere) return false;
     const bytes = namedBytes * resultPerByteMax;
     const isSmall =
       bytes <= limits.memory.requestChangeMax && bytes * unitsPerByteMax <= this.budget.left;
@@ -441,7 +441,7 @@ export class WritePreloader implements KeyPreload {
     if (resident.holds === "all" || this.scriptUnitsLeft <= 0) return;
     databases.nowMs = this.nowMs;
     databases.counting = databases.accesses.noting = false;
-    databases.isScripted = this.rehearsal.changes.isScripted = true;
+    databases.isScripted = this.dryRun.changes.isScripted = true;
     const { used, left } = budget;
     budget.allow(this.scriptUnitsLeft);
     try {
@@ -449,7 +449,7 @@ export class WritePreloader implements KeyPreload {
     } catch (error) {
       if (isStrongroomError(error)) throw error;
     } finally {
-      databases.isScripted = this.rehearsal.changes.isScripted = false;
+      databases.isScripted = this.dryRun.changes.isScripted = false;
     }
     this.scriptUnitsLeft -= budget.used - used;
     budget.allow(left);
@@ -491,9 +491,9 @@ export class WritePreloader implements KeyPreload {
     else this.ask(number, key, 0, key.length);
   }
 
-  rehearse(onlyLoads = false): void {
+  requestDryRun(onlyLoads = false): void {
     if (onlyLoads && this.holdsAll) this.pending.keeps();
-    else this.isRehearsed = true;
+    else this.needsDryRun = true;
   }
 
   deletes({ number }: Database, key: Buffer): void {
@@ -513,7 +513,7 @@ export class WritePreloader implements KeyPreload {
     const { ids } = this.databases;
     if (!this.everywhere) this.lookup(ids[db], buffer, start, end);
     else for (const id of ids) this.lookup(id, buffer, start, end);
-    if (!this.rehearsal.renamed.isEmpty) this.askRenamed(db, buffer.subarray(start, end));
+    if (!this.dryRun.renamed.isEmpty) this.askRenamed(db, buffer.subarray(start, end));
   }
 
   /**
@@ -536,7 +536,7 @@ export class WritePreloader implements KeyPreload {
 
   /** An earlier write may give another key this name. */
   private askRenamed(db: number, key: Buffer): void {
-    const from = this.rehearsal.renamed.find(db, key);
+    const from = this.dryRun.renamed.find(db, key);
     if (from !== key) this.lookup(this.databases.ids[db], from as Buffer, 0, from.length);
   }
 
@@ -559,7 +559,7 @@ export class WritePreloader implements KeyPreload {
     const { databases } = this;
     databases.nowMs = this.nowMs;
     databases.counting = databases.accesses.noting = false;
-    const database = this.rehearsal.database(db);
+    const database = this.dryRun.database(db);
     if (database.typeOf(key) !== "list") return;
     const list = database.list(key);
     for (const index of [0, list.length - 1]) list.visit(index, 1, () => true, 0);
@@ -577,18 +577,18 @@ export class WritePreloader implements KeyPreload {
     const isTimed = (resident.entries.flags(id) & flag.timed) !== 0;
     // The gaps of a long string have no pages, but BITOP fills them.
     const isLong = (resident.entries.flags(id) & flag.type) === typeLongString;
-    if ((isTimed || isLong) && this.isWide) this.isRehearsed = true;
+    if ((isTimed || isLong) && this.isWide) this.needsDryRun = true;
     if (!hasPages(resident.entries, id)) {
       if (this.namedBytes > keptBytesMin) resident.release(id, count);
       return;
     }
     const isWhole = this.holdsAll || (this.hasRoom && resident.pages.isWhole(id));
     if (!isWhole && !isLong) this.dependent.usesPages(id);
-    const bytesMax = this.isWide ? unrehearsedRangeBytesMax : unrehearsedBytesMax;
+    const bytesMax = this.isWide ? directRangeBytesMax : directBytesMax;
     if (isWhole && pagesBytes <= bytesMax) this.pending.keeps();
     else this.paged = id;
     // A write that replaces a string may read it first.
-    if (isLong && this.paged === id) this.isRehearsed = true;
+    if (isLong && this.paged === id) this.needsDryRun = true;
   }
 
   /** True if the index alone shows whether the key will exist. */
@@ -607,8 +607,8 @@ type Write = QueuedCommand & { readonly spec: CommandSpec };
 const isWide = ({ ranges, changes }: CommandSpec): boolean =>
   ranges === true || changes === "copies";
 
-/** False for commands that change the interpreter's memory, which the rehearsal cannot undo. */
-const isRehearsable = ({ group }: CommandSpec): boolean => group !== "scripting";
+/** False for commands that change the interpreter's memory, which the dry run cannot undo. */
+const supportsDryRun = ({ group }: CommandSpec): boolean => group !== "scripting";
 
 function argumentBytes(args: Args): number {
   return args.count === 0 ? 0 : args.end(args.count - 1) - args.start(0);

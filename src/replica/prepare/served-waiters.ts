@@ -4,7 +4,7 @@
  * @module
  */
 import { Queue } from "../../base/queue.ts";
-import type { Pending } from "../../state/keyspace/rehearsal/renamed.ts";
+import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
 import type { Line } from "../../state/machine/waiting/queue.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 

@@ -15,7 +15,7 @@ const singledBytes = 64 * 1024;
 
 export class ChangeEstimate {
   bytes = 0;
-  /** Units of work of the commands that were rehearsed, or that may pass a whole collection. */
+  /** Units of work of the commands that had a dry run, or that may pass a whole collection. */
   units = 0;
   /** Bytes counted for each large value, by the hash of its key. */
   private readonly large = new Map<number, number>();
@@ -69,6 +69,7 @@ export function estimateChange(
     growth.bytes += bytes;
     return;
   }
-  const [start, to] = [args.start(first - names), args.end(first - names)];
+  const start = args.start(first - names);
+  const to = args.end(first - names);
   growth.add(bytes, entries.hashOf(database.keyspaceId, buffer, start, to));
 }

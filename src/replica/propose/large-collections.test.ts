@@ -80,7 +80,8 @@ class Large extends ResidentSubject {
   }
 }
 
-const [roomy, full] = [new Large(), new Large()];
+const roomy = new Large();
+const full = new Large();
 full.resident.pages.keptBytesMax = 0;
 
 test.each([

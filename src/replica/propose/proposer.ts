@@ -340,7 +340,8 @@ export class Proposer {
     this.removeBytes(batch, index);
     if (error === null) {
       const { probe, clock } = this.deps;
-      const [sentMs, count] = [batch.sentMs, batch.writer.count];
+      const sentMs = batch.sentMs;
+      const count = batch.writer.count;
       if (probe.monitoring) probe.measured("aof-fsync-always", clock.monotonicMs() - sentMs);
       this.deps.applier.committed(batch, index);
       this.batches++;

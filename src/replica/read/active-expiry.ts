@@ -132,7 +132,7 @@ export class ExpiryCycle {
     }
   }
 
-  /** Null if the key has not expired. A damaged record is skipped: its readers get the error. */
+  /** Null if the key has not expired. A corrupted record is skipped: its readers get the error. */
   private expiredRoot(physical: Buffer, nowMs: number): ReturnType<RecordLoader["loadPhysical"]> {
     try {
       const root = this.source.loadPhysical(physical, 0);

@@ -20,7 +20,7 @@ export class FieldExpiry {
   private readonly propose: (members: readonly Buffer[]) => void;
   private cursor = 0n;
   /** Number of due members at the beginning of the index whose records cannot be read. */
-  private damaged = 0;
+  private corrupted = 0;
 
   constructor(databases: Databases, propose: (members: readonly Buffer[]) => void) {
     this.databases = databases;
@@ -36,7 +36,7 @@ export class FieldExpiry {
   look(nowMs: number): void {
     const { timedHashes } = this.databases;
     let left = removedFieldsMax;
-    for (const member of this.reading(nowMs, () => timedHashes.due(this.damaged, dueMax)) ?? [])
+    for (const member of this.reading(nowMs, () => timedHashes.due(this.corrupted, dueMax)) ?? [])
       if (left > 0) left -= this.reading(nowMs, () => timedHashes.prepare(member, left)) ?? 0;
     if (left < removedFieldsMax) return;
     const page = this.reading(nowMs, () => timedHashes.scan(this.cursor, walked.slowly));
@@ -56,9 +56,9 @@ export class FieldExpiry {
 
   private proposeDue(nowMs: number): number {
     const { timedHashes } = this.databases;
-    const due = this.reading(nowMs, () => timedHashes.due(this.damaged, dueMax)) ?? [];
+    const due = this.reading(nowMs, () => timedHashes.due(this.corrupted, dueMax)) ?? [];
     const count = this.proposeReadable(nowMs, due);
-    this.damaged = count > 0 || due.length === 0 ? 0 : this.damaged + due.length;
+    this.corrupted = count > 0 || due.length === 0 ? 0 : this.corrupted + due.length;
     return count;
   }
 
@@ -76,7 +76,8 @@ export class FieldExpiry {
   private proposeReadable(nowMs: number, members: readonly Buffer[]): number {
     const { timedHashes } = this.databases;
     const chosen: Buffer[] = [];
-    let [left, bytes] = [removedFieldsMax, 0];
+    let left = removedFieldsMax;
+    let bytes = 0;
     for (const member of members) {
       const fields = this.reading(nowMs, () => timedHashes.prepare(member, left));
       if (fields === null) continue;
@@ -89,7 +90,7 @@ export class FieldExpiry {
     return Math.max(chosen.length, removedFieldsMax - left);
   }
 
-  /** Null if a record is damaged. Its readers get the error. */
+  /** Null if a record is corrupted. Its readers get the error. */
   private reading<Result>(nowMs: number, read: () => Result): Result | null {
     const { databases } = this;
     databases.nowMs = nowMs;

@@ -234,7 +234,8 @@ export class NodeKeyCatalog implements KeyCatalog {
     this.resolve();
     const keyspace = this.data.ids[database];
     const keys: Buffer[] = [];
-    let [last, end] = [-1, 0];
+    let last = -1;
+    let end = 0;
     const visit = (physical: Buffer): void => {
       const place = physical.readUInt32BE(0);
       const isKnown = end === 0 && this.isAliveByIndex(physical);
@@ -269,7 +270,7 @@ export class NodeKeyCatalog implements KeyCatalog {
   }
 
   /**
-   * Like `nameOf`, but also null for a damaged record, so that a scan finds the other keys. The
+   * Like `nameOf`, but also null for a corrupted record, so that a scan finds the other keys. The
    * same holds for a record that the store will fetch, together with those of the other keys.
    */
   private readableName(keyspace: number, physical: Buffer): Buffer | null {

@@ -22,8 +22,8 @@ export interface LoadedName extends LoadedRoot {
   readonly writtenMs: number;
 }
 
-/** Most damaged records that are reported one by one. */
-const damagedMax = 10_000;
+/** Most corrupted records that are reported one by one. */
+const corruptedMax = 10_000;
 
 class Root implements LoadedName, RootHeader {
   type = 0;
@@ -57,8 +57,8 @@ export class RecordLoader implements RecordSource {
   /** Returns the access field of a key after a load by its name; 0: eviction does not need it. */
   accessed: ((field: number) => number) | null = null;
   private readonly alarm: Alarm;
-  /** Physical keys of damaged records that were reported. */
-  private readonly damaged = new Set<string>();
+  /** Physical keys of corrupted records that were reported. */
+  private readonly corrupted = new Set<string>();
 
   constructor(store: Store, keys: PhysicalKeys, alarm: Alarm) {
     this.alarm = alarm;
@@ -117,21 +117,21 @@ export class RecordLoader implements RecordSource {
     return this.root;
   }
 
-  /** Number of damaged records that were found, up to `damagedMax`. */
-  get damagedRecords(): number {
-    return this.damaged.size;
+  /** Number of corrupted records that were found, up to `corruptedMax`. */
+  get corruptedRecords(): number {
+    return this.corrupted.size;
   }
 
-  /** Reports each damaged record once. */
+  /** Reports each corrupted record once. */
   private get(physical: Uint8Array, at: number): OpenedRecord | null {
     try {
       return this.store.get(physical, at);
     } catch (error) {
-      const { damaged } = this;
-      const { size } = damaged;
-      if (isStrongroomError(error, "STORE_RECORD_DAMAGED") && size < damagedMax)
-        damaged.add(Buffer.from(physical.subarray(at, at + 16)).toString("latin1"));
-      if (damaged.size > size) this.alarm("record-damaged", error as Error);
+      const { corrupted } = this;
+      const { size } = corrupted;
+      if (isStrongroomError(error, "STORE_RECORD_DAMAGED") && size < corruptedMax)
+        corrupted.add(Buffer.from(physical.subarray(at, at + 16)).toString("latin1"));
+      if (corrupted.size > size) this.alarm("record-damaged", error as Error);
       throw error;
     }
   }

@@ -44,7 +44,9 @@ function sinkFor(clients: readonly (Client | null)[], timed: readonly number[] =
 }
 
 test("sink: each client gets its OKs, and one notice for its consecutive writes", () => {
-  const [one, other, gone] = [new Listener(), new Listener(), new Listener()];
+  const one = new Listener();
+  const other = new Listener();
+  const gone = new Listener();
   gone.closed = true;
   const sink = sinkFor([one, one, null, other, gone, gone, one]);
   expect(sink.plainSetsMax(0, 7)).toBe(7);
@@ -59,7 +61,8 @@ test("sink: each client gets its OKs, and one notice for its consecutive writes"
 });
 
 test("sink: a client with deferred reads and a timed command end the bulk", () => {
-  const [one, waiting] = [new Listener(), new Listener()];
+  const one = new Listener();
+  const waiting = new Listener();
   waiting.hasDeferredReads = true;
   const sink = sinkFor([one, one, waiting, one, one, one, one], [5]);
   expect(sink.plainSetsMax(0, 7)).toBe(2);

@@ -2,7 +2,7 @@
 // Events never make a command fail, and a restart repeats none.
 
 import { expect, test } from "vitest";
-import { damagedDisk } from "../../node/testing/damage.ts";
+import { corruptedDisk } from "../../node/testing/corruption.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
@@ -51,8 +51,8 @@ test("key events: the internal database has none, and cannot halt the node", asy
   await node.node.close();
 });
 
-test("key events: SET replaces a damaged record, which counts as existing", async () => {
-  const node = await openTestNode(await damagedDisk());
+test("key events: SET replaces a corrupted record, which counts as existing", async () => {
+  const node = await openTestNode(await corruptedDisk());
   const events = observe(node, "$xn");
   expect(await node.run("set", "bad", "y")).toBe("+OK\r\n");
   expect(events).toEqual(["0 set bad"]);

@@ -17,7 +17,7 @@ export class GroupSlots implements SlotOwnership {
   private readonly stored: StoredRows;
   private readonly proposer: Proposer;
   private first: string | null;
-  /** The slots that remain after each change that is under way. */
+  /** The slots that remain after each change that is in progress. */
   private readonly remaining = new Set<Uint8Array>();
   private current: Uint8Array | null = null;
   private isRead = false;

@@ -186,13 +186,13 @@ test("admin: the files of a killed node mean not running", async () => {
   expect(await codeOf(client.status())).toBe("ADMIN_NOT_RUNNING");
   expect(await codeOf(client.rotateKey({ purpose: "log" }))).toBe("ADMIN_NOT_RUNNING");
 
-  const stranger = createServer((_request, response) => response.end("hello"));
-  await new Promise<void>((resolve) => stranger.listen(0, "127.0.0.1", resolve));
-  const other = `http://127.0.0.1:${(stranger.address() as AddressInfo).port}`;
+  const outsider = createServer((_request, response) => response.end("hello"));
+  await new Promise<void>((resolve) => outsider.listen(0, "127.0.0.1", resolve));
+  const other = `http://127.0.0.1:${(outsider.address() as AddressInfo).port}`;
   writeRunFile(disk, folder, directory, { pid: process.pid, url: other });
   expect(await codeOf(connectAdmin(find()).status())).toBe("ADMIN_NOT_RUNNING");
-  stranger.closeAllConnections();
-  await new Promise((resolve) => stranger.close(resolve));
+  outsider.closeAllConnections();
+  await new Promise((resolve) => outsider.close(resolve));
 
   writeFileSync(join(folder, "node.json"), "{");
   expect(find).toThrow(/ADMIN_NOT_RUNNING/);

@@ -34,7 +34,11 @@ export async function listBackup(backend: AdminBackend) {
     destination: source.objects.url,
     kekSpecs: [...keks],
     timelines: timelines.map(({ group, timeline, periods, gaps, bases, bytes, problem }) => ({
-      ...{ group, timeline, problem, baseBytes: BigInt(bytes), baseMs: bases.map(msOf) },
+      group,
+      timeline,
+      problem,
+      baseBytes: BigInt(bytes),
+      baseMs: bases.map(msOf),
       periods: periods.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
       gaps: gaps.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
     })),
@@ -52,7 +56,9 @@ async function verifyAll(all: Timelines, full: boolean, begins: (nth: number, of
   if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
     throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base");
   return {
-    ...{ isDone: true, part: 1, failures: problems.length },
+    isDone: true,
+    part: 1,
+    failures: problems.length,
     records: BigInt(results.reduce((sum, { records }) => sum + records, 0)),
     bytes: BigInt(results.reduce((sum, { bytes }) => sum + bytes, 0)),
     findings: problems.slice(0, findingsMax).map(({ code, detail }) => ({ code, place: detail })),
@@ -65,13 +71,16 @@ export async function* verifyBackup(
   full: boolean,
   signal: AbortSignal,
 ): AsyncGenerator<Verification> {
-  let [before, count, part] = [0, 1, 0];
+  let before = 0;
+  let count = 1;
+  let part = 0;
   const { source } = backend.openBackup(signal, (_step, own) => {
     part = (before + own) / count;
   });
   await using all = new Timelines(source);
   const work = verifyAll(all, full, (nth, of) => {
-    [before, count] = [nth, of];
+    before = nth;
+    count = of;
   });
   // The keys stay until the work has ended, also after the client has gone.
   await using _ended = {

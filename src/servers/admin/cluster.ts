@@ -64,7 +64,7 @@ export function groupNumbers({ cluster }: AdminBackend): number[] {
   return [...new Set([groups.own, ...groups.all.map(({ group }) => group)])].sort((a, b) => a - b);
 }
 
-/** Leaves out the silent lives of a node that has a newer one. */
+/** Leaves out the silent liveness records of a node that has a newer one. */
 function latest(members: readonly Member[]): Member[] {
   const running = new Set(members.filter(({ alive }) => alive).map(({ nodeId }) => nodeId));
   return members.filter(({ alive, nodeId }) => alive || !running.has(nodeId));
@@ -114,7 +114,12 @@ export async function clusterMembers(
     const status = await statusOf(backend, cluster, found);
     const { nodeId, incarnation, clientAddress, peerAddress, synced, alive } = found.member;
     return {
-      ...{ nodeId, incarnation, clientAddress, peerAddress, alive, ...found.shown },
+      nodeId,
+      incarnation,
+      clientAddress,
+      peerAddress,
+      alive,
+      ...found.shown,
       leads: status?.cluster
         ? status.cluster.role === "leader"
         : found.shown.leads === true && alive,
@@ -138,7 +143,12 @@ export async function clusterMembers(
 export async function stoppedMembers(cluster: ClusterMembership): Promise<MemberInit[]> {
   const { group, slots } = ownGroup(cluster);
   return (await cluster.stopped()).map(({ nodeId, clientAddress }) => ({
-    ...{ nodeId, clientAddress, alive: false, state: "stopped", group, slots },
+    nodeId,
+    clientAddress,
+    alive: false,
+    state: "stopped",
+    group,
+    slots,
   }));
 }
 
@@ -154,7 +164,8 @@ export async function describeCluster(
     runningOnly ? [] : stoppedMembers(cluster),
     backend.status(),
   ]);
-  const [group, peerKeyMin] = [String(ownGroup(cluster).group), String(active.peer)];
+  const group = String(ownGroup(cluster).group);
+  const peerKeyMin = String(active.peer);
   const token = joinToken({ clusterId, group, peerKeyMin, etcdRoot, etcd: etcdEndpoints });
   return { members: [...running, ...stopped], etcdEndpoints, etcdRoot, joinToken: token };
 }

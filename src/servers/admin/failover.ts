@@ -55,7 +55,8 @@ export async function failOver(
   groups: OtherGroups,
   request: FailoverRequest,
 ): Promise<string> {
-  const [own, { nodeId, onlyHere }] = [cluster.self.nodeId, request];
+  const own = cluster.self.nodeId;
+  const { nodeId, onlyHere } = request;
   if (!cluster.leads && onlyHere) throw new StrongroomError("NODE_NOT_LEADER");
   if (!cluster.leads) return askLeader(cluster, groups, request);
   if (nodeId === own) return own;

@@ -408,7 +408,7 @@ function queueing(deps: HandlerDeps, changes: Changes): Queueing {
   };
 }
 
-/** Callers share the work that is under way, so that many of them cannot multiply it. */
+/** Callers share the work that is in progress, so that many of them cannot multiply it. */
 function shared<T>(work: () => Promise<T>): () => Promise<T> {
   let running: Promise<T> | null = null;
   return () =>

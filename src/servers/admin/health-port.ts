@@ -44,7 +44,7 @@ export function serveHealth(options: HealthPortOptions): Promise<HttpServer> {
         (page) => sendPage(response, page),
         () => sendPage(response, plain(500, "the check failed")),
       );
-      return "stranger";
+      return "unauthenticated";
     },
     { host, port, name: "health port" },
     limits,

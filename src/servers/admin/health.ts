@@ -63,7 +63,9 @@ export function kekWarnings({ keks, keys }: KeyringInfo): string[] {
   const wrapping = new Set(sealing.flatMap(({ kekIds }) => kekIds));
   for (const id of wrapping)
     if (!keks.some((kek) => kek.id === id))
-      lines.push(`KEK ${id} wraps keys but is not configured: key rotations fail without it`);
+      lines.push(
+        `KEK ${id} wrapped keys keys but is not configured: key rotations fail without it`,
+      );
   const working = keks.filter(({ healthy }) => healthy);
   for (const { id } of working) {
     const closed = sealing.filter(({ kekIds }) => !kekIds.includes(id)).map((key) => key.id);

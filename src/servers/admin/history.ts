@@ -49,7 +49,8 @@ export class History {
   }
 
   add(timeMs: number, node: NodeMetrics, commands: CommandMetrics | null): void {
-    const [last, now] = [this.#last, countersOf(node, commands)];
+    const last = this.#last;
+    const now = countersOf(node, commands);
     this.#last = now;
     for (const [name, count] of now.events)
       if (count > (last?.events.get(name) ?? 0)) this.#events.set(name, now.atMs);

@@ -56,9 +56,12 @@ export type DoorResponse = ServerResponse | Http2ServerResponse;
  * `stranger`: no valid credential. `visitor`: the same, in a request that needs none.
  * `reader`: the read token, or an ACL user. `operator`: all calls.
  */
-export type Access = "stranger" | "visitor" | "reader" | "operator";
+export type Access = "unauthenticated" | "visitor" | "reader" | "operator";
 const isKnown = (access: Access): boolean => access === "reader" || access === "operator";
-/** @returns the access of the client. The connection of a stranger ends with the answer. */
+/**
+ * @returns the access of the client. The connection of an unauthenticated client ends with the
+ * answer.
+ */
 export type HttpListener = (request: AdminRequest, response: DoorResponse) => Access;
 
 export interface HttpAddress {
@@ -92,7 +95,7 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
     streamResetRate: 20,
     settings: { maxConcurrentStreams: limits.streamsMax, maxHeaderListSize: limits.headerBytesMax },
   });
-  const strangers = new WeakMap<object, { leaveSoon(): void; stay(): void }>();
+  const unauthenticated = new WeakMap<object, { leaveSoon(): void; stay(): void }>();
   server.on("session", (session: ServerHttp2Session) => {
     // Only an authenticated request stops the timer, not a ping.
     const late = setTimeout(() => session.destroy(), limits.requestMsMax);
@@ -106,7 +109,7 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
       clearTimeout(late);
       clearTimeout(leaving);
     };
-    strangers.set(session, { leaveSoon, stay });
+    unauthenticated.set(session, { leaveSoon, stay });
     session.once("close", stay);
     session.setTimeout(limits.idleMsMax, () => session.close());
     session.on("error", () => session.destroy());
@@ -116,12 +119,12 @@ function secondVersion(listener: HttpListener, limits: HttpLimits): Http2Server 
     const { session } = request.stream;
     const access = bounded(request, limits, () => listener(request, response));
     if (session === undefined) return;
-    if (access === "stranger") session.close();
+    if (access === "unauthenticated") session.close();
     // A browser loses requests if its new connection ends at once.
-    else if (access === "visitor") strangers.get(session)?.leaveSoon();
+    else if (access === "visitor") unauthenticated.get(session)?.leaveSoon();
     else {
-      strangers.get(session)?.stay();
-      strangers.delete(session);
+      unauthenticated.get(session)?.stay();
+      unauthenticated.delete(session);
     }
   });
   return server;
@@ -170,7 +173,7 @@ function firstVersion(
   server.requestTimeout = limits.requestMsMax;
   server.headersTimeout = limits.requestMsMax;
   server.on("checkContinue", (request: IncomingMessage, response: ServerResponse) => {
-    if (answer(request, response) !== "stranger") response.writeContinue();
+    if (answer(request, response) !== "unauthenticated") response.writeContinue();
   });
   server.on("connect", (_request, socket) => socket.destroy());
   return server;
@@ -223,7 +226,7 @@ class Guests {
    * Connections that are not authenticated, by client address, oldest first. (With TLS, a request
    * has another socket object.)
    */
-  readonly #strangers = new Map<string, Socket>();
+  readonly #unauthenticated = new Map<string, Socket>();
   readonly #readers = new Map<string, Socket>();
   #count = 0;
 
@@ -235,17 +238,17 @@ class Guests {
     const peer = peerOf(socket);
     this.#count++;
     if (this.#count > this.#max) this.#closeOldest(socket);
-    if (!socket.destroyed) this.#strangers.set(peer, socket);
+    if (!socket.destroyed) this.#unauthenticated.set(peer, socket);
     socket.once("close", () => {
       this.#count--;
-      for (const guests of [this.#strangers, this.#readers])
+      for (const guests of [this.#unauthenticated, this.#readers])
         if (guests.get(peer) === socket) guests.delete(peer);
     });
   };
 
   /** @param newcomer - Closed if all others are operators. */
   #closeOldest(newcomer: Socket): void {
-    for (const guests of [this.#strangers, this.#readers])
+    for (const guests of [this.#unauthenticated, this.#readers])
       for (const [peer, oldest] of guests) {
         guests.delete(peer);
         oldest.destroy();
@@ -257,9 +260,9 @@ class Guests {
   /** Records the access level of a connection after a request. */
   admit(from: Pick<Socket, "remoteAddress" | "remotePort">, access: Access): void {
     const peer = peerOf(from);
-    const socket = this.#strangers.get(peer) ?? this.#readers.get(peer);
+    const socket = this.#unauthenticated.get(peer) ?? this.#readers.get(peer);
     if (socket === undefined || !isKnown(access)) return;
-    this.#strangers.delete(peer);
+    this.#unauthenticated.delete(peer);
     if (access === "reader") this.#readers.set(peer, socket);
     else this.#readers.delete(peer);
   }

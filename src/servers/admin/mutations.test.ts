@@ -31,7 +31,8 @@ const codeOf = (promise: Promise<unknown>): Promise<string> =>
   );
 
 function gated<T>(value: T): { work: () => Promise<T>; open: () => void; runs: () => number } {
-  let [open, runs] = [() => {}, 0];
+  let open = () => {};
+  let runs = 0;
   const gate = new Promise<void>((resolve) => {
     open = resolve;
   });

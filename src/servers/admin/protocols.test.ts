@@ -128,9 +128,9 @@ test("protocols: curl gets errors as JSON with our code", { tags: "curl" }, asyn
   expect(code).toBe("failed_precondition");
   expect(message).toMatch(/^\[ADMIN_GATE_ENCRYPTION_OFF\] /);
   expect(details[0].debug).toMatchObject({ code: "ADMIN_GATE_ENCRYPTION_OFF", retryable: false });
-  const stranger = await curl(...json, "-d", "{}", `${port.url}${path}RegisterWriter`, "-i");
-  expect(stranger).toMatch(/^HTTP\/1.1 401[\s\S]*connection: close[\s\S]*"unauthenticated"/i);
-  expect(stranger).not.toContain(port.token);
+  const outsider = await curl(...json, "-d", "{}", `${port.url}${path}RegisterWriter`, "-i");
+  expect(outsider).toMatch(/^HTTP\/1.1 401[\s\S]*connection: close[\s\S]*"unauthenticated"/i);
+  expect(outsider).not.toContain(port.token);
 });
 
 test("protocols: curl over HTTP/2 without TLS", { tags: "curl" }, async () => {

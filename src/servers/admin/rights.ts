@@ -14,14 +14,14 @@ import type { User } from "../../state/acl/user.ts";
 export type Credential = "certificate" | "token" | "console" | "read token";
 
 export interface Principal {
-  /** Null for a stranger, and for an ACL user alone. */
+  /** Null for an unauthenticated client, and for an ACL user alone. */
   readonly credential: Credential | null;
   /** The ACL user of the session, with the rules of this moment. */
   readonly user: User | null;
 }
 
-export const stranger: Principal = { credential: null, user: null };
-export const principalKey = createContextKey<Principal>(stranger);
+export const anonymous: Principal = { credential: null, user: null };
+export const principalKey = createContextKey<Principal>(anonymous);
 
 export const isOperator = ({ credential }: Principal): boolean =>
   credential !== null && credential !== "read token";

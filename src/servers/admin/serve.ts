@@ -43,12 +43,12 @@ import {
 } from "./http-server.ts";
 import { type Pages, pageOf, sendPage } from "./pages.ts";
 import {
+  anonymous,
   type Credential,
   isOperator,
   type Principal,
   principalKey,
   refusalOf,
-  stranger,
 } from "./rights.ts";
 import { addServices, methodRights } from "./services.ts";
 import { tokenCheck } from "./token.ts";
@@ -106,10 +106,10 @@ function hasCertificate({ socket }: AdminRequest): boolean {
 
 function accessOf(who: Principal): Access {
   if (isOperator(who)) return "operator";
-  return who.credential === null && who.user === null ? "stranger" : "reader";
+  return who.credential === null && who.user === null ? "unauthenticated" : "reader";
 }
 
-const refusalKey = createContextKey<StrongroomError | null>(refusalOf(stranger, "operator"));
+const refusalKey = createContextKey<StrongroomError | null>(refusalOf(anonymous, "operator"));
 
 type Route = ConnectRouter["handlers"][number];
 
@@ -137,7 +137,8 @@ async function callRoute(
   bodies: Bodies,
 ): Promise<void> {
   // Connect's types require one of the two kinds, but it accepts either.
-  const [req, res] = [request as never, response as never];
+  const req = request as never;
+  const res = response as never;
   const universal = universalRequestFromNodeRequest(req, res, undefined, values);
   if (route.service === DataService) {
     const type = universal.header.get("content-type") ?? "";
@@ -154,7 +155,7 @@ function sendError(response: DoorResponse, status: number, error: StrongroomErro
   sendPage(response, { status, type: "application/json", text: `${JSON.stringify(body)}\n` });
 }
 
-class Desk {
+class AdminRouter {
   #routes: Map<string, Route>;
   readonly #isAdmin: (header: string | undefined) => boolean;
   readonly #isReader: (header: string | undefined) => boolean;
@@ -210,9 +211,9 @@ class Desk {
     const isOwn = this.#isOwnName(host) && this.#isOwnName(authority as string | undefined);
     if (!isOwn || visit.isForeign) {
       const code = isOwn ? "ADMIN_ORIGIN_REFUSED" : "ADMIN_HOST_REFUSED";
-      noteRefusal(this.#audit, callerOf(request, stranger), null, code);
+      noteRefusal(this.#audit, callerOf(request, anonymous), null, code);
       sendError(response, 403, new StrongroomError(code));
-      return "stranger";
+      return "unauthenticated";
     }
     const user = visit.session && this.#sessions.userOf(visit.session);
     const who = { credential: this.#credentialOf(request, visit), user };
@@ -229,7 +230,7 @@ class Desk {
     const isOpen = route
       ? methodRights.get(route.method) === "anyone"
       : Object.hasOwn(consoleFiles, visit.path);
-    return isOpen && accessOf(who) === "stranger" ? "visitor" : accessOf(who);
+    return isOpen && accessOf(who) === "unauthenticated" ? "visitor" : accessOf(who);
   };
 
   #call(request: AdminRequest, response: DoorResponse, visit: Visit, who: Principal): void {
@@ -248,7 +249,7 @@ class Desk {
         .set(principalKey, who)
         .set(visitKey, visit);
       callRoute(route, request, response, values, this.#bodies).catch(() => request.destroy());
-    } else if (accessOf(who) === "stranger") {
+    } else if (accessOf(who) === "unauthenticated") {
       sendError(response, 401, new StrongroomError("ADMIN_UNAUTHENTICATED"));
     } else {
       sendError(response, 404, new StrongroomError("ADMIN_REQUEST_INVALID", "no such method"));
@@ -268,23 +269,23 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
   const { host, port, tls } = options;
   if (tls === undefined && !isLoopback(host))
     throw new StrongroomError("ADMIN_TLS_REQUIRED", `--admin-bind ${host}`);
-  const desk = new Desk(options);
+  const adminRouter = new AdminRouter(options);
   const limits = options.doorLimits ?? doorLimits;
-  const door: HttpServer = await openHttpServer(desk.answer, { host, port, tls }, limits);
+  const door: HttpServer = await openHttpServer(adminRouter.answer, { host, port, tls }, limits);
   const scheme = tls === undefined ? "http" : "https";
   let attached: AdminServices | null = null;
   return {
     url: `${scheme}://${reachable(host)}:${door.port}`,
-    pages: () => desk.pages,
+    pages: () => adminRouter.pages,
     attach: (services) => {
       attached = services;
-      desk.attach(services);
+      adminRouter.attach(services);
     },
     prepareTls: (next) => {
       const own = hostCheck({ host, certificate: next.cert });
       const renew = door.prepareTls(next);
       return () => {
-        desk.rename(own);
+        adminRouter.rename(own);
         renew();
       };
     },

@@ -25,7 +25,10 @@ const turnMsMax = 2;
 
 export async function sampleSlots(backend: AdminBackend) {
   const counts = new Array<number>(slotCount / rangeSlots).fill(0);
-  let [cursor, sampled, total, workMs] = [0n, 0, 0, 0];
+  let cursor = 0n;
+  let sampled = 0;
+  let total = 0;
+  let workMs = 0;
   const turn = look(({ keyspace: { directory } }) => {
     if (cursor === 0n) total = directory.count(0);
     const beganMs = performance.now();

@@ -19,7 +19,7 @@ const pem = (name: string) =>
 const tls = { cert: Buffer.from(pem("server")), key: Buffer.from(pem("server.key")) };
 const mutual = { ...tls, ca: Buffer.from(pem("ca")) };
 const operator = { cert: pem("client"), key: pem("client.key") };
-const stranger = { cert: pem("stranger"), key: pem("stranger.key") };
+const outsider = { cert: pem("outsider"), key: pem("outsider.key") };
 const ca = pem("ca");
 
 let port: TestPort;
@@ -45,7 +45,7 @@ test("tls: other addresses than loopback need TLS", async () => {
 test("tls: invalid certificate files are refused", async () => {
   const bad = { cert: Buffer.from("x"), key: tls.key };
   await expect(openTestPort({ tls: bad })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
-  const other = { cert: tls.cert, key: Buffer.from(stranger.key) };
+  const other = { cert: tls.cert, key: Buffer.from(outsider.key) };
   await expect(openTestPort({ tls: other })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
 });
 
@@ -54,8 +54,8 @@ test("tls: a certificate from the CA replaces the token; another does not", asyn
   const { url, token } = port;
   expect(await codeOf({ url, ca, ...operator })).toBe("answered");
   expect(await codeOf({ url, ca, token })).toBe("answered");
-  expect(await codeOf({ url, ca, ...stranger })).toBe("ADMIN_UNAUTHENTICATED");
-  expect(await codeOf({ url, ca, ...stranger, token })).toBe("answered");
+  expect(await codeOf({ url, ca, ...outsider })).toBe("ADMIN_UNAUTHENTICATED");
+  expect(await codeOf({ url, ca, ...outsider, token })).toBe("answered");
   expect(await codeOf({ url, ca })).toBe("ADMIN_UNAUTHENTICATED");
   // The server's certificate is from the same CA, but it is not a client certificate.
   const server = { cert: pem("server"), key: pem("server.key") };
@@ -77,7 +77,7 @@ test("tls: gRPC with a certificate, over HTTP/2", async () => {
     return createClient(AdminService, transport).getCapability({});
   };
   expect((await call(operator)).nodeId).toBe("n1");
-  const refused = await call(stranger).catch((error: unknown) => ConnectError.from(error).code);
+  const refused = await call(outsider).catch((error: unknown) => ConnectError.from(error).code);
   expect(refused).toBe(Code.Unauthenticated);
 });
 

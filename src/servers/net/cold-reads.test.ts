@@ -114,7 +114,8 @@ const cases: [string, number][] = [
 ];
 
 test("cold reads: commands give the same replies and counts, without a blocking read", async () => {
-  const [cold, warm] = [await started(), await started()];
+  const cold = await started();
+  const warm = await started();
   const counts = async ({ call }: typeof cold) =>
     (await call("info stats commandstats")).match(/keyspace_\w+:\d+|cmdstat_[\w|]+:calls=\d+/g);
   for (const [text, rounds] of cases) {
@@ -159,7 +160,8 @@ test("cold reads: others go on, and the waiting client sees their changes", asyn
 test("cold reads: a change during the wait of EXEC stops it, and new rules apply", async () => {
   const { call, connect, cool } = await started(data.slice(0, 1));
   await call("acl setuser ann on nopass +@all ~*");
-  const [one, ann] = [connect(), connect()];
+  const one = connect();
+  const ann = connect();
   await one.call("watch k1");
   await ann.call("auth ann x");
   const cache = await cool();
@@ -174,7 +176,9 @@ test("cold reads: a change during the wait of EXEC stops it, and new rules apply
 
 test("cold reads: monitor, slow log, events and tracking see a command once", async () => {
   const { call, connect, cool } = await started(data.slice(0, 1));
-  const [monitor, events, tracked] = [connect(), connect(), connect()];
+  const monitor = connect();
+  const events = connect();
+  const tracked = connect();
   await call("config set notify-keyspace-events Em slowlog-log-slower-than 0");
   await events.call("hello 3", "psubscribe *");
   await tracked.call("hello 3", "client tracking on optin");
@@ -190,7 +194,7 @@ test("cold reads: monitor, slow log, events and tracking see a command once", as
   expect(count(await tracked.call(), "invalidate")).toBe(1);
 });
 
-test("cold reads: a damaged or unreadable record gives the errors of a direct read", async () => {
+test("cold reads: a corrupted or unreadable record gives the errors of a direct read", async () => {
   const { call, cool, disk } = await started(["set k 1"]);
   const store = (path: string): boolean => path.includes("/store/");
   await cool();
@@ -223,7 +227,8 @@ test("cold reads: a compaction may delete the file, and a client may leave", asy
   const cache = await cool();
   const before = [...disk.contents().keys()].filter((path) => /\/store\/.*seg/.test(path));
   cache.hold(true);
-  const [staying, leaving] = [connect(), connect()];
+  const staying = connect();
+  const leaving = connect();
   const reply = staying.call(`mget ${words(60, (n) => `k${n}`)}`, "get k7");
   leaving.connection.receive(Buffer.from("incr k7\r\n"), 0, 9);
   leaving.connection.kill();
@@ -274,7 +279,8 @@ test("cold reads: expiry, eviction and the removal of pages fetch their records"
 
 test("cold reads: a follower fetches the records of an entry together", async () => {
   const cluster = new TestCluster();
-  const [leader, follower] = [await cluster.open("a"), await cluster.open("b")];
+  const leader = await cluster.open("a");
+  const follower = await cluster.open("b");
   onTestFinished(() => follower.node.close().then(() => leader.node.close()));
   const caughtUp = () => until(() => applied(follower) === applied(leader));
   const applied = (node: typeof leader): number => replicaOf(node).machine.appliedIndex;

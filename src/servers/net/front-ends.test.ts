@@ -45,7 +45,8 @@ function serve(engine: Engine) {
 async function shared() {
   const { node } = await openTestNode(new MemoryDisk());
   onTestFinished(() => node.close());
-  const [one, two] = [serve(node.engine), serve(node.engine)];
+  const one = serve(node.engine);
+  const two = serve(node.engine);
   return { node, one, two, library: new LibraryClient(node, noAudit, {}) };
 }
 
@@ -87,7 +88,7 @@ test("front ends: all continue after backpressure", async () => {
   expect(await call(node.engine, commandNamed("get")!, 0, Args.of("n"))).toEqual(Buffer.from("4"));
 });
 
-test("front ends: a move of slots holds all, and expiry pauses while any wants it", async () => {
+test("front ends: a slot migration holds all, and expiry pauses while any wants it", async () => {
   const { node, one, two } = await shared();
   const { observers } = (node as unknown as { node: NodeContext }).node;
   const release = observers.hold();

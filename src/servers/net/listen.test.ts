@@ -33,7 +33,7 @@ afterEach(() => rig.end());
 
 test("listen: a Unix socket is private to its owner and replaces a stale file", async () => {
   const path = join(folder, "s");
-  for (let life = 0; life < 2; life++) {
+  for (let incarnation = 0; incarnation < 2; incarnation++) {
     await rig.listening.close();
     await rig.serve({ unixSocket: path });
     expect(statSync(path).mode & 0o777).toBe(0o600);
@@ -158,7 +158,7 @@ test("listen: CONFIG SET reads the TLS files again, also with the same paths", a
     return socket.getPeerX509Certificate()?.fingerprint256 ?? "";
   };
   const fingerprint = (path: string) => new X509Certificate(readFileSync(path)).fingerprint256;
-  const connection = connectTls({ ...{ port: rig.listening.port }, rejectUnauthorized: false });
+  const connection = connectTls({ port: rig.listening.port, rejectUnauthorized: false });
   rig.sockets.push(connection);
   const set = (text: string, reply: string) =>
     exchange(connection, `CONFIG SET ${text}\r\n`, reply);

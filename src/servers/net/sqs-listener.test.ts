@@ -239,7 +239,8 @@ test("access: the rules of the user decide about each action and each queue", as
     "on ~sqs:orders* +sqs|sendmessage +sqs|listqueues +sqs|setqueueattributes",
   );
   const Entries = [{ Id: "a", MessageBody: "m" }];
-  const [orders, secret] = [{ QueueUrl: urlOf("orders") }, { QueueUrl: urlOf("secret") }];
+  const orders = { QueueUrl: urlOf("orders") };
+  const secret = { QueueUrl: urlOf("secret") };
   expect(await outcome(client.sendMessageBatch({ ...orders, Entries }))).toBe("ok");
   expect(
     await outcome(client.setQueueAttributes({ ...orders, Attributes: redrive("orders-dead", 1) })),

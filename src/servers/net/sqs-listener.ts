@@ -12,8 +12,8 @@ import type { TlsOptions } from "node:tls";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { outputGate } from "../../base/output-gate.ts";
 import { SqsError } from "../sqs/errors.ts";
+import { freeBytesMax, MemoryLimiter } from "../sqs/memory-limiter.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
-import { freeBytesMax, Room } from "../sqs/room.ts";
 import type { SqsService } from "../sqs/service/service.ts";
 import { listenAt } from "./listen.ts";
 import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
@@ -31,7 +31,7 @@ const idleMsMax = 75_000;
  * event loop. Otherwise each Redis command would wait for the requests of all SQS clients.
  */
 const turnRequestsMax = 4;
-/** At a stop, requests under way get this time for their replies. */
+/** At a stop, requests in progress get this time for their replies. */
 const drainMsMax = 1000;
 
 const limits = {
@@ -75,7 +75,7 @@ export class SqsListener {
   private readonly last = new WeakMap<Socket, { exchange: Exchange; isAnswered: boolean }>();
   /** Complete requests that wait for their turn. */
   private readonly ready: (() => Promise<void>)[] = [];
-  private readonly room = new Room(requestBytesMax);
+  private readonly limiter = new MemoryLimiter(requestBytesMax);
 
   private constructor(service: SqsService, options: SqsSockets) {
     this.service = service;
@@ -207,7 +207,7 @@ export class SqsListener {
       if (typeof key !== "string") refusal = key;
       else
         await new Promise<void>((go) =>
-          this.room.take(`${head.from} ${key}`, stated, exchange, go),
+          this.limiter.take(`${head.from} ${key}`, stated, exchange, go),
         );
       request.resume();
     };

@@ -88,7 +88,9 @@ function order(name: string, rig: Rig): void {
   });
 
   test(`${name}: messages and MONITOR lines reach the right connections`, async () => {
-    const [listener, monitor, worker] = [await rig.open(), await rig.open(), await rig.open()];
+    const listener = await rig.open();
+    const monitor = await rig.open();
+    const worker = await rig.open();
     const subscribed = "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n";
     await exchange(listener, "SUBSCRIBE c\r\n", subscribed);
     await exchange(monitor, "MONITOR\r\n", "+OK\r\n");
@@ -183,7 +185,8 @@ function bounds(name: string, rig: Rig): void {
   });
 
   test(`${name}: a paused subscriber receives all messages in order`, async () => {
-    const [listener, speaker] = [await rig.open(), await rig.open()];
+    const listener = await rig.open();
+    const speaker = await rig.open();
     listener.write("SUBSCRIBE c\r\n");
     await read(listener, 1);
     listener.pause();
@@ -278,7 +281,8 @@ function ends(name: string, rig: Rig): void {
   });
 
   test(`${name}: closing the server closes its connections`, async () => {
-    const [idle, slow] = [await rig.open(), await rig.open()];
+    const idle = await rig.open();
+    const slow = await rig.open();
     await exchange(slow, encode("SET", "big", Buffer.alloc(1 << 20, 1)), "+OK\r\n");
     slow.pause();
     slow.write(Buffer.concat(Array(20).fill(encode("GET", "big"))));

@@ -82,7 +82,7 @@ export class RemoteCalls implements PeerCalls {
     const link = await this.connected();
     const received: Buffer[] = [];
     let waitingBytes = 0;
-    /** Bytes that the other node counts as under way, because too many wait here. */
+    /** Bytes that the other node counts as in flight, because too many wait here. */
     let owedBytes = 0;
     const allow = (): void => {
       if (waitingBytes > aheadBytesMax) return;

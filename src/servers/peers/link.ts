@@ -1,6 +1,6 @@
 /**
  * One connection between two nodes, with many streams. The node that connected opens the streams.
- * Each side regularly asks the other for a sign of life, because TCP reports a dead machine only
+ * Each side regularly asks the other for a heartbeat, because TCP reports a dead machine only
  * after minutes.
  * @module
  */

@@ -86,7 +86,9 @@ async function node(nodeId: string, port: number, sharedKey = key, answers = cal
 }
 
 test("a rotation ends the connections under the old key, and only those", async () => {
-  const [a, b, thief] = [await node("a", 22210), await node("b", 22211), await node("t", 22212)];
+  const a = await node("a", 22210);
+  const b = await node("b", 22211);
+  const thief = await node("t", 22212);
   const next = Buffer.alloc(32, 8);
   const to = member("b", 22211);
   const stolen = await thief.linkTo(undefined, to);
@@ -255,7 +257,8 @@ test.each([
   ["a second stream with the same number", frameTypes.open, 1, "\x64{}"],
   ["an error that is no object", frameTypes.close, 0, "null"],
 ])("%s ends only its connection", async (_, type, stream, payload) => {
-  const [a, b] = [await node("a", 22210), await node("b", 22211)];
+  const a = await node("a", 22210);
+  const b = await node("b", 22211);
   const events = { message: () => {}, closed: () => {} };
   b.serve(100, (request) => JSON.parse(request.toString()) && events);
   const link = await a.linkTo(undefined, member("b", 22211));

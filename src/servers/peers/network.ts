@@ -17,7 +17,10 @@ import type { Service } from "./services.ts";
 import type { PeerStream, StreamEvents } from "./stream.ts";
 import { PeerTls, serverOptions } from "./tls.ts";
 
-/** Connections from other nodes, including those of strangers before their handshake fails. */
+/**
+ * Connections from other nodes, including those of unauthenticated clients before their handshake
+ * fails.
+ */
 const connectionsMax = 1024;
 
 export interface PeerOptions {

@@ -20,7 +20,7 @@ export const serviceNumbers = {
   resign: 8,
   /** Stops the node. */
   leave: 9,
-  /** A step of a move of slots between groups. */
+  /** A step of a slot migration between groups. */
   slots: 12,
   /** The position of the node, and which other positions it contains. */
   position: 13,

@@ -1,14 +1,14 @@
 /**
  * One stream of messages between two nodes: a call, or the connection of a client. Hazard: a
  * receiver that is slower than the sender would fill its memory. The sender therefore may have only
- * `windowBytes` under way, until the receiver reports that it has processed them.
+ * `windowBytes` in flight, until the receiver reports that it has processed them.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { decodeError, encodeError } from "./errors.ts";
 import { type FrameType, frameTypes } from "./frames.ts";
 
-/** Bytes that may be under way in each direction. One message may exceed it. */
+/** Bytes that may be in flight in each direction. One message may exceed it. */
 export const windowBytes = 256 * 1024;
 
 /** Receives the events of a stream. */

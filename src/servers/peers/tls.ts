@@ -4,9 +4,9 @@
  * there are no certificates. Somebody who learns it later cannot decrypt recorded traffic. Without
  * it, a handshake fails before any data is sent.
  *
- * The name of the key is derived from it, and does not reveal it. A stranger who has not seen one
- * cannot tell whether a node of Strongroom answers. RFC 9257 warns that a connection with such a
- * key can be reflected to its sender; the greeting prevents it (see `greeting.ts`).
+ * The name of the key is derived from it, and does not reveal it. An unauthenticated client who has
+ * not seen one cannot tell whether a node of Strongroom answers. RFC 9257 warns that a connection
+ * with such a key can be reflected to its sender; the greeting prevents it (see `greeting.ts`).
  * @module
  */
 import { constants, createHmac } from "node:crypto";

@@ -82,7 +82,7 @@ export class ClientEviction {
    * Call it before a command allocates memory that an eviction could not free in time.
    * @throws OverBudget if that is much, and the other clients leave no room for it.
    */
-  needRoom(bytes: number): void {
+  requireRoom(bytes: number): void {
     const isLarge = bytes > this.bytesMax * (1 - targetShare);
     if (isLarge && this.bytes + bytes > this.bytesMax) throw new OverBudget("REQUEST_TOO_LARGE");
   }

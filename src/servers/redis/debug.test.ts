@@ -50,7 +50,8 @@ test("debug: digests of every type equal those of Redis", () => {
 });
 
 test("debug: a digest covers all keys over several pages", () => {
-  const [one, other] = [new FakeServer().connect(), new FakeServer().connect()];
+  const one = new FakeServer().connect();
+  const other = new FakeServer().connect();
   const keys = Array.from({ length: 250 }, (_, n) => `set key${n} ${n}`);
   one.call(...keys);
   other.call(...keys.reverse());

@@ -54,7 +54,8 @@ export class DurationHistogram {
   /** Cumulative counts by upper bound in µs, without repetitions. */
   steps(): [usec: number, calls: number][] {
     const found: [number, number][] = [];
-    let [bucket, seen] = [0, 0];
+    let bucket = 0;
+    let seen = 0;
     for (let ns = firstStepNs; seen < this.total; ns *= 2) {
       const before = seen;
       const last = Math.min(bucketOf(ns), bucketCount - 1);

@@ -73,7 +73,8 @@ export class OutputLimits {
       const [name = "", hard = "", soft = "", seconds = ""] = words.slice(at, at + 4);
       const of = classNamed(name);
       if (of === null) return "Invalid client class specified in buffer limit configuration.";
-      const [hardBytes, softBytes] = [parseMemory(hard), parseMemory(soft)];
+      const hardBytes = parseMemory(hard);
+      const softBytes = parseMemory(soft);
       if (hardBytes === null || softBytes === null || !/^\d{1,9}$/.test(seconds))
         return "Error in hard, soft or soft_seconds setting in buffer limit configuration.";
       changes.push([of, limit(hardBytes, softBytes, Number(seconds))]);

@@ -62,7 +62,8 @@ test("prefetch: no input causes a read outside the received bytes", () => {
       const announced: number[] = [];
       const engine = new FakeEngine();
       const text = Buffer.from(pieces.join(""));
-      const [from, to] = [Math.min(skip, text.length), Math.max(0, text.length - cut)];
+      const from = Math.min(skip, text.length);
+      const to = Math.max(0, text.length - cut);
       engine.prefetch = (_, starts, ends, __, count) => {
         for (let n = 0; n < count; n++) announced.push(starts[n]!, ends[n]!);
       };

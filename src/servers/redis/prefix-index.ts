@@ -17,7 +17,8 @@ export class PrefixIndex {
   /** The prefixes with which the key begins, the longest first. */
   *of(key: string): Iterable<string> {
     const { sorted, parents } = this;
-    let [low, high] = [0, sorted.length];
+    let low = 0;
+    let high = sorted.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (sorted[middle] <= key) low = middle + 1;

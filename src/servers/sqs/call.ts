@@ -22,13 +22,13 @@ import type { Database } from "../../state/keyspace/api.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { noSuchQueue, SqsError } from "./errors.ts";
 import type { Ids, SqsHost } from "./host.ts";
+import type { MemoryLimiter } from "./memory-limiter.ts";
 import { account, arnOf, nameInUrl } from "./names.ts";
 import { redriveOf } from "./policies.ts";
 import type { Polling } from "./polling.ts";
 import type { Exchange, SqsRequest } from "./protocol/http.ts";
 import type { Result } from "./protocol/protocols.ts";
 import { type Input, type Members, type Shape, structure } from "./protocol/shapes.ts";
-import type { Room } from "./room.ts";
 import { parseSettings, type Settings, settingsOf } from "./settings.ts";
 
 export interface Parts {
@@ -37,7 +37,7 @@ export interface Parts {
   readonly host: SqsHost;
   readonly ids: Ids;
   /** For the messages in replies. */
-  readonly room: Room;
+  readonly limiter: MemoryLimiter;
   readonly counts: Record<Exclude<keyof QueueCounters, "actions" | "waiting">, number>;
 }
 

@@ -10,7 +10,10 @@ import type { Receipt } from "../../state/commands/queues/receipts.ts";
 import { SqsError } from "./errors.ts";
 
 const version = 1;
-const [idAt, receivesAt, checksumAt, handleBytes] = [13, 29, 33, 37];
+const idAt = 13;
+const receivesAt = 29;
+const checksumAt = 33;
+const handleBytes = 37;
 /** No time and no sequence number is as large. */
 const keyPartMax = 2 ** 46;
 
@@ -32,10 +35,8 @@ export function receiptOf(queue: string, handle: string): Receipt {
   const bytes = Buffer.from(/^[\w-]{50}$/.test(handle) ? handle : "", "base64url");
   if (bytes[0] === version && bytes.readUInt32BE(checksumAt) === checksumOf(bytes, queue)) {
     const { sentMs, sequence } = decodeKey(bytes, 1);
-    const [id, receives] = [
-      bytes.toString("hex", idAt, receivesAt),
-      bytes.readUInt32BE(receivesAt),
-    ];
+    const id = bytes.toString("hex", idAt, receivesAt);
+    const receives = bytes.readUInt32BE(receivesAt);
     if (Math.max(sentMs, sequence) <= keyPartMax && receives > 0)
       return { sentMs, sequence, id, receives };
   }

@@ -27,7 +27,10 @@ export class Ids {
 
   /** 32 hex digits. */
   next(): string {
-    if (this.at === this.pool.length) [this.pool, this.at] = [this.random.bytes(256 * idBytes), 0];
+    if (this.at === this.pool.length) {
+      this.pool = this.random.bytes(256 * idBytes);
+      this.at = 0;
+    }
     this.at += idBytes;
     return this.pool.toString("hex", this.at - idBytes, this.at);
   }

@@ -1,7 +1,7 @@
 /**
  * Long polling. Receives wait in the leader's memory, in order, and write nothing to the log until
  * a message is due. Hazard: one message could wake a thousand receives, each with a log entry. So
- * only as many continue as the due messages can serve, less the receives under way.
+ * only as many continue as the due messages can serve, less the receives in progress.
  * @module
  */
 import type { QueueStore } from "../../replica/api/queue-store.ts";
@@ -18,15 +18,15 @@ export const isOverLimit = (queue: Queue): boolean =>
 
 interface Waiter {
   readonly countMax: number;
-  /** True: the receive has its turn, and counts as under way. False: it ends without messages. */
+  /** True: the receive has its turn, and counts as in progress. False: it ends without messages. */
   end(hasTurn: boolean): void;
 }
 
 /** The receives of one queue. */
 interface Line {
   readonly waiters: Set<Waiter>;
-  /** The most messages that the receives under way can take. */
-  underWay: number;
+  /** The most messages that the receives in progress can take. */
+  pending: number;
   /** "again": the queue has changed during a look. */
   looking: "no" | "yes" | "again";
   cancelTimer: () => void;
@@ -46,7 +46,7 @@ export class Polling {
 
   private lineOf(name: string): Line {
     const known = this.lines.get(name);
-    const line = known ?? { waiters: new Set(), underWay: 0, looking: "no", cancelTimer: () => {} };
+    const line = known ?? { waiters: new Set(), pending: 0, looking: "no", cancelTimer: () => {} };
     if (known === undefined) this.lines.set(name, line);
     return line;
   }
@@ -54,25 +54,23 @@ export class Polling {
   private tidy(name: string, line: Line): void {
     if (line.waiters.size > 0) return;
     line.cancelTimer();
-    if (line.underWay === 0 && this.lines.get(name) === line) this.lines.delete(name);
+    if (line.pending === 0 && this.lines.get(name) === line) this.lines.delete(name);
   }
 
   /** True if a new receive would get one of the available messages, and passes no waiting one. */
   isFree(name: string, available: number): boolean {
     const line = this.lines.get(name);
-    return line === undefined
-      ? available > 0
-      : line.waiters.size === 0 && available > line.underWay;
+    return line === undefined ? available > 0 : line.waiters.size === 0 && available > line.pending;
   }
 
-  /** Counts a receive as under way. `done` must follow. */
+  /** Counts a receive as in progress. `done` must follow. */
   begin(name: string, countMax: number): void {
-    this.lineOf(name).underWay += countMax;
+    this.lineOf(name).pending += countMax;
   }
 
   done(name: string, countMax: number): void {
     const line = this.lineOf(name);
-    line.underWay -= countMax;
+    line.pending -= countMax;
     this.tidy(name, line);
     this.changed(name);
   }
@@ -88,7 +86,7 @@ export class Polling {
         if (!line.waiters.delete(waiter)) return;
         cancel();
         this.size--;
-        if (hasTurn) line.underWay += countMax;
+        if (hasTurn) line.pending += countMax;
         this.tidy(name, line);
         resolve(hasTurn);
       };
@@ -121,7 +119,7 @@ export class Polling {
         // Each receive then meets the error itself.
         .catch(() => ({ available: Number.POSITIVE_INFINITY, dueInMs: 0 }));
       for (const waiter of line.waiters) {
-        if (available <= line.underWay) break;
+        if (available <= line.pending) break;
         waiter.end(true);
       }
       line.cancelTimer();

@@ -103,7 +103,8 @@ export class CommandAccess {
   findKeys(args: Args): FoundKey[] {
     const { keySpecs, rules } = this;
     if (rules.findKeys !== undefined) {
-      const [first, last] = [keySpecs[0]?.flags ?? "", keySpecs.at(-1)?.flags ?? ""];
+      const first = keySpecs[0]?.flags ?? "";
+      const last = keySpecs.at(-1)?.flags ?? "";
       return rules.findKeys(args).map((at, n) => ({ at, flags: n === 0 ? first : last }));
     }
     const found: FoundKey[] = [];

@@ -165,7 +165,8 @@ export class User {
 }
 
 function isBetter(one: Denial, other: Denial): boolean {
-  const [a, b] = [denials[one.reason], denials[other.reason]];
+  const a = denials[one.reason];
+  const b = denials[other.reason];
   return a > b || (a === b && one.at > other.at);
 }
 

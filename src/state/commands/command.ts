@@ -156,10 +156,10 @@ export interface KeyPreload {
   /** The write at most deletes the key, so it needs only to know whether the key exists. */
   deletes(db: Database, key: Buffer): void;
   /**
-   * The write accesses keys that follow from the data, so it must be rehearsed.
-   * @param onlyLoads - These keys add little work. No rehearsal is needed if they are in memory.
+   * The write accesses keys that follow from the data, so it must have a dry run.
+   * @param onlyLoads - These keys add little work. No dry run is needed if they are in memory.
    */
-  rehearse(onlyLoads?: boolean): void;
+  requestDryRun(onlyLoads?: boolean): void;
 }
 
 /** For `readsNothing` and `isShort`, if the arguments do not matter. */
@@ -300,7 +300,7 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
   stringEnd?(parsed: Parsed, storedBytes: number): number;
   /**
    * True if the write only adds at an end of its collection. Such writes do not move each other to
-   * another existing page, so they may be in flight together although the collection is damaged.
+   * another existing page, so they may be in flight together although the collection is corrupted.
    */
   appends?(parsed: Parsed): boolean;
   /**

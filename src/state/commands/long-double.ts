@@ -1,7 +1,7 @@
 /**
  * Floats of INCRBYFLOAT: the x87 extended format (64-bit significand, exponents to 16384), which is
  * Redis's `long double` on x86-64, in exact integer arithmetic. Results must equal those of Redis
- * and be the same on every replica and processor, so native floats are not used. Each operation
+ * and be the same on every replica and CPU, so native floats are not used. Each operation
  * rounds once, to nearest, ties to even (IEEE 754).
  * @module
  */

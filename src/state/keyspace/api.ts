@@ -182,7 +182,7 @@ export interface KeyCatalog {
   expiring(database: number): number;
   /**
    * Visits at least `count` slots, or fewer at the end. Expired keys are left out, and so are
-   * damaged records, except with `isStrict`.
+   * corrupted records, except with `isStrict`.
    */
   scan(database: number, cursor: bigint, count: number, isStrict?: boolean): ScanPage;
   /**

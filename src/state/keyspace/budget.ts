@@ -101,7 +101,7 @@ export interface CountedPages {
   members: number;
 }
 
-/** The counts of one log entry, one rehearsal, or one read. A new budget has no limits. */
+/** The counts of one log entry, one dry run, or one read. A new budget has no limits. */
 export class Budget {
   /** Units of work. */
   used = 0;

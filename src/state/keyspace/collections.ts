@@ -54,7 +54,7 @@ export interface StringView {
    * Checks that the request can afford `count` short writes before the offset `end`. The check
    * before each command covers a single write. @throws OverBudget
    */
-  needWrites(count: number, end: number): void;
+  requireWriteBudget(count: number, end: number): void;
   /**
    * Writes at an offset, and fills a gap before it with zeros. An absent key is created; the expiry
    * is kept. The key counts as changed, and its encoding becomes raw.
@@ -76,9 +76,9 @@ interface Collection<Visitor> {
    * arguments do not bound its changes calls it before the first one, and before its reply.
    * @throws OverBudget
    */
-  needChanges(count: number): void;
+  requireChangeBudget(count: number): void;
   /** The same for the removal of `count` neighbours. @throws OverBudget */
-  needRemoval(count: number): void;
+  requireRemovalBudget(count: number): void;
 }
 
 interface Fillable {
@@ -176,7 +176,7 @@ export interface SortedSetView extends Scannable<ScoredVisitor>, Fillable {
  */
 export interface StreamView extends Collection<FieldVisitor> {
   /**
-   * Only in a rehearsal that may need pages from the store. Call it for a write that takes the
+   * Only in a dry run that may need pages from the store. Call it for a write that takes the
    * first records of something, because pending writes may take those before it.
    * @param load - Gets the number of records that pending writes take, and reads those behind
    *   them. Returns the number that this write takes.

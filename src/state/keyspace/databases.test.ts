@@ -212,21 +212,22 @@ test("databases: a second freeze during a flush is refused", () => {
   databases.database(0).setString(bytes("k"), bytes("v"));
   shelf.begin();
   databases.database(0).setString(bytes("k"), bytes("w"));
-  expect(() => resident.freeze()).toThrow("under way");
+  expect(() => resident.freeze()).toThrow("in progress");
 });
 
-test("databases: a damaged record can be deleted, except just before its expiry", () => {
+test("databases: a corrupted record can be deleted, except just before its expiry", () => {
   const expiries = [0, 999, 1000, 4000, 5001, 6000, 7000];
   for (const expireAt of expiries)
     for (const nowMs of [998, 1000, 3999, 4000, 5000, 5500, 6500]) {
-      const [whole, damaged] = [fresh(), fresh()];
-      const deleted = [whole, damaged].map(({ databases, resident, shelf }, n) => {
+      const whole = fresh();
+      const corrupted = fresh();
+      const deleted = [whole, corrupted].map(({ databases, resident, shelf }, n) => {
         databases.nowMs = 900;
         databases.database(0).setString(bytes("k"), bytes("v"), { expireAt });
         shelf.begin();
         shelf.land();
         resident.evictAll();
-        if (n === 1) shelf.damaged.add(nameOf(1, bytes("k")));
+        if (n === 1) shelf.corrupted.add(nameOf(1, bytes("k")));
         databases.nowMs = nowMs;
         resident.index = 2;
         try {
@@ -240,7 +241,7 @@ test("databases: a damaged record can be deleted, except just before its expiry"
       const near = same && nowMs % 1000 !== 0;
       expect(deleted[1], `${expireAt} at ${nowMs}`).toBe(near ? null : deleted[0]);
       if (near) continue;
-      const [one, other] = [whole, damaged].map(({ databases, resident, shelf }) => {
+      const [one, other] = [whole, corrupted].map(({ databases, resident, shelf }) => {
         shelf.begin();
         shelf.land();
         resident.evictAll();

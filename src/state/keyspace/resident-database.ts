@@ -232,7 +232,7 @@ export class ResidentDatabase implements Database {
     if (id === 0) return false;
     if (expireAt !== 0 && expireAt <= this.nowMs) this.resident.markDeleted(id);
     else {
-      this.needRewrite(id, 0);
+      this.requireRewrite(id, 0);
       this.resident.beforeUpdate(id);
       this.resident.setExpiry(id, expireAt);
     }
@@ -240,7 +240,7 @@ export class ResidentDatabase implements Database {
   }
 
   /** @throws OverBudget unless the request can afford to write a long value again. */
-  private needRewrite(id: number, addedBytes: number): void {
+  private requireRewrite(id: number, addedBytes: number): void {
     const bytes = (id === 0 ? 0 : this.resident.unchangedBytes(id)) + addedBytes;
     if (bytes > uncheckedBytesMax) this.budget.need(0, bytes);
   }
@@ -258,7 +258,7 @@ export class ResidentDatabase implements Database {
     if (Buffer.compare(from, to) === 0) return this.exists(from);
     const id = this.findKey(from);
     if (id === 0) return false;
-    this.needRewrite(0, this.resident.entries.valueLength(id));
+    this.requireRewrite(0, this.resident.entries.valueLength(id));
     const made = this.copyValue(id, this, to);
     const { pages } = this.budget;
     const counted = pages.get(id);
@@ -277,7 +277,7 @@ export class ResidentDatabase implements Database {
     const pagesBytes = allPagesBytes(resident.entries, id);
     const pagesUnits = pagesBytes * price.examinedByte;
     if (paged) resident.budget.need(pagesUnits, pagesBytes);
-    else this.needRewrite(0, resident.entries.valueLength(id));
+    else this.requireRewrite(0, resident.entries.valueLength(id));
     const made = this.copyValue(id, into, to);
     if (paged) copyPages(resident, id, made);
     resident.budget.change(pagesBytes);

@@ -1,7 +1,7 @@
 /**
  * The keys of the databases for scripts in log entries: DBSIZE, KEYS, SCAN and RANDOMKEY. They see
  * exactly the keys that exist at the entry's time, in pages that are the same on each replica. The
- * node's own catalog ends a page after a number of slots, and leaves out damaged records.
+ * node's own catalog ends a page after a number of slots, and leaves out corrupted records.
  * @module
  */
 

@@ -129,7 +129,8 @@ export class TimedHashes {
     const removed = fields.length;
     if (removed > 0) {
       const { ids, listener } = this.owner;
-      const [keyspace, key] = [member.readUInt32BE(), member.subarray(idBytes)];
+      const keyspace = member.readUInt32BE();
+      const key = member.subarray(idBytes);
       this.expired(keyspace, key, fields);
       if (hash?.exists === false) listener?.keyEvent("g", "del", ids.indexOf(keyspace), key);
     }

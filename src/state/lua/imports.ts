@@ -96,7 +96,8 @@ export function importsFor(instance: Instance): object {
       /** Calls a function that may end with `longjmp`. */
       invoke_vii(index: number, one: number, other: number): void {
         const { api } = instance;
-        const [stack, calls] = [api.stackSave(), api.depth.value];
+        const stack = api.stackSave();
+        const calls = api.depth.value;
         api.depth.value = calls + protectedDepth;
         try {
           api.__indirect_function_table.get(index)(one, other);

@@ -143,7 +143,7 @@ export class LuaInstance implements Instance {
   }
 
   /** Checks that so many more nested calls are allowed. @throws ScriptStopped */
-  needDepth(calls: number): void {
+  requireDepth(calls: number): void {
     if (this.api.depth.value + calls > depthMax) throw new ScriptStopped("depth");
   }
 

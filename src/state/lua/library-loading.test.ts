@@ -24,7 +24,8 @@ test("library: numbers drawn while it is loaded do not depend on earlier scripts
   const source =
     "local salt = tostring(math.random()) " +
     "redis.register_function('salt', function() return salt end)";
-  const [fresh, used] = [new Runner(), new Runner()];
+  const fresh = new Runner();
+  const used = new Runner();
   used.run("math.randomseed(7) return tostring(math.random())");
   expect(call(used, load(used, source), "salt")).toBe(call(fresh, load(fresh, source), "salt"));
 });

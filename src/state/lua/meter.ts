@@ -3,7 +3,7 @@
  * takes one unit of `fuel`, so a script ends at the same instruction on every replica, also inside
  * a pattern match or a sort. Functions that can call themselves count their depth: how deep V8's
  * own stack reaches depends on how it compiled the code, which differs between replicas. The sign
- * of a NaN depends on the processor, so the code gets a fixed one wherever it looks at the bits of
+ * of a NaN depends on the CPU, so the code gets a fixed one wherever it looks at the bits of
  * a number.
  *
  * If a counter passes its limit, the code calls `stop`, an import that throws or adds fuel.
@@ -141,7 +141,7 @@ function withLocal(reader: WasmReader, parameters: number): { code: Uint8Array; 
   return { code: Uint8Array.from([...unsigned(groups + 1), ...declared, 1, f64]), added };
 }
 
-/** Replaces a NaN on the stack by the one that x86-64 processors calculate. */
+/** Replaces a NaN on the stack by the one that x86-64 CPUs calculate. */
 function fixedNan(local: number): Uint8Array {
   const variable = unsigned(local);
   const get = [op.localGet, ...variable];

@@ -72,7 +72,7 @@ class Packer {
       if (value >= 0) this.positive(value);
       else this.negative(value);
     } else if (Number.isNaN(value)) {
-      // Its bits depend on the processor, so they are fixed.
+      // Its bits depend on the CPU, so they are fixed.
       out.byte(0xcb);
       out.at = out.buffer.writeBigUInt64BE(0xfff8n << 48n, out.at);
     } else if (Math.fround(value) === value) {

@@ -104,7 +104,7 @@ function callFunction(lua: LuaInstance, state: RedisState, raises: boolean): Hos
       return raises ? lua.api.lua_error(L) : 1;
     }
     tape.clear();
-    lua.needDepth(commandDepth);
+    lua.requireDepth(commandDepth);
     lua.charge(callHost(state, args, lua.fuel));
     if (tape.isTooLong) throw new ScriptStopped("memory");
     lua.api.lua_settop(L, 0);

@@ -10,7 +10,16 @@ const numberMax = 2147483647;
 
 /** Sizes of C types on 64-bit Linux. */
 const sizes: Readonly<Record<string, number>> = {
-  ...{ b: 1, B: 1, h: 2, H: 2, l: 8, L: 8, T: 8, f: 4, d: 8, x: 1 },
+  b: 1,
+  B: 1,
+  h: 2,
+  H: 2,
+  l: 8,
+  L: 8,
+  T: 8,
+  f: 4,
+  d: 8,
+  x: 1,
 };
 
 /** The format contains an error. `argument` is the number of the wrong argument, or 0. */

@@ -63,7 +63,7 @@ class Structs {
     out.at += size;
   }
 
-  /** The bits of a NaN depend on the processor, so they are fixed. */
+  /** The bits of a NaN depend on the CPU, so they are fixed. */
   private packNan(view: DataView, size: number, isLittle: boolean): void {
     if (size === 4) view.setUint32(this.out.at, 0xffc00000, isLittle);
     else view.setBigUint64(this.out.at, 0xfff8n << 48n, isLittle);

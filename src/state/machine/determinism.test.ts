@@ -269,7 +269,8 @@ test("state hash: depends on every property of a key, and returns when the prope
     expect(seen.size).toBe(n + 2);
   }
   const collection = Buffer.from("collection");
-  const [element, other] = [Buffer.from("element"), Buffer.from("other")];
+  const element = Buffer.from("element");
+  const other = Buffer.from("other");
   for (const change of [
     () => one.list(collection).insert(0, element),
     () => one.list(collection).insert(1, other),

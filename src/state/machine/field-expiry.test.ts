@@ -25,7 +25,9 @@ function shown(rig: Rig, key: string): Fields {
     found.set(field.toString("latin1", start, end), { value, expireAt });
   });
   expect(hash.length).toBe(found.size);
-  const [names, picked, scanned] = [[...found.keys()], [] as string[], [] as string[]];
+  const names = [...found.keys()];
+  const picked = [] as string[];
+  const scanned = [] as string[];
   const into = (list: string[]) => (field: Buffer, start: number, end: number) =>
     list.push(field.toString("latin1", start, end));
   for (const n of names.keys()) hash.visit(n, 1, into(picked));
@@ -90,7 +92,8 @@ function play(model: Map<string, Fields>, drawn: Step, rig: Rig, nowMs: number):
 
 test("field expiry: replicas and a model agree, and the active expiry leaves nothing due", () => {
   const agree = (steps: Step[]): void => {
-    const [plain, restless] = [new Rig(), new Restless()];
+    const plain = new Rig();
+    const restless = new Restless();
     plain.budget = restless.rig.budget = 1e9;
     const model = new Map<string, Fields>(["a", "b"].map((key) => [key, new Map()]));
     let nowMs = 1000;

@@ -80,7 +80,8 @@ test.each(["exists", "touch", "mget", "del", "bitop or to", "pfcount", "msetnx"]
 
 test("long strings: replies, costs and data do not depend on evictions and flushes", () => {
   const choices = new Choices(1);
-  const [calm, restless] = [new Rig(), new Restless()];
+  const calm = new Rig();
+  const restless = new Restless();
   for (let left = sized(150, 5000); left > 0; left--) {
     const writes = choices
       .list(5, () => choices.of(longStringCommands)(new Words(choices)))

@@ -356,7 +356,8 @@ test("machine: entries must be in order; a skipped one changes only the index", 
 });
 
 test("machine: a replay without clients gives the same state", () => {
-  const [waited, replayed] = [new Rig(), new Rig()];
+  const waited = new Rig();
+  const replayed = new Rig();
   const transaction = { watches: [], commands: [set("b", "2"), command(0, "incr", "b")] };
   const items = [set("a", "1"), command(0, "incr", "a"), transaction];
   const body = writeBatch({ ms: 1000, logical: 0 }, items);

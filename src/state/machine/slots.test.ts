@@ -1,4 +1,4 @@
-// Goal: a step of a move of slots takes effect once and completely, or not at all.
+// Goal: a step of a slot migration takes effect once and completely, or not at all.
 import { expect, test } from "vitest";
 import { formatSlots, parseSlots } from "../../base/slots.ts";
 import { ValueReply } from "../../resp/values.ts";
@@ -43,7 +43,8 @@ function payloadOf(rig: Rig, key: string): Buffer {
 }
 
 test("slots: a move hands slots and keys over, and each step has an effect only once", () => {
-  const [source, target] = [groupWith("0-99"), groupWith("none")];
+  const source = groupWith("0-99");
+  const target = groupWith("none");
   const twice = (rig: Rig, step: RowChange[]) => [change(rig, step), change(rig, step)];
   source.batch(1000, command(0, "rpush", "list", "a", "b"));
   const begin = steps.beginMove(slotsOf(source), 1, parseSlots("10-19"));
@@ -52,7 +53,8 @@ test("slots: a move hands slots and keys over, and each step has an effect only 
   const receive = steps.receiveSlots(slotsOf(target), 0, move);
   expect(twice(target, receive)).toEqual(["OK", refused]);
 
-  const [key, payload] = [Buffer.from("list"), payloadOf(source, "list")];
+  const key = Buffer.from("list");
+  const payload = payloadOf(source, "list");
   const copy = { key, expireAt: 0, payload };
   expect(write(target, "1 receiving 10-19 0", copy)).toBe("OK");
   expect(payloadOf(target, "list")).toEqual(payload);
@@ -95,7 +97,8 @@ test("slots: a key that has expired meanwhile is deleted, and an invalid value i
   const target = groupWith("none");
   change(target, [{ name: "in:0", from: "", to: "1 receiving 5" }]);
   target.batch(1000, command(0, "set", "a", "old"));
-  const [key, payload] = [Buffer.from("a"), payloadOf(target, "a")];
+  const key = Buffer.from("a");
+  const payload = payloadOf(target, "a");
   const writeKey = (expireAt: number, value: Buffer) =>
     write(target, "1 receiving 5", { key, expireAt, payload: value });
   expect(writeKey(0, Buffer.from("?"))).toMatch(/invalid/);

@@ -77,7 +77,8 @@ function contents({ entries }: ResidentSet): string[] {
 }
 
 function expectSame(one: Rig, other: Rig): void {
-  const [a, b] = [one.resident, other.resident];
+  const a = one.resident;
+  const b = other.resident;
   expect(b.dirty.view).toEqual(a.dirty.view);
   const counts = (r: ResidentSet): number[] => [
     r.dirtyBytes,

@@ -4,7 +4,7 @@
  * knows for certain which slots the group owns.
  * @module
  */
-import type { LifeKeys, Member } from "./cluster-log.ts";
+import type { LivenessKeys, Member } from "./cluster-log.ts";
 
 export interface GroupSummary {
   readonly group: number;
@@ -18,7 +18,7 @@ export interface GroupSummary {
 /** Decides which groups exist. Anybody who can write the shared storage can invent one. */
 export interface GroupTrust {
   /** Null while the group's keyring document is not accepted. */
-  lifeKeysOf(group: number): LifeKeys | null;
+  livenessKeysOf(group: number): LivenessKeys | null;
   /** The groups that belong to the cluster, even if the shared storage hides them. */
   readonly listed: readonly number[];
 }

@@ -86,7 +86,7 @@ export interface ClusterLog extends ReplicatedLog {
   settled(): Promise<LogIndex>;
   /**
    * As `truncate`, but also deletes recent entries, which the log otherwise keeps for nodes that
-   * are away for a short time. For entries that contain wraps of removed keys.
+   * are away for a short time. For entries that contain wrapped copies of removed keys.
    */
   purge(before: LogIndex): Promise<void>;
   /**
@@ -166,17 +166,17 @@ export interface LocalMember {
   readonly tlsPort?: number | undefined;
 }
 
-export interface LifeMac {
+export interface LivenessMac {
   /** The peer key. */
   readonly keyId: number;
   readonly tag: Buffer;
 }
 
 /** Authenticates the records with which the members of a group show that they run. */
-export interface LifeKeys {
-  sign(text: Buffer): LifeMac;
+export interface LivenessKeys {
+  sign(text: Buffer): LivenessMac;
   /** False also for a MAC under a key that was replaced, or that this node does not know yet. */
-  isValid(text: Buffer, mac: LifeMac): boolean;
+  isValid(text: Buffer, mac: LivenessMac): boolean;
   /** Tells the operator about a suspicious record. May be called often. */
   report(problem: StrongroomError): void;
 }
@@ -213,7 +213,7 @@ export interface ClusterRoot {
    * @param keys - Null for a node without keys. Nodes with keys do not take it for a member. It
    *   takes everybody for one, so it must give no address to a client.
    */
-  openLog(self: LocalMember, keys: LifeKeys | null): Promise<ClusterLog>;
+  openLog(self: LocalMember, keys: LivenessKeys | null): Promise<ClusterLog>;
   /** Asks the servers of the storage about their health. Takes a few seconds at most. */
   examine(): Promise<StorageReport>;
   /** Close the logs first. */

@@ -47,7 +47,7 @@ export interface LogRecovery {
    */
   reportLoss(seen: LogCondition, index: number): Promise<void>;
   /**
-   * Closes the log: nobody leads, and all members begin new lives. No entry is deleted.
+   * Closes the log: nobody leads, and all members begin new liveness records. No entry is deleted.
    * @returns the id of the closure. A log that is closed already keeps its closure.
    */
   close(): Promise<string>;

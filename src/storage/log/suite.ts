@@ -157,19 +157,19 @@ export function logSuite(name: string, harness: LogHarness, has: LogCapabilities
 
     test("acknowledged entries survive shutdowns and kills, new ones are accepted", async () => {
       let expected = 0;
-      for (let life = 0; life < 6; life++) {
+      for (let incarnation = 0; incarnation < 6; incarnation++) {
         const log = await harness.open();
         expect([log.first, log.last]).toEqual([1, expected]);
         expect(await followed(log)).toEqual(
           Array.from({ length: expected }, (_, n) => numbered(n + 1)),
         );
         await log.start();
-        for (let n = 0; n < life; n++)
+        for (let n = 0; n < incarnation; n++)
           expect(await appendOne(log, numbered(expected + 1))).toEqual({
             error: null,
             index: ++expected,
           });
-        if (life % 2 === 0) await log.close();
+        if (incarnation % 2 === 0) await log.close();
         else await harness.kill(log);
       }
     });
@@ -189,15 +189,15 @@ export function logSuite(name: string, harness: LogHarness, has: LogCapabilities
       }
       expect(300 - log.first + 1).toBeLessThanOrEqual(has.keptAfterTruncateMax);
       await log.close();
-      for (let life = 0; life < 3; life++) {
+      for (let incarnation = 0; incarnation < 3; incarnation++) {
         log = await harness.open();
-        expect(log.last).toBe(300 + life);
+        expect(log.last).toBe(300 + incarnation);
         await log.start();
         await log.truncate((log.last + 1) as LogIndex);
         const kept = has.keepsNewest === true ? 1 : 0;
-        expect(log.first).toBe(301 + life - kept);
+        expect(log.first).toBe(301 + incarnation - kept);
         expect((await followed(log)).length).toBe(kept);
-        expect((await appendOne(log, numbered(1))).index).toBe(301 + life);
+        expect((await appendOne(log, numbered(1))).index).toBe(301 + incarnation);
         await harness.kill(log);
       }
     });

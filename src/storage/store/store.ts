@@ -103,7 +103,7 @@ export interface StoreStats {
   readonly flushedBytes: number;
   readonly compactions: number;
   readonly compactedBytes: number;
-  /** Descriptions of damaged or unreadable segments known so far. They contain no user data. */
+  /** Descriptions of corrupted or unreadable segments known so far. They contain no user data. */
   readonly damage: readonly string[];
 }
 

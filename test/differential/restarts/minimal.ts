@@ -46,7 +46,8 @@ export async function minimalSteps(
   for (const [at, step] of kept.entries()) {
     const [name, ...args] = step as [Buffer, ...Buffer[]];
     if (step.some((word) => fragile.test(String(word).toLowerCase()))) continue;
-    const [before, after] = [kept.slice(0, at), kept.slice(at + 1)];
+    const before = kept.slice(0, at);
+    const after = kept.slice(at + 1);
     const fewer = await shrink(args, async (some) =>
       (await failing([...before, [name, ...some], ...after])) ? some : null,
     );

@@ -123,7 +123,8 @@ export class Pair {
       this.subject.exchange(commands),
     ]);
     for (const [i, { step, at }] of sent.entries()) {
-      const [redis, strongroom] = [expected[i], actual[i]];
+      const redis = expected[i];
+      const strongroom = actual[i];
       const name = nameOf(step);
       this.compared.set(name, (this.compared.get(name) ?? 0) + 1);
       if (!sameReply(step, redis, strongroom, this.queue ?? []))

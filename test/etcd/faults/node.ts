@@ -6,7 +6,7 @@ import type { LogIndex } from "../../../src/base/brand.ts";
 import { isStrongroomError } from "../../../src/base/errors.ts";
 import { systemRandom as random } from "../../../src/platform/crypto/random.ts";
 import { systemClock } from "../../../src/platform/process/clock.ts";
-import { patientScheduler as scheduler } from "../../../src/platform/process/scheduler.ts";
+import { keepAliveScheduler as scheduler } from "../../../src/platform/process/scheduler.ts";
 import type { EtcdLog } from "../../../src/storage/log/etcd/log.ts";
 import { openEtcdRoot } from "../../../src/storage/log/etcd/open.ts";
 import { type NodeCalls, type ReadAnswer, type Report, Talk, type TestCalls } from "./messages.ts";

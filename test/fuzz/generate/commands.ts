@@ -35,8 +35,12 @@ const ofServer = grammars.filter(({ group }) => group === null);
 const ofGroup = Map.groupBy(ofData, ({ group }) => group);
 
 const typeOfGroup: Readonly<Record<string, CollectionType>> = {
-  ...{ hash: "hash", list: "list", set: "set", stream: "stream" },
-  ...{ "sorted-set": "zset", geo: "zset" },
+  hash: "hash",
+  list: "list",
+  set: "set",
+  stream: "stream",
+  "sorted-set": "zset",
+  geo: "zset",
 };
 
 /** Parameters that cannot lock out the fuzzer's own clients, or turn off its observers. */

@@ -122,7 +122,8 @@ export class Payloads {
   }
 
   private ziplist(texts: readonly string[]): string {
-    let [body, last] = ["", ""];
+    let body = "";
+    let last = "";
     for (const text of texts) {
       const before = last.length < 254 ? byte(last.length) : `\xfe${littleEndian(last.length, 4)}`;
       const isSmall = /^-?[1-9]\d{0,17}$/.test(text);
@@ -204,7 +205,8 @@ export class Payloads {
   private stream(isNew: boolean): string {
     const { c } = this;
     const first = c.of([1n, 1n, 1000n, 2n ** 53n, 2n ** 64n - 400n]);
-    const [nodes, each] = [c.below(4), c.of([1, 2, 5, 99])];
+    const nodes = c.below(4);
+    const each = c.of([1, 2, 5, 99]);
     const rawId = (ms: bigint): string => bigEndian(this.number(ms), 8) + bigEndian(0, 8);
     const id = (ms: bigint): string => this.length(ms) + this.length(0);
     const counter = (value: number): string => (isNew ? this.length(value) : "");

@@ -25,7 +25,11 @@ import {
 const byte = (value: number): string => String.fromCharCode(value);
 
 const session: RelayedSession = {
-  ...{ user: "default", address: "127.0.0.1:1", localAddress: "127.0.0.1:2", name: "", db: 0 },
+  user: "default",
+  address: "127.0.0.1:1",
+  localAddress: "127.0.0.1:2",
+  name: "",
+  db: 0,
   protocol: 3,
   tracking: { mode: "broadcast", prefixes: ["h"], ignoresOwn: false, caching: null },
 };

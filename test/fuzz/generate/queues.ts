@@ -19,8 +19,13 @@ const oddTexts = [
 
 /** The names of the items of a list or a map in the Query protocol. */
 const itemNames: Readonly<Record<string, string>> = {
-  ...{ Actions: "ActionName", tags: "Tag", Tags: "Tag", TagKeys: "TagKey" },
-  ...{ AWSAccountIds: "AWSAccountId", Attributes: "Attribute", AttributeNames: "AttributeName" },
+  Actions: "ActionName",
+  tags: "Tag",
+  Tags: "Tag",
+  TagKeys: "TagKey",
+  AWSAccountIds: "AWSAccountId",
+  Attributes: "Attribute",
+  AttributeNames: "AttributeName",
   MessageAttributes: "MessageAttribute",
   MessageAttributeNames: "MessageAttributeName",
   MessageSystemAttributes: "MessageSystemAttribute",
@@ -64,7 +69,9 @@ export class Queues {
       DeduplicationScope: c.of(["queue", "messageGroup"]),
     };
     const rare = {
-      ...{ DelaySeconds: `${c.below(2)}`, MessageRetentionPeriod: "60", KmsMasterKeyId: "k" },
+      DelaySeconds: `${c.below(2)}`,
+      MessageRetentionPeriod: "60",
+      KmsMasterKeyId: "k",
       MaximumMessageSize: c.of(["1024", "1048576", "1048576"]),
       Policy: c.once(3) ? oddTexts.at(-1) : this.json({ Statement: [{ Effect: "Allow" }] }),
       RedriveAllowPolicy: this.json(c.once(4) ? allowed : { redrivePermission: "allowAll" }),
@@ -113,8 +120,10 @@ export class Queues {
         ...this.some({ VisibilityTimeout: c.below(2), ReceiveRequestAttemptId: `${c.below(3)}` }),
         ...this.some({ WaitTimeSeconds: c.of([1, 20]) }, 8),
       }),
-      ...{ DeleteMessage: receipt, DeleteMessageBatch: batch(receipt) },
-      ...{ ChangeMessageVisibility: change, ChangeMessageVisibilityBatch: batch(change) },
+      DeleteMessage: receipt,
+      DeleteMessageBatch: batch(receipt),
+      ChangeMessageVisibility: change,
+      ChangeMessageVisibilityBatch: batch(change),
     };
   }
 
@@ -124,11 +133,15 @@ export class Queues {
     const none = (): Input => ({});
     const page = (): Input => this.some({ MaxResults: 1 + c.below(3), NextToken: btoa(queue) });
     const SourceArn = arnOf(queue.replace(/^a/, "dead"));
-    const [Label, Tags] = [`l${c.below(3)}`, { [`t${c.below(3)}`]: "v" }];
+    const Label = `l${c.below(3)}`;
+    const Tags = { [`t${c.below(3)}`]: "v" };
     const move = { DestinationArn: arnOf(c.of(queues)), MaxNumberOfMessagesPerSecond: 5 };
     return {
-      ...{ DeleteQueue: none, PurgeQueue: none, ListQueueTags: none },
-      ...{ ListQueues: page, ListDeadLetterSourceQueues: page },
+      DeleteQueue: none,
+      PurgeQueue: none,
+      ListQueueTags: none,
+      ListQueues: page,
+      ListDeadLetterSourceQueues: page,
       CreateQueue: () => ({ ...this.creation(queue), ...this.some({ tags: Tags }) }),
       GetQueueUrl: () => ({ QueueName: queue }),
       GetQueueAttributes: () => ({ AttributeNames: [c.of(["All", "Policy", "QueueArn"])] }),

@@ -57,7 +57,7 @@ class Steps {
     return { kind: "session", node: this.node(), commands, ...(stays ? { stays } : {}) };
   }
 
-  private upkeep(): Step {
+  private maintenance(): Step {
     const { c } = this;
     if (c.once(10)) return { kind: "restart" };
     return c.once(4) ? { kind: "compare" } : { kind: "evict", node: c.of([0, 1] as const) };
@@ -65,7 +65,7 @@ class Steps {
 
   next(input: Input): Step {
     const { c, commands, protocols } = this;
-    if (c.once(30)) return this.upkeep();
+    if (c.once(30)) return this.maintenance();
     const data = (count: number): Command[] => c.list(count, () => commands.data());
     switch (input) {
       case "commands":
@@ -93,7 +93,13 @@ class Steps {
 
 /** How often each kind of input is chosen, compared with the others. */
 const weights: Readonly<Record<Input, number>> = {
-  ...{ commands: 5, server: 3, lua: 7, payloads: 4, resp: 1, peers: 1, queues: 3 },
+  commands: 5,
+  server: 3,
+  lua: 7,
+  payloads: 4,
+  resp: 1,
+  peers: 1,
+  queues: 3,
 };
 
 /** @param chosen - The kinds of input to use. */

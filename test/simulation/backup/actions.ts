@@ -19,7 +19,7 @@ import type { Action } from "../operator.ts";
 import { Actor, Finding, NoAnswer } from "../world.ts";
 import { Database, guests } from "./database.ts";
 import type { Destination } from "./destination.ts";
-import { depsOf, openRestored, patienceMs, replicaOf, restoreTimeline } from "./restores.ts";
+import { depsOf, openRestored, replicaOf, restoreTimeline, retryDeadlineMs } from "./restores.ts";
 
 const copiesMax = 3;
 
@@ -80,7 +80,7 @@ export async function runCopy(cluster: Cluster): Promise<void> {
   actor.afterEvent = () => database.record(replicaOf(node));
   const set = commandNamed("set") as CommandSpec;
   const write = () => call(node.engine, set, 0, Args.of(`${secret}copy`, `${world.nowMs}`));
-  await world.ask(actor, write, patienceMs);
+  await world.ask(actor, write, retryDeadlineMs);
   const problem = await erase(cluster, actor, node, database);
   const advised = /`backup delete` for (\w+)/.exec(problem)?.[1];
   const isWritten = ({ node: live }: Machine): boolean => {
@@ -89,8 +89,8 @@ export async function runCopy(cluster: Cluster): Promise<void> {
   };
   if (advised !== undefined && cluster.groups[0].leaders.some(isWritten))
     throw new Finding("harmful advice", problem);
-  await world.ask(actor, write, patienceMs);
-  if (world.chance() < 0.7) await world.ask(actor, () => node.close(), patienceMs);
+  await world.ask(actor, write, retryDeadlineMs);
+  if (world.chance() < 0.7) await world.ask(actor, () => node.close(), retryDeadlineMs);
   actor.kill();
 }
 
@@ -130,7 +130,7 @@ export async function runClone(cluster: Cluster, of: Machine): Promise<void> {
     await convertDirectory("detach", smallOptions, deps);
     await (await openNode(smallOptions, { ...deps, destination })).close();
   };
-  await attempt(cluster, "clone", world.ask(actor, start, patienceMs));
+  await attempt(cluster, "clone", world.ask(actor, start, retryDeadlineMs));
   actor.kill();
 }
 

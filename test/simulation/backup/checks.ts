@@ -5,7 +5,7 @@
  */
 import { type Clients, secret } from "../clients.ts";
 import type { Group } from "../cluster.ts";
-import { need, needHealth } from "../heal.ts";
+import { need, requireHealth } from "../heal.ts";
 import type { Machine } from "../machine.ts";
 import { command } from "../operator.ts";
 import { Actor, Finding } from "../world.ts";
@@ -25,7 +25,7 @@ export async function addGuests(group: Group, clients: Clients): Promise<void> {
 }
 
 /** @returns the timeline, once it has all entries of the leader. */
-async function needBackup(group: Group, clients: Clients): Promise<string> {
+async function requireBackup(group: Group, clients: Clients): Promise<string> {
   const { cluster, machines, mayFork } = group;
   const status = () => group.leaders[0]?.node?.status();
   const isCurrent = (): boolean =>
@@ -34,7 +34,7 @@ async function needBackup(group: Group, clients: Clients): Promise<string> {
   // A process begins a new timeline only once an hour.
   if ((mayFork || cluster.lossMs > 0) && !(await cluster.world.until(isCurrent, 5000))) {
     await Promise.all(machines.map((machine) => machine.stop()));
-    await needHealth(group, clients);
+    await requireHealth(group, clients);
   }
   await need(group, "current backup", isCurrent);
   return status()?.backup?.timeline ?? "";
@@ -53,7 +53,7 @@ async function drill(group: Group, clients: Clients): Promise<void> {
     await command(leader, "checkpoint", (node) => node.checkpoint());
     await runClone(cluster, leader);
   }
-  await needHealth(group, clients);
+  await requireHealth(group, clients);
 }
 
 /** Stops all nodes while a client counts. @returns the last number that it has got. */
@@ -95,9 +95,9 @@ async function checkRestore({ cluster }: Group, timeline: string, isNewest: bool
 export async function checkBackups(group: Group, clients: Clients): Promise<void> {
   const { world } = group.cluster;
   const { owners, objects } = group.cluster.destination as Destination;
-  await needBackup(group, clients);
+  await requireBackup(group, clients);
   if (world.chance() < 0.7) await drill(group, clients);
-  const last = await needBackup(group, clients);
+  const last = await requireBackup(group, clients);
   const counted = await stopCleanly(group, clients);
   for (const timeline of owners.keys()) {
     const found = await checkRestore(group, timeline, timeline === last || world.chance() < 0.5);

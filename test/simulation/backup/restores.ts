@@ -21,7 +21,7 @@ import { Actor } from "../world.ts";
 import { type Database, type Recorded, stateOf } from "./database.ts";
 import type { Destination } from "./destination.ts";
 
-export const patienceMs = 600_000;
+export const retryDeadlineMs = 600_000;
 
 export const replicaOf = (node: StrongroomNode): Replica =>
   (node as unknown as { replica: Replica }).replica;
@@ -95,7 +95,7 @@ async function restoreIn(cluster: Cluster, actor: Actor, wish: Wish): Promise<Re
 export async function restoreTimeline(cluster: Cluster, wish: Wish): Promise<Restored | null> {
   const actor = new Actor("restore");
   try {
-    return await cluster.world.ask(actor, () => restoreIn(cluster, actor, wish), patienceMs);
+    return await cluster.world.ask(actor, () => restoreIn(cluster, actor, wish), retryDeadlineMs);
   } finally {
     actor.kill();
   }
@@ -115,7 +115,7 @@ export async function openRestored(
   const database = cluster.destination?.owners.get(timeline) as Database;
   const options = { ...smallOptions, flushIntervalMs: 2000 };
   const open = () => openNode(options, { ...depsOf(cluster, actor, disk), ...more });
-  const node = await world.ask(actor, open, patienceMs);
+  const node = await world.ask(actor, open, retryDeadlineMs);
   // A confirmation may be lost with etcd, or arrive during the restore.
   const mustErase = !cluster.isFaulty && cluster.lossMs < 0 && !groups[0].mayFork;
   database.compare(timeline, wanted, stateOf(replicaOf(node)), mustErase);

@@ -83,7 +83,7 @@ function writeVersion({ key, value, created, modified }: Version, keysOnly = fal
 }
 
 /** A full etcd refuses each transaction that has a put, even in the branch that would not run. */
-function needSpace({ store, member, quotaBytes }: Answering, { success, failure }: Transaction) {
+function requireSpace({ store, member, quotaBytes }: Answering, { success, failure }: Transaction) {
   const puts = [...success, ...failure].filter(({ kind }) => kind === "put");
   if (puts.length === 0) return;
   const bytes = puts.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
@@ -94,7 +94,7 @@ function needSpace({ store, member, quotaBytes }: Answering, { success, failure 
 
 function transact(at: Answering, bytes: Buffer): Buffer {
   const transaction = readTransaction(new MessageReader(bytes));
-  needSpace(at, transaction);
+  requireSpace(at, transaction);
   const { succeeded, found } = at.store.transact(transaction);
   const response = headerOf(at.store).integer(2, Number(succeeded));
   for (const { request, versions } of found) {

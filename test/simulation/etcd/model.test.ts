@@ -93,7 +93,8 @@ async function transactRandomly(times: number): Promise<void> {
 /** Watches both from a revision, while further transactions run. */
 async function compareWatches(from: number): Promise<void> {
   const message = encodeWatch({ key: Buffer.from("a/"), end: Buffer.from("d") }, from).finish();
-  const [expected, found]: WatchResult[][] = [[], []];
+  const expected: WatchResult[] = [];
+  const found: WatchResult[] = [];
   const events = { message: (bytes: Buffer) => expected.push(decodeWatch(bytes)), ended() {} };
   const ends = [
     connection.stream({ path: method.watch, message }, false, events),

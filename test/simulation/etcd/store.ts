@@ -79,7 +79,8 @@ export class EtcdStore {
   }
 
   private placeOf(key: string): number {
-    let [low, high] = [0, this.present.length];
+    let low = 0;
+    let high = this.present.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (this.present[middle].key < key) low = middle + 1;

@@ -14,11 +14,11 @@ import {
 import { decodeEntries, type ShippedEntry } from "../../../formats/backup/entries.ts";
 import { decodeKeyObject } from "../../../formats/backup/key.ts";
 import {
-  claimPrefix,
   objectName,
   parseObjectName,
   recordName,
   type TimelineName,
+  writerEpochPrefix,
 } from "../../../formats/backup/names.ts";
 import { openPart, type Part } from "../../../formats/backup/part.ts";
 import {
@@ -32,7 +32,7 @@ import { node16Of, sessionIdOf } from "../../../formats/codec/registration.ts";
 import { entryTextAt, LogOpener } from "../../../formats/sealed/log.ts";
 import { logPrefix } from "../../../formats/sealed/place.ts";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
-import { unwrapWith } from "../claims.ts";
+import { unwrapWith } from "../writer-epochs.ts";
 
 const primitives = loadPrimitives();
 
@@ -70,7 +70,7 @@ class Examination {
     const bytes = this.get(recordName(this.place, number));
     const header = readRecordHeader(bytes, this.place, number);
     for (const name of this.objects.keys()) {
-      if (!name.startsWith(claimPrefix(this.place, "keys", header.claim))) continue;
+      if (!name.startsWith(writerEpochPrefix(this.place, "keys", header.writerEpoch))) continue;
       const key = await unwrapWith(this.kek, decodeKeyObject(this.get(name), name));
       const content = key === null ? null : openRecord(primitives, key, header, bytes);
       if (content !== null) return { header, content, digest: recordDigest(primitives, bytes) };
@@ -93,7 +93,8 @@ class Examination {
     for (let number = from; number <= to; number++) {
       const record = await this.record(number);
       const { header, content } = record;
-      if (content.kind === "claim") keys = new Map(content.keys.map((k) => [k.keyId, k.raw]));
+      if (content.kind === "writer-epoch")
+        keys = new Map(content.keys.map((k) => [k.keyId, k.raw]));
       if (content.kind === "base") {
         for (const { parts } of content.segments) this.parts("data", parts);
         expect(content.lastIndex).toBeGreaterThanOrEqual(placeOfBase(content).index);
@@ -111,7 +112,7 @@ class Examination {
           text += decrypted(shipped, header, content, keys);
         }
         if (content.lastIndex === lastIndex) expect(content.logDigest).toEqual(logDigest);
-        else expect(content.kind === "claim" && isExplained(content, newest)).toBe(true);
+        else expect(content.kind === "writer-epoch" && isExplained(content, newest)).toBe(true);
       }
       before = record;
     }
@@ -124,14 +125,14 @@ class Examination {
   }
 }
 
-/** True if the entries that a claim skips are before the oldest base, or in a known gap. */
+/** True if the entries that a writer epoch skips are before the oldest base, or in a known gap. */
 function isExplained({ lastIndex, gapFrom }: Content, { bases, gaps }: Base): boolean {
   if (lastIndex <= bases[0].index || lastIndex > bases[bases.length - 1].index)
     return lastIndex <= bases[0].index || gapFrom !== null;
   return gaps.some(({ from, to }) => from.index < lastIndex && lastIndex <= to.index);
 }
 
-/** Uses only the record's sessions and its claim's keys. Also checks the entry's time. */
+/** Uses only the record's sessions and its writer epoch's keys. Also checks the entry's time. */
 function decrypted(
   { entry, timeMs }: ShippedEntry,
   { database }: RecordHeader,
@@ -144,7 +145,7 @@ function decrypted(
     sessions.find((one) => sessionIdOf(one.salt, primitives.sha256) === session) ??
     expect.fail("a record lacks a session");
   const place = { use: "log", keyId, salt, epoch, group: 0, node16: node16Of(fullNodeId) } as const;
-  const key = keys.get(keyId) ?? expect.fail(`a claim lacks key ${keyId}`);
+  const key = keys.get(keyId) ?? expect.fail(`a writer epoch lacks key ${keyId}`);
   const prefix = logPrefix({ cluster: database, group: 0 });
   const opener = new LogOpener(primitives, deriveSubkey(primitives, key, place), prefix, keyId);
   const length = opener.open(entry, 0, entry.length);
@@ -165,5 +166,5 @@ export async function examine(objects: Objects, place: TimelineName, kek: Kek): 
   const { content: head } = await examination.record(last);
   if (head.base === 0) return { head, base: null, text: "" };
   const base = (await examination.record(head.base)).content as Base;
-  return { head, base, text: await examination.chain(base.bases[0].claim, last, base) };
+  return { head, base, text: await examination.chain(base.bases[0].writerEpoch, last, base) };
 }

@@ -1,5 +1,5 @@
-// Goal: a key in AWS KMS passes the tests of every KEK, and only this key opens its wraps, in their
-// place.
+// Goal: a key in AWS KMS passes the tests of every KEK, and only this key opens its wrapped copies,
+// in their place.
 // Method: run the AWS SDK against a local server that implements the documented protocol and
 // simulates failures.
 import { afterAll, afterEach, expect, test } from "vitest";

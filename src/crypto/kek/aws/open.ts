@@ -1,8 +1,8 @@
 /**
  * A KEK in AWS KMS. `Encrypt` and `Decrypt` receive the binding as encryption context, which KMS
- * authenticates and shows in CloudTrail. Each call names the key, so a wrap by another key of the
- * account cannot be opened. The SDK's own retries are off, because they would ignore our time
- * limits. AWS KMS API Reference, Encrypt, Decrypt, DescribeKey.
+ * authenticates and shows in CloudTrail. Each call names the key, so a wrapped key by another key
+ * of the account cannot be opened. The SDK's own retries are off, because they would ignore our
+ * time limits. AWS KMS API Reference, Encrypt, Decrypt, DescribeKey.
  * @module
  */
 import type { KMSClient } from "@aws-sdk/client-kms";

@@ -1,6 +1,6 @@
 /**
  * Parses `aws:ARN?…`, the name of a symmetric key in AWS KMS. Aliases are refused: they can be
- * changed to another key, and old wraps could then no longer be opened. See
+ * changed to another key, and old wrapped keys could then no longer be opened. See
  * docs/operations/kek-aws.md.
  * @module
  */
@@ -14,7 +14,7 @@ export interface AwsSpec {
   readonly endpoint: string | null;
   /** Profile of the shared configuration files. */
   readonly profile: string | null;
-  /** Stored with each wrap: `aws:ARN`. */
+  /** Stored with each wrapped key: `aws:ARN`. */
   readonly id: string;
 }
 

@@ -1,5 +1,6 @@
 // Goal: keys in Azure Key Vault and in a Managed HSM pass the tests of every KEK. No other key or
-// place and no forged signature opens a wrap. Old wraps can be opened after a rotation.
+// place and no forged signature opens a wrapped key. Old wrapped keys can be opened after a
+// rotation.
 // Method: run the Azure SDK over TLS against a local server that implements the documented REST API
 // and simulates failures; compare the layout with golden bytes.
 // @module-tag openssl
@@ -118,7 +119,7 @@ test("azure: a key with the wrong type, size or permissions is refused", async (
   expect(new Set(server.requests)).toEqual(new Set(["get"]));
 });
 
-test("azure: old wraps open after a rotation, and new wraps use the new version", async () => {
+test("azure: old wrapped keys open after a rotation, new ones use the new version", async () => {
   for (const [server, kty] of [
     [await serve(), "RSA"],
     [await serve("managedhsm"), "oct-HSM"],
@@ -154,7 +155,8 @@ test("azure: an expired key only unwraps; a disabled key does nothing", async ()
 test("azure: a forged wrap is refused by its signature and never unwrapped", async () => {
   const server = await serve();
   const kek = await openOn(server);
-  const [one, other] = [await kek.wrap(dek(), binding), await kek.wrap(dek(), binding)];
+  const one = await kek.wrap(dek(), binding);
+  const other = await kek.wrap(dek(), binding);
   const mixed = Buffer.concat([one.subarray(0, 17 + 256), other.subarray(17 + 256)]);
   server.requests = [];
   await expect(kek.unwrap(mixed, binding)).rejects.toThrow(coded("KEK_WRONG"));

@@ -15,8 +15,8 @@ import { readSecretText } from "../secrets.ts";
 import type { AzureSpec } from "./spec.ts";
 
 /**
- * Maximum number of cached clients, one for each key version. A damaged wrap may contain any
- * version.
+ * Maximum number of cached clients, one for each key version. A corrupted wrapped key may contain
+ * any version.
  */
 const clientsMax = 16;
 
@@ -71,11 +71,9 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
  */
 function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credential {
   const { environment } = deps;
-  const [tenant, client, authorityHost] = [
-    readVariable(environment, ["AZURE_TENANT_ID"]),
-    readVariable(environment, ["AZURE_CLIENT_ID"]),
-    readVariable(environment, ["AZURE_AUTHORITY_HOST"]),
-  ];
+  const tenant = readVariable(environment, ["AZURE_TENANT_ID"]);
+  const client = readVariable(environment, ["AZURE_CLIENT_ID"]);
+  const authorityHost = readVariable(environment, ["AZURE_AUTHORITY_HOST"]);
   const secret = takeVariable(environment, ["AZURE_CLIENT_SECRET"]);
   // Do not ask Microsoft about a login service that the operator has configured.
   const authority = authorityHost === null ? {} : { authorityHost, disableInstanceDiscovery: true };

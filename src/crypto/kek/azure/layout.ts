@@ -1,8 +1,9 @@
 /**
- * Encodes wraps by keys in Azure, and the text that an RSA key signs. Each wrap contains the
- * version of the key, so that old wraps can be opened after a rotation. RSA-OAEP does not
- * authenticate: anyone with the public key could wrap their own DEK. Therefore each RSA wrap is
- * signed, together with its place, version and protocol. See docs/formats/kek-services.md.
+ * Encodes wrapped keys by keys in Azure, and the text that an RSA key signs. Each wrapped key
+ * contains the version of the key, so that old wrapped keys can be opened after a rotation.
+ * RSA-OAEP does not authenticate: anyone with the public key could wrap their own DEK. Therefore
+ * each RSA wrap is signed, together with its place, version and protocol. See
+ * docs/formats/kek-services.md.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -71,18 +72,21 @@ export function decodeWrap(bytes: Uint8Array): AesWrap | RsaWrap {
   const body = wrap.subarray(headBytes);
   if (form === aesForm && body.length === ivBytes + dekBytes + tagBytes)
     return {
-      ...{ kind: "aes", version, iv: body.subarray(0, ivBytes) },
+      kind: "aes",
+      version,
+      iv: body.subarray(0, ivBytes),
       ciphertext: body.subarray(ivBytes, ivBytes + dekBytes),
       tag: body.subarray(-tagBytes),
     };
   const modulus = body.length / 2;
   if (form === rsaForm && Number.isInteger(modulus) && isModulus(modulus))
     return {
-      ...{ kind: "rsa", version },
+      kind: "rsa",
+      version,
       ciphertext: body.subarray(0, modulus),
       signature: body.subarray(modulus),
     };
-  throw new StrongroomError("KEK_WRONG", "no wrap by a key in Azure");
+  throw new StrongroomError("KEK_WRONG", "the key was not wrapped by a key in Azure");
 }
 
 /** SHA-256 of `domain | form u8 | version 16 | binding bytes u8 | binding | ciphertext`. */

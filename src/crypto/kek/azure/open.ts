@@ -1,9 +1,9 @@
 /**
  * A KEK in Azure Key Vault or a Managed HSM. A symmetric key (`oct-HSM`) encrypts with A256GCM and
  * the binding as associated data. RSA does not support associated data: an RSA key wraps with
- * RSA-OAEP-256, then signs the wrap and its place with PS256. The signature is verified before
- * anything is unwrapped. Each wrap uses the latest version of the key and contains its name. Azure
- * Key Vault REST API, Keys; docs/formats/kek-services.md.
+ * RSA-OAEP-256, then signs the wrapped key and its place with PS256. The signature is verified
+ * before anything is unwrapped. Each wrapped key uses the latest version of the key and contains
+ * its name. Azure Key Vault REST API, Keys; docs/formats/kek-services.md.
  * @module
  */
 import type { KeyVaultKey } from "@azure/keyvault-keys";
@@ -62,7 +62,8 @@ class AzureKms implements RemoteKms {
         additionalAuthenticatedData: binding,
       } as const;
       const sealed = await client.encrypt(parameters, options);
-      const [iv, tag] = [bytesOf(sealed.iv), bytesOf(sealed.authenticationTag)];
+      const iv = bytesOf(sealed.iv);
+      const tag = bytesOf(sealed.authenticationTag);
       return encodeWrap({ kind, version, iv, ciphertext: bytesOf(sealed.result), tag });
     }
     const ciphertext = bytesOf((await client.wrapKey("RSA-OAEP-256", dek, options)).result);
@@ -79,7 +80,7 @@ class AzureKms implements RemoteKms {
         : await this.#unwrapKey(wrap, binding, attempt);
     } catch (error) {
       if (!isMissing(error)) throw error;
-      // If the key exists, the version in the wrap does not.
+      // If the key exists, the version in the wrapped key does not.
       const { keys } = await this.#clients.get();
       await keys.getKey(this.#spec.key, { abortSignal: attempt.signal });
       throw new StrongroomError("KEK_WRONG", "the key does not have this version");

@@ -1,7 +1,7 @@
 /**
  * Parses `azure:https://NAME.vault.azure.net/keys/KEY?…`, the name of a key in Azure Key Vault or a
- * Managed HSM. Names with a version are refused, because new wraps would still use the old version
- * after a rotation. See docs/operations/kek-azure.md.
+ * Managed HSM. Names with a version are refused, because new wrapped keys would still use the old
+ * version after a rotation. See docs/operations/kek-azure.md.
  * @module
  */
 import { checkParameters, endpointIn, fileIn, type Refuse, refuserOf } from "../parameters.ts";
@@ -14,7 +14,7 @@ export interface AzureSpec {
   readonly endpoint: string | null;
   /** PEM file with trusted CA certificates; null: those of the system. */
   readonly caFile: string | null;
-  /** Stored with each wrap: `azure:NAME.vault.azure.net/keys/KEY`. */
+  /** Stored with each wrapped key: `azure:NAME.vault.azure.net/keys/KEY`. */
   readonly id: string;
 }
 

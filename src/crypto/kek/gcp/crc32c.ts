@@ -1,6 +1,6 @@
 /**
- * CRC-32C (Castagnoli) of short texts. Cloud KMS uses it for every field to detect damage between
- * client and service. RFC 3720, appendix B.4. It does not authenticate.
+ * CRC-32C (Castagnoli) of short texts. Cloud KMS uses it for every field to detect corruption
+ * between client and service. RFC 3720, appendix B.4. It does not authenticate.
  * @module
  */
 

@@ -75,7 +75,7 @@ export function gcpFailure(error: unknown, operation: KmsOperation): Failure {
     return fail("KEK_DENIED", `the token service returned status ${status}`);
   }
   if (code === invalidArgument && /crc32c|checksum/i.test(words))
-    return fail("KEK_UNAVAILABLE", "the request was damaged in transit");
+    return fail("KEK_UNAVAILABLE", "the request was corrupted in transit");
   if (code === invalidArgument && operation === "unwrap") return fail("KEK_WRONG", words);
   const known = typeof code === "number" ? codes[code] : undefined;
   if (known !== undefined) return fail(known, words);

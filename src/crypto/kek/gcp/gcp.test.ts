@@ -1,5 +1,6 @@
 // Goal: a key in Google Cloud KMS passes the tests of every KEK. No other key or place opens a
-// wrap, damage in transit is detected, and old wraps can be opened after a rotation.
+// wrapped key, corruption in transit is detected, and old wrapped keys can be opened after a
+// rotation.
 // Method: run Google's client against a local server that implements the documented REST API and
 // simulates failures.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -76,7 +77,7 @@ test("gcp: only a symmetric encryption key is accepted", async () => {
   expect(server.requests).toEqual(["get"]);
 });
 
-test("gcp: old wraps open after a rotation, unless their version is disabled", async () => {
+test("gcp: old wrapped keys open after a rotation, unless their version is disabled", async () => {
   const server = await serve();
   const key = server.createKey();
   const kek = await open(specOf(server, key.name));
@@ -95,7 +96,7 @@ test("gcp: old wraps open after a rotation, unless their version is disabled", a
   await expect(fresh.wrap(dek(), binding)).rejects.toThrow(coded("KEK_DISABLED"));
 });
 
-test("gcp layout: a wrap is exactly the ciphertext of the service", async () => {
+test("gcp layout: a wrapped key is exactly the ciphertext of the service", async () => {
   const server = await serve();
   const kek = await open(specOf(server, server.createKey().name));
   let reported = "";
@@ -105,7 +106,7 @@ test("gcp layout: a wrap is exactly the ciphertext of the service", async () => 
   expect((await kek.wrap(dek(), binding)).toString("base64")).toBe(reported);
 });
 
-test("gcp: a damaged response, or one from another key, is discarded", async () => {
+test("gcp: a corrupted response, or one from another key, is discarded", async () => {
   const server = await serve();
   const kek = await open(specOf(server, server.createKey().name));
   const wrapped = await kek.wrap(dek(), binding);
@@ -141,8 +142,8 @@ test("gcp: missing credentials and a rejected token have their own errors", asyn
   const wrong = { code: 3, httpStatusCode: 400, message: "Decryption failed" };
   expect(gcpFailure(wrong, "unwrap").error).toMatchObject({ code: "KEK_WRONG" });
   expect(gcpFailure(wrong, "wrap").error).toMatchObject({ code: "KEK_REFUSED" });
-  const damaged = { ...wrong, message: "The checksum in field ciphertext_crc32c differs" };
-  expect(gcpFailure(damaged, "unwrap").error).toMatchObject({ code: "KEK_UNAVAILABLE" });
+  const corrupted = { ...wrong, message: "The checksum in field ciphertext_crc32c differs" };
+  expect(gcpFailure(corrupted, "unwrap").error).toMatchObject({ code: "KEK_UNAVAILABLE" });
 });
 
 test("gcp: the undecoded errors of version 5 of the client have the same codes", () => {

@@ -1,10 +1,10 @@
 /**
  * A KEK in Google Cloud KMS. `Encrypt` and `Decrypt` of a symmetric key receive the binding as
- * associated data, over REST. The ciphertext contains the key version, so old wraps can be opened
- * while their version is enabled. CRC-32C detects damage in transit in both directions. The SDK's
- * own retries are off, because they would ignore our time limits. Its errors contain requests with
- * tokens, so none is kept as a cause. Cloud KMS API v1, CryptoKey.encrypt and decrypt;
- * docs/formats/kek-services.md.
+ * associated data, over REST. The ciphertext contains the key version, so old wrapped keys can be
+ * opened while their version is enabled. CRC-32C detects corruption in transit in both directions.
+ * The SDK's own retries are off, because they would ignore our time limits. Its errors contain
+ * requests with tokens, so none is kept as a cause. Cloud KMS API v1, CryptoKey.encrypt and
+ * decrypt; docs/formats/kek-services.md.
  * @module
  */
 import type { KeyManagementServiceClient } from "@google-cloud/kms";
@@ -72,7 +72,7 @@ class GcpKms implements RemoteKms {
     if (!String(name).startsWith(`${this.#spec.name}/cryptoKeyVersions/`))
       throw new StrongroomError("KEK_REFUSED", "the response came from another key");
     if (verifiedPlaintextCrc32c !== true || verifiedAdditionalAuthenticatedDataCrc32c !== true)
-      throw damaged("the request");
+      throw corrupted("the request");
     checkSum(ciphertext, answer.ciphertextCrc32c, "the ciphertext");
     return ciphertext;
   }
@@ -136,11 +136,11 @@ function bytesOf(field: Uint8Array | string | null | undefined): Uint8Array {
 }
 
 /** A retryable error: KMS requires that such a response is discarded and the request repeated. */
-function damaged(what: string): StrongroomError {
-  return new StrongroomError("KEK_UNAVAILABLE", `${what} was damaged in transit`);
+function corrupted(what: string): StrongroomError {
+  return new StrongroomError("KEK_UNAVAILABLE", `${what} was corrupted in transit`);
 }
 
 function checkSum(bytes: Uint8Array, expected: unknown, what: string): void {
   const { value } = Object(expected) as { value?: unknown };
-  if (String(value) !== String(crc32c(bytes))) throw damaged(what);
+  if (String(value) !== String(crc32c(bytes))) throw corrupted(what);
 }

@@ -1,7 +1,7 @@
 /**
  * Parses `gcp:projects/P/locations/L/keyRings/R/cryptoKeys/K?…`, the name of a symmetric key in
- * Google Cloud KMS. Names with a version are refused, because wraps by other versions could not be
- * opened. See docs/operations/kek-gcp.md.
+ * Google Cloud KMS. Names with a version are refused, because wrapped keys by other versions could
+ * not be opened. See docs/operations/kek-gcp.md.
  * @module
  */
 import { checkParameters, endpointIn, type Refuse, refuserOf } from "../parameters.ts";
@@ -17,7 +17,7 @@ export interface GcpSpec {
   readonly name: string;
   /** Another endpoint than `cloudkms.googleapis.com`: a regional or private one, or a test. */
   readonly endpoint: GcpEndpoint | null;
-  /** Stored with each wrap: `gcp:NAME`. */
+  /** Stored with each wrapped key: `gcp:NAME`. */
   readonly id: string;
 }
 

@@ -1,4 +1,4 @@
-// Permanent format of a wrap by a key in a token, 61 bytes:
+// Permanent format of a wrapped key by a key in a token, 61 bytes:
 //
 //   offset  size  field
 //        0     1  form        1: CKM_AES_GCM
@@ -74,7 +74,7 @@ class Pkcs11Kms implements RemoteKms {
 
   async unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Uint8Array> {
     if (wrapped.length !== wrapBytes || wrapped[0] !== form)
-      throw new StrongroomError("KEK_WRONG", "not a wrap by a key in a token");
+      throw new StrongroomError("KEK_WRONG", "not a wrapped key by a key in a token");
     const iv = wrapped.subarray(1, 1 + ivBytes);
     const input = wrapped.subarray(1 + ivBytes);
     try {
@@ -99,7 +99,7 @@ class Pkcs11Kms implements RemoteKms {
 
   /**
    * Some tokens use the same code for a wrong authentication tag and for other failures. If the key
-   * works with other data, the wrap is wrong.
+   * works with other data, the wrapped key is wrong.
    * @throws the error of the test if the key does not work.
    */
   async #roundTrip(): Promise<void> {
@@ -107,7 +107,8 @@ class Pkcs11Kms implements RemoteKms {
     const iv = this.#deps.random.bytes(ivBytes);
     const sample = Buffer.alloc(dekBytes);
     const sealed = await this.#call({ operation: "encrypt", iv, aad: binding, input: sample });
-    const [used, input] = [sealed.subarray(0, ivBytes), sealed.subarray(ivBytes)];
+    const used = sealed.subarray(0, ivBytes);
+    const input = sealed.subarray(ivBytes);
     await this.#call({ operation: "decrypt", iv: used, aad: binding, input });
   }
 
@@ -158,5 +159,5 @@ class Pkcs11Kms implements RemoteKms {
   }
 }
 
-/** A failed decryption that the wrap or the token may have caused. */
+/** A failed decryption that the wrapped key or the token may have caused. */
 class AmbiguousFailure extends StrongroomError {}

@@ -95,7 +95,9 @@ kekSuite("pkcs11", (which) => open(kekSpec(which), { limits }), 7);
 
 remoteKekSuite("pkcs11", async (): Promise<RemoteHarness> => {
   const answer = (step: Pkcs11Answer["step"], code: number): Pkcs11Answer => ({
-    ...{ step, code, output: Buffer.alloc(0) },
+    step,
+    code,
+    output: Buffer.alloc(0),
   });
   const faults: Partial<Record<Fault, Pkcs11Answer>> = {
     down: answer("token-absent", 0),
@@ -188,7 +190,8 @@ test("pkcs11: the PIN comes from a private file, or a variable that is then remo
 });
 
 test("pkcs11: concurrent calls use separate sessions", async () => {
-  const [one, two] = [await open(kekSpec(1), { limits }), await open(kekSpec(2), { limits })];
+  const one = await open(kekSpec(1), { limits });
+  const two = await open(kekSpec(2), { limits });
   const asked = Array.from({ length: 3 }, async (_, at) => {
     const kek = at % 2 === 0 ? one : two;
     return kek.unwrap(await kek.wrap(dek(), binding), binding);
@@ -203,14 +206,14 @@ test("pkcs11: each call opens its own session, so lost ones do not matter", asyn
     if (code === undefined) return driver(request);
     return Promise.resolve({ step: "session", code, output: Buffer.alloc(0) });
   };
-  const patient = { ...limits, attemptsMax: 8 };
-  const kek = await open(kekSpec(1), { limits: patient, pkcs11: () => losing });
+  const generous = { ...limits, attemptsMax: 8 };
+  const kek = await open(kekSpec(1), { limits: generous, pkcs11: () => losing });
   const wrapped = await kek.wrap(dek(), binding);
   expect(codes).toEqual([]);
   expect((await kek.unwrap(wrapped, binding)).equals(dek())).toBe(true);
 });
 
-test("pkcs11: a device failure is not reported as a wrong wrap", async () => {
+test("pkcs11: a device failure is not reported as a wrong wrapped key", async () => {
   const kek = await open(kekSpec(1), { limits });
   const wrapped = await kek.wrap(dek(), binding);
   const broken: Pkcs11Driver = async ({ operation }) =>

@@ -12,7 +12,8 @@ export interface Pkcs11Name {
   /** Null if the PIN is in the environment. */
   readonly pinFile: string | null;
   /**
-   * Stored with each wrap: the attributes that identify the token and the key, in a fixed order.
+   * Stored with each wrapped key: the attributes that identify the token and the key, in a fixed
+   * order.
    */
   readonly id: string;
 }

@@ -93,7 +93,11 @@ export class VaultClient {
     if (this.#namespace !== null) headers["x-vault-namespace"] = this.#namespace;
     if (body !== null) headers["content-type"] = "application/json";
     return this.#http({
-      ...{ method, url, headers, signal, bytesMax: answerBytesMax },
+      method,
+      url,
+      headers,
+      signal,
+      bytesMax: answerBytesMax,
       ...(body === null ? {} : { body: JSON.stringify(body) }),
       ...(this.#caFile === null ? {} : { ca: readSecretText(this.#caFile, { shared: true }) }),
     });

@@ -1,4 +1,4 @@
-// Permanent format of a wrap by a Transit key:
+// Permanent format of a wrapped key by a Transit key:
 //
 //   offset  size  field
 //        0     1  form         1: binding as associated_data; 2: of a derived key, as context too
@@ -72,7 +72,8 @@ class TransitKms implements RemoteKms {
     if (data.convergent_encryption === true)
       throw new StrongroomError("KEK_UNSUITABLE", "it uses convergent encryption");
     if (data.soft_deleted === true) throw new StrongroomError("KEK_DISABLED", "it is deleted");
-    const [latest, least] = [Number(data.latest_version), Number(data.min_encryption_version ?? 0)];
+    const latest = Number(data.latest_version);
+    const least = Number(data.min_encryption_version ?? 0);
     if (version !== null && (version > latest || version < least))
       throw new StrongroomError("KEK_DISABLED", `version ${version} cannot encrypt`);
     this.#derived = data.derived === true;
@@ -106,10 +107,10 @@ class TransitKms implements RemoteKms {
     const bytes = Buffer.from(wrapped.buffer, wrapped.byteOffset, wrapped.length);
     const form = bytes[0];
     if (bytes.length <= headBytes || (form !== forms.bound && form !== forms.derived))
-      throw new StrongroomError("KEK_WRONG", "not a wrap by a Transit key");
+      throw new StrongroomError("KEK_WRONG", "not a wrapped key by a Transit key");
     const version = bytes.readUInt32BE(1);
     // The service treats 0 as 1.
-    if (version === 0) throw new StrongroomError("KEK_WRONG", "a wrap by version 0");
+    if (version === 0) throw new StrongroomError("KEK_WRONG", "a wrapped key by version 0");
     const ciphertext = `vault:v${version}:${base64(bytes.subarray(headBytes))}`;
     const body = { ciphertext, ...bound(form, binding) };
     const answer = await this.#ask("POST", `${mount}/decrypt/${key}`, body, attempt);

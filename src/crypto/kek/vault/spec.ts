@@ -27,7 +27,7 @@ export interface VaultSpec {
   readonly tokenFile: string | null;
   readonly secretIdFile: string | null;
   readonly jwtFile: string | null;
-  /** Stored with each wrap: `transit:HOST:PORT/[NAMESPACE/]MOUNT/KEY`. */
+  /** Stored with each wrapped key: `transit:HOST:PORT/[NAMESPACE/]MOUNT/KEY`. */
   readonly id: string;
 }
 
@@ -51,13 +51,19 @@ export function parseVaultSpec(provider: string, text: string): VaultSpec {
   const path = pathname.split("/").slice(1);
   if (path.length < 2 || !path.every((part) => segment.test(part)))
     refuse("the path must be /MOUNT/KEY");
-  const [mount, key] = [path.slice(0, -1).join("/"), path.at(-1) as string];
+  const mount = path.slice(0, -1).join("/");
+  const key = path.at(-1) as string;
   const auth = auths.find((name) => name === (query.get("auth") ?? "token"));
   if (auth === undefined) refuse(`auth must be one of ${auths.join(", ")}`);
   const namespace = pathOf(query, "namespace", refuse);
   const place = [url.host, ...(namespace === null ? [] : [namespace]), mount, key].join("/");
   return {
-    ...{ provider, origin: url.origin, mount, key, namespace, auth },
+    provider,
+    origin: url.origin,
+    mount,
+    key,
+    namespace,
+    auth,
     version: versionOf(query, refuse),
     caFile: fileIn(query, "ca", refuse),
     authMount: pathOf(query, "auth-mount", refuse) ?? auth,
@@ -86,7 +92,7 @@ function versionOf(query: URLSearchParams, refuse: Refuse): number | null {
     : refuse("version must be a number, at least 1");
 }
 
-/** The id in existing wraps, from before the service had a new address. */
+/** The id in existing wrapped keys, from before the service had a new address. */
 function idOf(query: URLSearchParams, refuse: Refuse): string | null {
   const id = query.get("id");
   if (id === null) return null;

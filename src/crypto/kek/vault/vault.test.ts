@@ -38,12 +38,12 @@ async function serve(tls: Tls | null = null): Promise<TransitServer> {
 }
 
 /** Short pauses, but enough time for a response on a busy machine. */
-const patientLimits = { ...quickLimits, attemptMsMax: 5000, callMsMax: 15_000 };
+const generousLimits = { ...quickLimits, attemptMsMax: 5000, callMsMax: 15_000 };
 
 async function open(
   spec: string,
   environment: Environment,
-  limits = patientLimits,
+  limits = generousLimits,
 ): Promise<KekProvider> {
   const kek = await openKek(spec, { ...systemDeps(), environment, limits });
   keks.push(kek);
@@ -94,7 +94,7 @@ test("vault: golden wrap layout; the id contains the place of the key", async ()
 test("vault: temporary statuses are retryable, all others are permanent", async () => {
   const server = await serve();
   for (const status of [412, 429, 472, 473, 500, 502, 503]) {
-    const kek = await open(specOf(server), byRoot(server), { ...patientLimits, attemptsMax: 1 });
+    const kek = await open(specOf(server), byRoot(server), { ...generousLimits, attemptsMax: 1 });
     await server.fail(refusal(status), 1);
     await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded("KEK_UNAVAILABLE"));
   }
@@ -140,7 +140,7 @@ test("vault: the health check detects a service without associated data", async 
   expect(health.reason).toMatch(/KEK_UNSUITABLE/);
 });
 
-test("vault versions: old wraps open after a rotation; a fixed version wraps", async () => {
+test("vault versions: old wrapped keys open after a rotation; a fixed version wraps", async () => {
   const server = await serve();
   const transit = server.mount("|transit");
   const kek = await open(specOf(server), byRoot(server));
@@ -204,7 +204,8 @@ test("vault token: read from a variable, which is then removed, also for two KEK
 test("vault token: the file is read again after its token was rejected", async () => {
   const server = await serve();
   server.policy("all", `path "transit/*" { capabilities = ["read", "update"] }`);
-  const [old, fresh] = [server.token("all"), server.token("all")];
+  const old = server.token("all");
+  const fresh = server.token("all");
   const path = secretFile("token", `${old}\n`);
   const kek = await open(specOf(server, "kek1", `?token-file=${path}`), {});
   await kek.wrap(dek(), binding);
@@ -251,7 +252,7 @@ test("vault login: a token that expires soon is not used", async () => {
   let now = 0;
   const clock = { ...systemDeps().clock, monotonicMs: () => now };
   const environment = { VAULT_SECRET_ID: "s" };
-  const deps = { ...systemDeps(), environment, limits: patientLimits, clock };
+  const deps = { ...systemDeps(), environment, limits: generousLimits, clock };
   const kek = await openKek(specOf(server, "kek1", "?auth=approle&role=r"), deps);
   keks.push(kek);
   const wrapped = await kek.wrap(dek(), binding);
@@ -271,7 +272,8 @@ test("vault login: Kubernetes token, with another mount name", async () => {
 });
 
 test("vault: redirects of a standby are followed, but not from https to http", async () => {
-  const [active, standby] = [await serve(), await serve()];
+  const active = await serve();
+  const standby = await serve();
   standby.redirect = active.origin;
   const kek = await open(specOf(standby), byRoot(active));
   await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded("KEK_UNTRUSTED"));
@@ -281,7 +283,8 @@ test("vault: redirects of a standby are followed, but not from https to http", a
 test("vault over TLS: only the configured CA is trusted, also after a redirect", {
   tags: "openssl",
 }, async () => {
-  const [keyFile, ca] = [join(folder, "tls.key"), join(folder, "tls.pem")];
+  const keyFile = join(folder, "tls.key");
+  const ca = join(folder, "tls.pem");
   const subject = ["-subj", "/CN=vault", "-addext", "subjectAltName=IP:127.0.0.1"];
   execFileSync(
     "openssl",
@@ -292,7 +295,8 @@ test("vault over TLS: only the configured CA is trusted, also after a redirect",
     { stdio: "ignore" },
   );
   const tls = { cert: readFileSync(ca, "utf8"), key: readFileSync(keyFile, "utf8") };
-  const [server, standby] = [await serve(tls), await serve(tls)];
+  const server = await serve(tls);
+  const standby = await serve(tls);
   const untrusting = await open(specOf(server), byRoot(server));
   await expect(untrusting.wrap(dek(), binding)).rejects.toThrow(coded("KEK_UNTRUSTED"));
   expect(server.requests).toEqual([]);

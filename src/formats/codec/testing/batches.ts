@@ -90,7 +90,9 @@ function readCommand(reader: BatchDecoder): Command {
 function readTransaction(reader: BatchDecoder): Transaction {
   const watches: Watch[] = [];
   for (let left = reader.u32(); left > 0; left--) {
-    const [database, index, ordinal] = [reader.u8(), reader.safe64(), reader.u32()];
+    const database = reader.u8();
+    const index = reader.safe64();
+    const ordinal = reader.u32();
     watches.push({ database, index, ordinal, key: Buffer.from(reader.bytes()) });
   }
   const commands: Command[] = [];

@@ -60,7 +60,8 @@ class Groups {
   }
 
   async move(from: number, key: Buffer, isUndone: boolean): Promise<void> {
-    const [to, slots] = [1 - from, parseSlots(`${slotOf(key)}`)];
+    const to = 1 - from;
+    const slots = parseSlots(`${slotOf(key)}`);
     const out = (state: SlotState) => state.outgoing as OutgoingMove;
     const into = (state: SlotState) => state.incoming(from) as IncomingMove;
     const move = out(await this.step(from, (state) => steps.beginMove(state, to, slots)));
@@ -103,7 +104,8 @@ type Content = Awaited<ReturnType<typeof contentOf>>;
 
 /** The slots that a group has once the restored source has finished its move. */
 function finalSlots({ state }: Content, other: Content, otherGroup: number): Uint8Array {
-  const [move, out] = [state.incoming(otherGroup), other.state.outgoing];
+  const move = state.incoming(otherGroup);
+  const out = other.state.outgoing;
   if (move?.state !== "receiving" && move?.state !== "complete") return state.owned;
   // Nobody would end this move.
   expect([out?.number, out?.state === "ended"]).toEqual([move.number, false]);
@@ -128,7 +130,8 @@ async function checkCuts(cuts: Cut[], deps: RestoreDeps, known: Map<string, Cont
 /** @param open - Returns an empty destination. */
 export async function movingSlotsTest(open: () => ObjectStore): Promise<void> {
   for (const skew of sized([3], [-15, -9, -3, -1, 1, 2, 9, 15])) {
-    const [rig, groups] = [new BackupRig(open()), new Groups()];
+    const rig = new BackupRig(open());
+    const groups = new Groups();
     rig.accepted = ["older-state"];
     const marginMs = Math.abs(skew) * stepMs;
     await groups.start(rig, skew * stepMs);

@@ -34,7 +34,9 @@ async function read(name: string, type: string): Promise<Page> {
   }
 }
 
-/** All responses share one copy, so a stranger cannot fill the memory with requests. */
+/**
+ * All responses share one copy, so an unauthenticated client cannot fill the memory with requests.
+ */
 function file(name: string, type: string): () => Promise<Page> {
   let kept: Promise<Page> | null = null;
   return async () => {

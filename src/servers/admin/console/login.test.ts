@@ -49,7 +49,8 @@ async function operator(): Promise<Browser> {
 const rotation = { purpose: "storage" };
 
 test("login: a session needs its cookie, its path and the origin of the port", async () => {
-  const [own, other] = [await operator(), await operator()];
+  const own = await operator();
+  const other = await operator();
   expect(own.attributes).toBe(`Path=${own.path}; HttpOnly; SameSite=Strict`);
   for (const origin of ["http://127.0.0.1:1", "http://127.0.0.1", "https://example.org", "null"])
     expect(await own.call("RotateKey", rotation, { origin })).toBe("ADMIN_ORIGIN_REFUSED");

@@ -29,7 +29,8 @@ function begin(isOperator: boolean) {
 }
 
 test("sessions: a token works once, and not after its time", () => {
-  const [used, late] = [sessions.createToken(), sessions.createToken()];
+  const used = sessions.createToken();
+  const late = sessions.createToken();
   sessions.useToken(used);
   expect(() => sessions.useToken(used)).toThrow(/CONSOLE_TOKEN_INVALID/);
   nowMs += limits.tokenMsMax + 1;
@@ -37,7 +38,8 @@ test("sessions: a token works once, and not after its time", () => {
 });
 
 test("sessions: an idle one ends, and a busy one ends later", () => {
-  const [idle, busy] = [begin(true), begin(true)];
+  const idle = begin(true);
+  const busy = begin(true);
   for (; nowMs <= limits.ageMsMax; nowMs += limits.idleMsMax) {
     expect(busy()).not.toBeNull();
     if (nowMs > limits.idleMsMax) expect(idle()).toBeNull();
@@ -48,7 +50,8 @@ test("sessions: an idle one ends, and a busy one ends later", () => {
 test.each([["off"], ["reset"], [">another"], ["nopass"]])(
   "sessions: the rule %s ends a login for good, but not the operator's session",
   async (rule) => {
-    const [alone, operator] = [begin(false), begin(true)];
+    const alone = begin(false);
+    const operator = begin(true);
     await users.set("ann", ["+info"]);
     expect(alone()).not.toBeNull();
     await users.set("ann", [rule]);
@@ -58,7 +61,8 @@ test.each([["off"], ["reset"], [">another"], ["nopass"]])(
 );
 
 test("sessions: many logins of a user end only that user's sessions", () => {
-  const [operator, first] = [begin(true), begin(false)];
+  const operator = begin(true);
+  const first = begin(false);
   for (let n = 0; n < limits.countMax; n++) begin(false);
   expect([first(), operator()?.isOperator]).toEqual([null, true]);
 });

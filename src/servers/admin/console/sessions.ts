@@ -16,7 +16,9 @@ export const sessionLimits = {
   ageMsMax: 12 * 3_600_000,
   /** Of unused tokens, of operators' sessions, and of the sessions of each user. */
   countMax: 32,
-  /** Wrong passwords in one window: from one source, and from all strangers together. */
+  /**
+   * Wrong passwords in one window: from one source, and from all unauthenticated clients together.
+   */
   failuresMax: 10,
   allFailuresMax: 100,
   windowMs: 60_000,
@@ -72,7 +74,8 @@ export class Sessions {
   /**
    * Checks a password. Only an operator may become a user who has none.
    * @param name - One character per byte.
-   * @param source - The address of a stranger; null for an operator, whom strangers cannot block.
+   * @param source - The address of an unauthenticated client; null for an operator, whom
+   *   unauthenticated clients cannot block.
    * @throws CONSOLE_LOGIN_REFUSED, CONSOLE_LOGIN_LIMIT.
    */
   checkPassword(name: string, password: Buffer, source: string | null): User {

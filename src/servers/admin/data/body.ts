@@ -69,7 +69,8 @@ export class Bodies {
     const { bytesMax, fieldsMax, smallBytesMax, sharedBytesMax } = bodyLimits;
     const invalid = (text: string) => wireError(new StrongroomError("ADMIN_REQUEST_INVALID", text));
     const chunks: Uint8Array[] = [];
-    let [length, shared] = [0, 0];
+    let length = 0;
+    let shared = 0;
     try {
       for await (const chunk of body) {
         length += chunk.length;

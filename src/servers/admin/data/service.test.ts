@@ -200,7 +200,8 @@ test("data: a script that imitates a redirection runs once", async () => {
 test("data: after a lost connection a read is repeated, but never a write", async () => {
   const { run, redis, audited } = await open();
   const resume = redis.pause.hold("all");
-  const [write, read] = [run("root", ["incr n"]).catch((error) => error), run("root", ["get n"])];
+  const write = run("root", ["incr n"]).catch((error) => error);
+  const read = run("root", ["get n"]);
   await until(() => redis.pause.waitingCount === 2);
   for (const client of [...redis.clients.values()]) client.kill();
   resume();

@@ -58,7 +58,7 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     "repair a KEK before --lock-without-kek has passed",
   ],
   "record-damaged": [
-    ...(["service", true, "a stored record is damaged"] as const),
+    ...(["service", true, "a stored record is corrupted"] as const),
     "run `strongroom verify`, compare the data with a backup, and delete nothing",
   ],
   "rotation-failed": ["encryption", false, "a key rotation has failed", "read the node's log"],
@@ -82,7 +82,7 @@ function serviceRows({ node: { disk, store }, audit }: Facts): (Row | false)[] {
     ],
     store.damage.length > 0 && [
       true,
-      "segments of the store are damaged or unreadable",
+      "segments of the store are corrupted or unreadable",
       "keep the directory, restore a backup to another one, and compare them",
     ],
     audit?.failing === true && [

@@ -46,7 +46,7 @@ export function etcdProblems(etcd: EtcdReport): string[] {
       kind === "NOSPACE"
         ? `etcd is full, and refuses all writes (alarm NOSPACE of member ${member}): ` +
             "delete other keys or raise --quota-backend-bytes; the nodes then end the alarm"
-        : `member ${member} of etcd has damaged data (alarm ${kind}): replace it`,
+        : `member ${member} of etcd has corrupted data (alarm ${kind}): replace it`,
     );
   const sized = etcd.endpoints.filter(({ quotaBytes }) => quotaBytes > 0);
   const used = Math.max(0, ...sized.map((one) => one.usedBytes / one.quotaBytes));

@@ -174,7 +174,10 @@ export class Overview {
       ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),
     ];
     const described = {
-      ...{ group, members, answers: true, ...(backup && { backup }) },
+      group,
+      members,
+      answers: true,
+      ...(backup && { backup }),
       keys: BigInt(this.#countKeys(node)),
       storeBytes: BigInt(status.store.bytes),
     };

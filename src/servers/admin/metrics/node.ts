@@ -94,7 +94,7 @@ const store: readonly Family[] = [
   ),
   gauge(
     "strongroom_store_damaged_segments",
-    "Segments that are damaged or could not be read",
+    "Segments that are corrupted or could not be read",
     ({ node }) => node.store.damage.length,
   ),
   counter(

@@ -78,7 +78,7 @@ export class RelayPair {
   readonly views = [new FakeView(0), new FakeView(1)] as const;
   readonly leader: FakeServer;
   readonly follower: FakeServer;
-  /** Frames that are under way, in both directions. */
+  /** Frames that are in flight, in both directions. */
   private readonly frames: (() => void)[] = [];
 
   constructor() {

@@ -1,9 +1,9 @@
 /**
  * Sends the commands of one client to the leader of the cluster, and its replies to the client.
- * Hazard: replies must stay in order. The connection therefore counts the commands that are under
- * way as one pending write, so that this node's own replies follow theirs.
+ * Hazard: replies must stay in order. The connection therefore counts the commands that are in
+ * flight as one pending write, so that this node's own replies follow theirs.
  *
- * A write that was under way when the leader was lost may have been executed or not. Then the
+ * A write that was in flight when the leader was lost may have been executed or not. Then the
  * connection of the client is closed without a reply, as in a failover of Redis. Otherwise the
  * client notices nothing, unless the old leader held a transaction, watched keys or tracked cached
  * values for it.
@@ -41,7 +41,7 @@ export const noLeader =
 
 /** The connection of the client to this node. */
 export interface RelayedConnection extends ClientConnection {
-  /** Begins and ends a pending write, which stands for all commands under way. */
+  /** Begins and ends a pending write, which stands for all commands in flight. */
   submitted(): void;
   completed(count: number): void;
   /** Writes replies. @returns false if the client is slow: `drained` follows. */
@@ -63,7 +63,7 @@ export class ClientRelay implements RelayEvents {
   private transaction = false;
   /** The leader watches keys for the client. */
   private watches = false;
-  /** EXEC is under way. It may change the database. */
+  /** EXEC is in flight. It may change the database. */
   private executes = false;
   /** The session at the leader. */
   private known: RelayedSession | null = null;

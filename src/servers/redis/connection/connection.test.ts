@@ -96,7 +96,8 @@ test("connection: the error of a refused transaction is sent in order", () => {
   client.send("set a 1", "multi", "incr a", "exec", "incr a", "multi", "incr a", "exec");
   expect(client.transport.sent()).toBe("");
   client.settle();
-  const [taken, refused] = ["+OK\r\n+QUEUED\r\n*1\r\n:3\r\n", "-EXECABORT of a test\r\n"];
+  const taken = "+OK\r\n+QUEUED\r\n*1\r\n:3\r\n";
+  const refused = "-EXECABORT of a test\r\n";
   expect(client.transport.sent()).toBe(`+OK\r\n+OK\r\n+QUEUED\r\n${refused}:2\r\n${taken}`);
   expect(client.call("get a")).toBe("$1\r\n3\r\n");
 });
@@ -332,7 +333,8 @@ test("connection: CLIENT REPLY OFF and SKIP discard only their replies", () => {
 
 test("connection: published messages are sent even with CLIENT REPLY OFF", () => {
   const server = new FakeServer();
-  const [client, other] = [server.connect(), server.connect()];
+  const client = server.connect();
+  const other = server.connect();
   const message = ">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n";
   const joined = ">3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n";
   client.call("hello 3", "client reply off");

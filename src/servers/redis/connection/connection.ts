@@ -671,7 +671,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection, 
     const isNoted = this.tracked && notes(this.session, entry);
     if (isNoted) this.server.tracking.noteLater(this, entry, copyArgs(args));
     try {
-      if (spec.waits !== undefined) this.memory.needRoomToWait(args);
+      if (spec.waits !== undefined) this.memory.requireRoomToWait(args);
       this.server.engine.write(this, spec, db, args, this.scriptUser, this.diskWait);
       if (this.diskWait.isWaiting) this.order.submitted--;
     } catch (error) {

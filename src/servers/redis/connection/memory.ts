@@ -74,9 +74,9 @@ export class ConnectionMemory implements Evictable {
   }
 
   /** Call it before a blocking command is submitted. @throws OverBudget */
-  needRoomToWait({ totalBytes, count }: Args): void {
+  requireRoomToWait({ totalBytes, count }: Args): void {
     this.blockingBytes = blockingCopies * totalBytes + count * awaitedKeyBytes;
-    this.server.eviction.needRoom(this.blockingBytes);
+    this.server.eviction.requireRoom(this.blockingBytes);
   }
 
   /**

@@ -31,7 +31,8 @@ function serverWith({ settings = {}, leads = true, slots = "0-9999", hasLeader =
     refresh: async () => {},
     onChange: () => {},
   };
-  const [self, leader] = [member(leads ? 1 : 3), hasLeader ? member(1) : null];
+  const self = member(leads ? 1 : 3);
+  const leader = hasLeader ? member(1) : null;
   const view = {
     self,
     leader,

@@ -39,7 +39,8 @@ test("monitoring: a monitor gets no second reply and cannot access keys", () => 
 
 test("pause: CLIENT PAUSE WRITE delays writes and PUBLISH until it ends", () => {
   const server = new FakeServer();
-  const [one, other] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const other = server.connect();
   for (const [lines, early] of [
     [["multi", "ping", "get a", "exec"], "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+PONG\r\n$-1\r\n"],
     [["publish c m"], ""],

@@ -36,7 +36,8 @@ function range(points: readonly Point[], min: number, max: number): string {
 
 export function sparkline(points: readonly Point[]): string {
   const values = points.map(({ value }) => value);
-  const [min, max] = [Math.min(...values), Math.max(...values)];
+  const min = Math.min(...values);
+  const max = Math.max(...values);
   const parts: string[] = [];
   for (let at = 0; at < points.length; at += columns)
     parts.push(range(points.slice(at, at + columns), min, max));

@@ -12,7 +12,8 @@ const words = (count: number, word: (n: number) => string): string =>
 test("output: the client with the most unread output gets an error, and no other", () => {
   const server = new FakeServer();
   server.redis.totalOutput.bytesMax = 1 << 20;
-  const [greedy, other] = [server.connect(), server.connect()];
+  const greedy = server.connect();
+  const other = server.connect();
   other.call(`SET k ${"v".repeat(50_000)}`);
   other.transport.stuck = true;
   other.call("GET k");
@@ -62,7 +63,8 @@ test("patterns: PUBSUB CHANNELS and CONFIG GET end at the budget", () => {
 
 test("subscriptions: long names are limited, and give their room back", () => {
   const server = new FakeServer();
-  const [one, other] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const other = server.connect();
   const subscribe = (n: number): string => `SUBSCRIBE ${"x".repeat(shortNameBytesMax)}${n}`;
   for (const n of range(longNamesMax)) one.call(subscribe(n));
   expect(other.call(subscribe(-1))).toMatch(/^-ERR for subscriptions/);
@@ -119,7 +121,8 @@ test("watchdog: the slow reads of many clients in one turn do not add up", () =>
 
 test("texts: a client's name and a line of MONITOR are limited", () => {
   const server = new FakeServer();
-  const [monitor, client] = [server.connect(), server.connect()];
+  const monitor = server.connect();
+  const client = server.connect();
   expect(client.call(`CLIENT SETNAME ${"n".repeat(5000)}`)).toContain("cannot be longer");
   monitor.call("MONITOR");
   const key = `$50000\r\n${"k".repeat(50_000)}`;

@@ -4,7 +4,8 @@ import { FakeServer } from "../testing/fake.ts";
 
 test("pause: a pause after CLIENT UNPAUSE has its own length", () => {
   const server = new FakeServer();
-  const [one, other] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const other = server.connect();
   one.call("client pause 100000 write", "client unpause", "client pause 100 write");
   expect(other.call("set a 1")).toBe("");
   server.host.advance(102);
@@ -15,7 +16,8 @@ test("pause: a pause after CLIENT UNPAUSE has its own length", () => {
 
 test("pause: a second pause can only be longer and hold more than the first", () => {
   const server = new FakeServer();
-  const [one, other] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const other = server.connect();
   one.call("client pause 1000 write", "client pause 10 write");
   server.host.advance(500);
   expect(other.call("get a", "set a 1")).toBe("$-1\r\n");
@@ -40,7 +42,8 @@ test("pause: keys do not expire during a pause, whatever DEBUG says", () => {
 
 test("pause: INFO and CLIENT LIST show the clients that wait", () => {
   const server = new FakeServer();
-  const [one, other] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const other = server.connect();
   one.call("client pause 100 write");
   other.call("set a 1");
   expect(one.call("info clients")).toContain("blocked_clients:1\r\n");

@@ -2,7 +2,7 @@
  * CLIENT PAUSE: delays commands of all clients until a time, or until CLIENT UNPAUSE. The data must
  * not change meanwhile, because tools fail over or copy it then. So no key expires during a pause;
  * an expired key is absent for readers anyway, as in Redis. MIGRATE delays writes in the same way,
- * and a move of slots delays all commands.
+ * and a slot migration delays all commands.
  * @module
  */
 import { type ParkedConnection, pauseReasons } from "../connection-api.ts";

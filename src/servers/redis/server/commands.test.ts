@@ -122,7 +122,8 @@ test("commands: no line of any HELP ends in two full stops", () => {
 
 test("commands: a watched key that another client changes makes EXEC nil", () => {
   const server = new FakeServer();
-  const [one, other] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const other = server.connect();
   one.call("watch a", "multi", "set b 1");
   other.call("set a 1");
   expect(one.call("exec", "get b")).toBe("*-1\r\n$-1\r\n");
@@ -161,7 +162,8 @@ test("commands: MONITOR shows quoted commands of others", () => {
 
 test("commands: pub/sub delivers by channel and by pattern, in RESP3 as pushes", () => {
   const server = new FakeServer();
-  const [one, two] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const two = server.connect();
   one.call("subscribe news");
   two.call("hello 3", "psubscribe n*");
   expect(server.connect().call("publish news hi")).toBe(":2\r\n");
@@ -175,7 +177,8 @@ test("commands: pub/sub delivers by channel and by pattern, in RESP3 as pushes",
 
 test("commands: CLIENT KILL closes other clients at once, and the caller after its reply", () => {
   const server = new FakeServer();
-  const [one, two] = [server.connect(), server.connect()];
+  const one = server.connect();
+  const two = server.connect();
   expect(one.call(`client kill id ${two.connection.id}`)).toBe(":1\r\n");
   expect(two.transport.destroyed).toBe(true);
   expect(one.call("client kill skipme no type normal")).toBe(":1\r\n");
@@ -195,7 +198,8 @@ test("commands: maxclients never exceeds the available descriptors", () => {
 
 test("commands: excess clients are refused with Redis's text, idle ones are closed", () => {
   const server = new FakeServer({ maxclients: 2, timeout: 10 });
-  const [one] = [server.connect(), server.connect()];
+  const one = server.connect();
+  server.connect();
   expect(() => server.connect()).toThrow("-ERR max number of clients reached\r\n");
   for (let i = 0; i < 12; i++) {
     server.host.advance(1000);
@@ -294,7 +298,8 @@ test("commands: a repeated key is watched once until the watches end", () => {
 
 test("sentinel: no client can announce another leader", () => {
   const server = new FakeServer();
-  const [listener, forger] = [server.connect(), server.connect()];
+  const listener = server.connect();
+  const forger = server.connect();
   listener.call("subscribe +switch-master", "psubscribe *");
   expect(forger.call("publish +switch-master forged", "publish other 1")).toBe(":0\r\n:1\r\n");
   server.host.settle();

@@ -83,7 +83,8 @@ const itemBytesMax = 64 << 20;
 
 /** Publishes the keyspace events of a `notify-keyspace-events` value. */
 export function keyEventObserver({ pubsub }: ConnectionServer, value: string): EngineObserver {
-  const [byKey, byEvent] = [value.includes("K"), value.includes("E")];
+  const byKey = value.includes("K");
+  const byEvent = value.includes("E");
   return {
     keyEventClasses: classesIn(value),
     keyEvent(database, event, key, fields) {

@@ -41,7 +41,8 @@ export function announceLeaders(server: ServerContext): void {
   const names = server.masterNames;
   names.leader = view?.leader ?? null;
   view?.onChange(() => {
-    const [old, { leader }] = [names.leader, view];
+    const old = names.leader;
+    const { leader } = view;
     names.leader = leader ?? old;
     if (leader !== null && leader.incarnation !== old?.incarnation) names.missedMs = null;
     if (old === null || leader === null || leader.clientAddress === old.clientAddress) return;

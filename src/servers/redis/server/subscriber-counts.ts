@@ -49,7 +49,8 @@ export class SubscriberCounts {
     const found = new Map<string, Subscribers>();
     for (const [n, name] of names.entries()) {
       const matching = (n + 1) * patterns.size > comparisonsMax ? 0 : this.matching(name);
-      const [direct, shard] = [channels.get(name) ?? 0, shardChannels.get(name) ?? 0];
+      const direct = channels.get(name) ?? 0;
+      const shard = shardChannels.get(name) ?? 0;
       if (direct + matching + shard > 0) found.set(name, { direct, matching, shard });
       if (found.size === channelsMax) break;
     }

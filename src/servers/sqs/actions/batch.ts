@@ -72,7 +72,8 @@ export function batchResult(
   entries: readonly { readonly Id?: string }[],
   outcomes: readonly Outcome[],
 ): Result {
-  const [Successful, Failed]: object[][] = [[], []];
+  const Successful: object[] = [];
+  const Failed: object[] = [];
   for (const [n, outcome] of outcomes.entries()) {
     const { Id } = entries[n];
     if (outcome instanceof SqsError)

@@ -1,6 +1,6 @@
 /**
  * StartMessageMoveTask, CancelMessageMoveTask and ListMessageMoveTasks. The leader runs the tasks
- * (`replica/queue-upkeep.ts`).
+ * (`replica/queue-maintenance.ts`).
  * @module
  */
 import { cancelMove } from "../../../state/commands/queues/cancel-move.ts";

@@ -127,7 +127,7 @@ export const GetQueueAttributes = action(
   },
 );
 
-/** @returns the number of messages just before; 0 if a damaged page hides it. */
+/** @returns the number of messages just before; 0 if a corrupted page hides it. */
 export async function purge(call: Call, name: string): Promise<number> {
   const count = await call
     .read(name, (_, { counts }) => counts.visible + counts.inFlight + counts.delayed)

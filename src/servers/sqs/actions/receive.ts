@@ -44,7 +44,7 @@ interface Asked {
   readonly attempt: string;
 }
 
-/** One write. The receive must count as under way. */
+/** One write. The receive must count as in progress. */
 async function takeNow(call: Call, asked: Asked, known: Attributes | null): Promise<Message[]> {
   const { polling, counts } = call.parts;
   const { name, countMax, attempt } = asked;
@@ -155,7 +155,7 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
   const { exchange, parts, caller } = call;
   const bytes = messages.reduce((sum, message) => sum + message.bytes, 0);
   await new Promise<void>((resolve) => {
-    parts.room.take(caller.user()?.name ?? "", bytes, exchange, resolve);
+    parts.limiter.take(caller.user()?.name ?? "", bytes, exchange, resolve);
     exchange.onClose(resolve);
   });
   if (exchange.isClosed) return [];
@@ -166,7 +166,7 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
     });
   return read(messages).catch(async (error) => {
     if (isFifoName(name)) throw error;
-    // These messages would return together again and again, so a damaged one is left out.
+    // These messages would return together again and again, so a corrupted one is left out.
     const singles = await Promise.all(messages.map((one) => read([one]).catch(() => [null])));
     if (singles.every(([content]) => content === null)) throw error;
     return singles.flat();

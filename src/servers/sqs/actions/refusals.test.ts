@@ -13,7 +13,8 @@ beforeAll(async () => {
 });
 afterAll(() => sqs.close());
 
-const [q, f] = [{ QueueUrl: urlOf("q") }, { QueueUrl: urlOf("f.fifo") }];
+const q = { QueueUrl: urlOf("q") };
+const f = { QueueUrl: urlOf("f.fifo") };
 const body = { ...q, MessageBody: "m" };
 const ordered = { ...f, MessageBody: "m", MessageGroupId: "g", MessageDeduplicationId: "d" };
 const created = (Attributes: object, QueueName = "new") => ({ QueueName, Attributes });

@@ -65,7 +65,8 @@ const [quote, backslash, comma, bracket, brace, plus, space] = Buffer.from('"\\,
 
 /** Counts the members, items and containers of a JSON text, without checking it. */
 function countValues(body: Buffer): number {
-  let [count, isInText] = [0, false];
+  let count = 0;
+  let isInText = false;
   for (let at = 0; at < body.length; at++) {
     const byte = body[at];
     if (byte === backslash) at++;

@@ -24,7 +24,7 @@ function isFromBrowser({ method, headers }: SqsRequest): boolean {
 }
 
 /** The error for a request without a usable access key. */
-export function strangerError(claim: Claim | null): SqsError {
+export function unauthenticatedError(claim: Claim | null): SqsError {
   const [code, text] =
     claim === null
       ? (["MissingAuthenticationToken", "The request is not signed with an access key."] as const)
@@ -45,14 +45,14 @@ export function authenticate(
     signatures.check(request, claim, key.secret, nowMs);
     const user = (): User => {
       const found = users.accessKey(key.id) === null ? undefined : users.get(key.user);
-      if (found?.enabled !== true || users.isLocked) throw strangerError(claim);
+      if (found?.enabled !== true || users.isLocked) throw unauthenticatedError(claim);
       return found;
     };
     return { keyId: key.id, user };
   }
   const user = (): User => {
     if (request.isOpen && users.isOpen && !isFromBrowser(request)) return users.default;
-    throw strangerError(claim);
+    throw unauthenticatedError(claim);
   };
   return { user };
 }

@@ -1,8 +1,8 @@
 // Goal: no request keeps the node busy for long, and no user takes the memory of the others.
 // Method: requests of the greatest size in the worst form, and replies that nobody reads.
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { MemoryLimiter } from "../memory-limiter.ts";
 import { Exchange } from "../protocol/http.ts";
-import { Room } from "../room.ts";
 import { TestQueues, urlOf } from "../testing/harness.ts";
 
 const sqs = new TestQueues();
@@ -41,11 +41,11 @@ test("hostile: a signature cannot name a header twice", async () => {
 });
 
 test("hostile: an owner that keeps its room delays only itself", () => {
-  const room = new Room(4 << 20);
+  const limiter = new MemoryLimiter(4 << 20);
   const admitted: string[] = [];
   const [first] = [..."aaaaaabcd"].map((owner) => {
     const exchange = new Exchange();
-    room.take(owner, 1 << 20, exchange, () => admitted.push(owner));
+    limiter.take(owner, 1 << 20, exchange, () => admitted.push(owner));
     return exchange;
   });
   expect(admitted.join("")).toBe("aaaabc");

@@ -64,7 +64,8 @@ class Model {
   }
 
   async receive(): Promise<void> {
-    const [MaxNumberOfMessages, steps] = [1 + this.pick(10), this.pick(3)];
+    const MaxNumberOfMessages = 1 + this.pick(10);
+    const steps = this.pick(3);
     const { available } = this;
     const VisibilityTimeout = Math.max(0, steps * stepSeconds - 1);
     const got = await this.sqs.receive(this.name, { MaxNumberOfMessages, VisibilityTimeout });

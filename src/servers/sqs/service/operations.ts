@@ -30,7 +30,7 @@ import { isQueueName } from "../names.ts";
 import { redriveOf } from "../policies.ts";
 import { Exchange } from "../protocol/http.ts";
 import { parseSettings } from "../settings.ts";
-import { asSqsError, isDamage } from "./failures.ts";
+import { asSqsError, isCorruption } from "./failures.ts";
 
 const listedMax = 100;
 const peekedMax = 100;
@@ -51,7 +51,8 @@ function codedError(error: unknown): unknown {
 }
 
 function infoOf(call: Call, db: Database, name: string): QueueInfo[] {
-  const [queue, catalog] = [new Queue(db, name), new Catalog(db)];
+  const queue = new Queue(db, name);
+  const catalog = new Catalog(db);
   const settings = parseSettings(queue.settings);
   if (settings === null) return [];
   const { target, receivesMax } = redriveOf(settings.attributes.RedrivePolicy);
@@ -163,7 +164,7 @@ export function queueOperations(parts: Parts): QueueOperations {
         const queues: QueueInfo[] = [];
         for (const name of names) {
           const failed = (error: unknown): never => {
-            if (!isDamage(error)) throw error;
+            if (!isCorruption(error)) throw error;
             throw new StrongroomError("QUEUE_REFUSED", `${name}: ${asSqsError(error)?.message}`);
           };
           queues.push(...(await parts.store.read((db) => infoOf(call, db, name)).catch(failed)));

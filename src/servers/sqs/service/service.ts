@@ -13,12 +13,12 @@ import { actions } from "../actions/index.ts";
 import { Call, type Caller, type Parts } from "../call.ts";
 import { SqsError } from "../errors.ts";
 import { Ids, type SqsHost, uuidOf } from "../host.ts";
+import { MemoryLimiter } from "../memory-limiter.ts";
 import { Polling } from "../polling.ts";
 import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
 import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
-import { Room } from "../room.ts";
-import { authenticate, strangerError } from "./authenticate.ts";
+import { authenticate, unauthenticatedError } from "./authenticate.ts";
 import { asSqsError } from "./failures.ts";
 import { queueOperations } from "./operations.ts";
 
@@ -62,9 +62,9 @@ export class SqsService {
     const store = new QueueStore(engine);
     const polling = new Polling(store, host);
     const counts = { sent: 0, received: 0, deleted: 0, deadLetters: 0 };
-    const room = new Room(replyBytesMax);
+    const limiter = new MemoryLimiter(replyBytesMax);
     this.options = options;
-    this.parts = { store, polling, host, ids: new Ids(host.random), room, counts };
+    this.parts = { store, polling, host, ids: new Ids(host.random), limiter, counts };
     this.own = queueOperations(this.parts);
     const routed = Object.entries(this.own).map(([name, run]) => [
       name,
@@ -91,7 +91,8 @@ export class SqsService {
   }
 
   /**
-   * Looks at the head of a long request, so that strangers cannot take the memory for bodies.
+   * Looks at the head of a long request, so that unauthenticated clients cannot take the memory for
+   * bodies.
    * @returns the access key that the request names, or "". Or the reply, if it has no known key
    *   and needs one. Never throws.
    */
@@ -102,7 +103,7 @@ export class SqsService {
       const isKnown = claim !== null && this.options.engine.users.accessKey(claim.keyId) !== null;
       if (isKnown || (claim !== null && (await this.operations.hasAccessKey(claim.keyId))))
         return claim.keyId;
-      return this.refuseLogin(head, strangerError(claim));
+      return this.refuseLogin(head, unauthenticatedError(claim));
     } catch (error) {
       return this.refuse(head.headers, error);
     }
@@ -168,7 +169,8 @@ export class SqsService {
   ): Promise<SqsReply> {
     const decoded = protocol.decode(request);
     const { action: name } = decoded;
-    const [action, counts] = [actions.get(name), this.calls.get(name)];
+    const action = actions.get(name);
+    const counts = this.calls.get(name);
     if (action === undefined || counts === undefined)
       throw new SqsError("InvalidAction", `The action ${name} is not valid for this endpoint.`);
     counts.calls++;

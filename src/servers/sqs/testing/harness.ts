@@ -22,8 +22,15 @@ export const redrive = (target: string, maxReceiveCount: number) => ({
 });
 
 const plainRequest: SqsRequest = {
-  ...{ from: "127.0.0.1", port: 1, origin: "http://sqs.test", region: "us-east-1" },
-  ...{ method: "POST", url: "/", headers: {}, body: Buffer.alloc(0), isOpen: true },
+  from: "127.0.0.1",
+  port: 1,
+  origin: "http://sqs.test",
+  region: "us-east-1",
+  method: "POST",
+  url: "/",
+  headers: {},
+  body: Buffer.alloc(0),
+  isOpen: true,
 };
 
 /** In the JSON protocol, without a signature. */

@@ -51,7 +51,8 @@ function onesIn(bytes: Buffer): number {
 
 function countOnes(value: StringView, { first, last }: Span): number {
   if (first > last) return 0;
-  const [from, to] = [byteOf(first), byteOf(last) + 1];
+  const from = byteOf(first);
+  const to = byteOf(last) + 1;
   let ones = 0;
   value.visit(from, to, (piece, offset) => {
     ones += onesIn(piece);

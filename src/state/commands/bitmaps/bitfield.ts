@@ -49,7 +49,7 @@ export const bitfield = defineCommand<Operations>({
     // GETs alone need no space in the string.
     keyspace.counting = bytesNeeded === 0;
     const value = db.string(key);
-    value.needWrites(writes, bytesNeeded);
+    value.requireWriteBudget(writes, bytesNeeded);
     const grows = bytesNeeded > value.length;
     if (grows) value.write(bytesNeeded - 1, zero);
     const changed = runOperations(list, value, reply, grows);

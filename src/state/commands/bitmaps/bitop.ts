@@ -58,7 +58,8 @@ function merged(db: Database, op: Merge, result: Buffer, sources: readonly Buffe
 }
 
 function exactlyOne(db: Database, sources: readonly Buffer[], length: number): Buffer {
-  const [seen, result] = [zeros(length), zeros(length)];
+  const seen = zeros(length);
+  const result = zeros(length);
   for (const key of sources)
     visitSource(db, key, (piece, offset) => {
       for (let n = 0, at = offset; n < piece.length; n++, at++) {
@@ -75,7 +76,8 @@ function combine(db: Database, { operation, sources }: Parsed, length: number): 
   if (operation === "one") return exactlyOne(db, sources, length);
   if (operation === "or" || operation === "xor")
     return merged(db, operation, zeros(length), sources);
-  const [first, others] = [sources.slice(0, 1), sources.slice(1)];
+  const first = sources.slice(0, 1);
+  const others = sources.slice(1);
   const result = merged(db, "or", zeros(length), operation === "not" ? first : others);
   if (operation === "diff1") return merged(db, "clear", result, first);
   if (operation !== "andor") invertBytes(result);
@@ -102,7 +104,7 @@ function compute(keyspace: Keyspace, db: Database, call: Parsed): Buffer {
   db.budget.hold((call.operation === "one" ? 3 : 2) * length);
   // These look-ups were also the accesses.
   keyspace.accesses.noting = false;
-  // A rehearsal ends at `reserve`, and must have read the chunks by then.
+  // A dry run ends at `reserve`, and must have read the chunks by then.
   for (const key of long) db.string(key).visit(0, length, () => true);
   db.reserve(target, ValueSize.ofString(length));
   return combine(db, call, length);

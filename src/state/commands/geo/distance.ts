@@ -21,7 +21,8 @@ export function latitudeDistance(one: number, other: number): number {
 export function distanceBetween(one: Position, other: Position): number {
   const v = sine((toRadians(other.longitude) - toRadians(one.longitude)) / 2);
   if (v === 0) return latitudeDistance(one.latitude, other.latitude);
-  const [from, to] = [toRadians(one.latitude), toRadians(other.latitude)];
+  const from = toRadians(one.latitude);
+  const to = toRadians(other.latitude);
   const u = sine((to - from) / 2);
   const a = u * u + cosine(from) * cosine(to) * v * v;
   return 2 * earthRadius * arcsine(Math.sqrt(a));

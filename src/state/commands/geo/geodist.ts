@@ -39,15 +39,14 @@ export const geodist = defineCommand<Parsed>({
   },
   run({ db }, { key, one, other, unit }, reply) {
     const elements = db.sortedSet(key);
-    const [from, to] = [elements.score(one), elements.score(other)];
+    const from = elements.score(one);
+    const to = elements.score(other);
     if (Number.isNaN(from) || Number.isNaN(to)) {
       reply.nil();
       return;
     }
-    const [start, end] = [
-      { longitude: 0, latitude: 0 },
-      { longitude: 0, latitude: 0 },
-    ];
+    const start = { longitude: 0, latitude: 0 };
+    const end = { longitude: 0, latitude: 0 };
     decodeScore(from, start);
     decodeScore(to, end);
     reply.bulkText(distanceText(distanceBetween(start, end) / unit));

@@ -1,7 +1,7 @@
 /**
  * Sine, cosine and arcsine from additions and multiplications only. Their results decide which
  * members GEOSEARCHSTORE stores, so they must be the same on every replica. The functions of
- * JavaScript may differ between versions and processors. Errors stay below 0.55 units in the last
+ * JavaScript may differ between versions and CPUs. Errors stay below 0.55 units in the last
  * place, so distances almost always equal those of Redis.
  * @module
  */
@@ -17,8 +17,10 @@ const halfPiRest = 6.123233995736766e-17;
 
 /** The rounding error of `product`, which is one * other. */
 function productError(one: number, other: number, product: number): number {
-  const [oneHigh, otherHigh] = [upperHalf(one), upperHalf(other)];
-  const [oneLow, otherLow] = [one - oneHigh, other - otherHigh];
+  const oneHigh = upperHalf(one);
+  const otherHigh = upperHalf(other);
+  const oneLow = one - oneHigh;
+  const otherLow = other - otherHigh;
   return (
     oneHigh * otherHigh - product + oneHigh * otherLow + oneLow * otherHigh + oneLow * otherLow
   );

@@ -16,10 +16,10 @@ import {
   fieldTime,
   keyAndRest,
   missingFields,
-  needValues,
   notifyExpiry,
   preloadTimed,
   repeatedFields,
+  requireValueBudget,
   unknownArgument,
 } from "./named-fields.ts";
 
@@ -84,7 +84,7 @@ export function runFieldExpiring(
   const hash = db.hash(key);
   const expireAt = fieldTime(args, 1, unit, db.nowMs, command);
   const { range, holds } = optionsOf(args);
-  needValues(db, hash, args, range);
+  requireValueBudget(db, hash, args, range);
   const changed: Buffer[] = [];
   reply.array(range.end - range.first);
   for (let at = range.first; at < range.end; at++) {

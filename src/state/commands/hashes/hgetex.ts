@@ -11,9 +11,9 @@ import type { Fields } from "./fields.ts";
 import {
   changeExpiry,
   keyAndRest,
-  needValues,
   notifyExpiry,
   preloadTimed,
+  requireValueBudget,
 } from "./named-fields.ts";
 
 export const hgetex = defineCommand<Fields>({
@@ -32,7 +32,7 @@ export const hgetex = defineCommand<Fields>({
   run({ db }, { key, args }, reply) {
     const hash = db.hash(key);
     const { range, expireAt } = fieldOptions(args, db.nowMs, "hgetex");
-    needValues(db, hash, args, range);
+    requireValueBudget(db, hash, args, range);
     const changed: Buffer[] = [];
     reply.array(range.end - range.first);
     for (let at = range.first; at < range.end; at++) {

@@ -7,7 +7,13 @@
  */
 import { defineCommand } from "../command.ts";
 import type { Fields } from "./fields.ts";
-import { changeExpiry, keyAndRest, needValues, notifyExpiry, onlyFields } from "./named-fields.ts";
+import {
+  changeExpiry,
+  keyAndRest,
+  notifyExpiry,
+  onlyFields,
+  requireValueBudget,
+} from "./named-fields.ts";
 
 export const hpersist = defineCommand<Fields>({
   name: "hpersist",
@@ -25,7 +31,7 @@ export const hpersist = defineCommand<Fields>({
   run({ db }, { key, args }, reply) {
     const hash = db.hash(key);
     const range = onlyFields(args);
-    needValues(db, hash, args, range);
+    requireValueBudget(db, hash, args, range);
     const changed: Buffer[] = [];
     reply.array(range.end - range.first);
     for (let at = range.first; at < range.end; at++) {

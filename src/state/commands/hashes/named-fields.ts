@@ -21,10 +21,10 @@ export interface FieldRange {
 /** Redis checks the type of the key first, so these commands read their options in `run`. */
 export const keyAndRest = (args: Args): Fields => ({ key: args.bytes(0), args });
 
-/** `preload` of a write that sets an expiry. Only its rehearsal loads the index of timed hashes. */
+/** `preload` of a write that sets an expiry. Only its dry run loads the index of timed hashes. */
 export function preloadTimed({ db }: CommandContext, { key }: Fields, needs: KeyPreload): void {
   needs.read(db, key);
-  needs.rehearse(true);
+  needs.requestDryRun(true);
 }
 
 /** Reads the fields of a command without options. @throws CommandError */
@@ -44,7 +44,8 @@ export function onlyFields(args: Args): FieldRange {
  * @throws CommandError
  */
 export function fieldsAt(args: Args, at: number, width: 1 | 2, countError: string): FieldRange {
-  const [first, end] = [at + 2, at + 2 + width * args.integer(at + 1, countError, 1, 2 ** 31 - 1)];
+  const first = at + 2;
+  const end = at + 2 + width * args.integer(at + 1, countError, 1, 2 ** 31 - 1);
   if (end > args.count) throw new CommandError("ERR wrong number of arguments");
   return { first, end };
 }
@@ -73,7 +74,12 @@ export function fieldTime(
  * Checks that the request can afford to read the values of the fields, and to write them again.
  * @throws OverBudget
  */
-export function needValues(db: Database, hash: HashView, args: Args, range: FieldRange): void {
+export function requireValueBudget(
+  db: Database,
+  hash: HashView,
+  args: Args,
+  range: FieldRange,
+): void {
   let bytes = 0;
   db.budget.reading(() => {
     for (let at = range.first; at < range.end; at++)

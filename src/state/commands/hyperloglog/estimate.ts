@@ -1,7 +1,7 @@
 /**
  * Estimates the cardinality from the registers, with the same floating-point steps as Redis 7.0,
  * because values contain the result. Multiplication, division and square root are exact on every
- * processor. Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
+ * CPU. Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
  * arXiv:1702.01284, algorithm 6.
  * @module
  */

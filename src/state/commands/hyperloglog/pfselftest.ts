@@ -55,7 +55,8 @@ function checkEstimates(keyspace: Keyspace): void {
   for (let count = 1, next = 1; count <= elementsMax; count++) {
     element.writeUInt32LE(count);
     const place = placeOf(element, 0, element.length);
-    const [register, rank] = [place % registerCount, Math.floor(place / registerCount)];
+    const register = place % registerCount;
+    const rank = Math.floor(place / registerCount);
     dense.raise(register, rank);
     sparse.raise(register, rank);
     if (count !== next) continue;

@@ -42,7 +42,8 @@ export const copy = defineCommand<Parsed>({
   parse(args) {
     let target = -1;
     let replace = false;
-    const [from, to] = [args.bytes(0), args.bytes(1)];
+    const from = args.bytes(0);
+    const to = args.bytes(1);
     for (let at = 2; at < args.count; at++) {
       if (args.is(at, "replace")) replace = true;
       else if (args.is(at, "db") && at + 1 < args.count) target = databaseAt(args, ++at);

@@ -66,7 +66,7 @@ export const sort = defineCommand<SortCall>({
   preload({ db }, call, needs) {
     needs.read(db, call.key);
     if (call.store !== null) needs.deletes(db, call.store);
-    if ((call.sorted && call.by !== null) || call.get.length > 0) needs.rehearse();
+    if ((call.sorted && call.by !== null) || call.get.length > 0) needs.requestDryRun();
   },
   run(context, call, reply) {
     const values = countingHits(context.keyspace, () => sortedValues(context, call));

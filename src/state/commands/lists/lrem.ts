@@ -41,8 +41,8 @@ export const lrem = defineCommand<Parsed>({
     if (!backwards) found.reverse();
     let runs = 0;
     for (let n = 0; n < found.length; n++) if (found[n - 1] !== found[n] + 1) runs++;
-    list.needChanges(runs);
-    list.needRemoval(found.length);
+    list.requireChangeBudget(runs);
+    list.requireRemovalBudget(found.length);
     // Remove from the end, so that the other positions stay valid. Remove neighbours together.
     for (let n = 0; n < found.length; ) {
       let run = 1;

@@ -30,7 +30,7 @@ export const ltrim = defineCommand<ListRange>({
     if (length === 0) return reply.ok();
     const { from, count } = rangeIn(range, length);
     const end = from + count;
-    list.needRemoval(length - count);
+    list.requireRemovalBudget(length - count);
     if (end < length) list.delete(end, length - end);
     if (from > 0) list.delete(0, from);
     reportRemoval(db, range.key, list, "ltrim");

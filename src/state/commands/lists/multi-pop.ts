@@ -8,7 +8,7 @@ import type { Database } from "../../keyspace/api.ts";
 import type { ListView } from "../../keyspace/collections.ts";
 import type { Args } from "../args.ts";
 import { syntaxError } from "../errors.ts";
-import { needPop, popElements } from "./pop.ts";
+import { popElements, requirePopBudget } from "./pop.ts";
 import { type Side, sideAt } from "./sides.ts";
 
 export interface MultiPop {
@@ -45,7 +45,7 @@ export function popMany(
   reply: Reply,
 ): void {
   const popped = Math.min(count, list.length);
-  needPop(db, list, popped);
+  requirePopBudget(db, list, popped);
   reply.array(2);
   reply.bulk(key);
   reply.array(popped);

@@ -52,14 +52,14 @@ export function runPop(db: Database, { key, count }: Pop, side: Side, reply: Rep
     return;
   }
   const popped = count < 0 ? 1 : Math.min(count, length);
-  needPop(db, list, popped);
+  requirePopBudget(db, list, popped);
   if (count >= 0) reply.array(popped);
   if (popped > 0) popElements(db, key, list, side, popped, reply);
 }
 
 /** Call it before the reply. @throws OverBudget if the request cannot afford so many elements. */
-export function needPop(db: Database, list: ListView, count: number): void {
+export function requirePopBudget(db: Database, list: ListView, count: number): void {
   if (count <= 1) return;
-  list.needRemoval(count);
+  list.requireRemovalBudget(count);
   db.budget.need(count * 2 * price.visit, 0);
 }

@@ -48,7 +48,7 @@ interface Definition<Head extends Layout, Each extends Layout>
   readonly each?: Each;
   /** See `CommandSpec.appends`. */
   readonly appends?: true;
-  /** "only": the write does not read its queue, whose record may be damaged. */
+  /** "only": the write does not read its queue, whose record may be corrupted. */
   readonly usesCatalog?: true | "only";
   /** For a write that may move messages: their queue; null if the messages decide it. */
   target?(fields: Fields<Head>): string | null;
@@ -113,7 +113,10 @@ export function queueCommand<
   const head: Pairs = Object.entries(definition.fields ?? {});
   const each: Pairs = Object.entries(definition.each ?? {});
   const spec = defineCommand<Write>({
-    ...{ name, code, summary, ...(frees ? { frees } : {}) },
+    name,
+    code,
+    summary,
+    ...(frees ? { frees } : {}),
     arity: -2 - head.length,
     flags: ["write"],
     keys: { first: 0, last: 0, step: 0 },
@@ -135,7 +138,7 @@ export function queueCommand<
       if (definition.usesCatalog !== "only") needs.read(internal, treeKey(write.name));
       if (definition.usesCatalog) needs.read(internal, catalogKey);
       const other = target(write.fields);
-      if (other === null) needs.rehearse();
+      if (other === null) needs.requestDryRun();
       else if (other !== "") needs.read(internal, treeKey(other));
     },
     resultBytesMin: ({ fields }) => (target(fields) === "" ? 0 : movedBytesMax),

@@ -2,10 +2,10 @@
  * One queue, as a tree of records (docs/formats/queues.md). Delays and visibility timeouts end
  * without a write, because messages are ordered by the time at which they are due.
  *
- * Hazard: a rehearsal does not see its own changes, so it would load the wrong pages for a command
+ * Hazard: a dry run does not see its own changes, so it would load the wrong pages for a command
  * that reads after a change. A command therefore reads first, and passes all changes to `change`.
  * It does not see those of pending writes either. `loadNext` and `loadGroups` load the pages that
- * the command may need after them, so that a damaged one refuses it and does not halt the node.
+ * the command may need after them, so that a corrupted one refuses it and does not halt the node.
  * @module
  */
 import type { Database } from "../../keyspace/api.ts";
@@ -200,7 +200,7 @@ export class Queue {
 
   /**
    * For a command that takes up to `count` of the next messages. It does nothing outside of a
-   * rehearsal. Each call covers the places behind those of the pending calls.
+   * dry run. Each call covers the places behind those of the pending calls.
    * @param targetOf - The queue to which the command would move a message.
    */
   loadNext(count: number, targetOf: (message: Message) => Queue | null = () => null): void {
@@ -208,7 +208,8 @@ export class Queue {
       const firsts = this.dueSections
         .flatMap((section) => recordsIn(this.tree, section, noBytes, null, count, taken))
         .map(({ key }) => decodeKey(key, 6));
-      let [places, due] = [0, 0];
+      let places = 0;
+      let due = 0;
       for (const key of firsts) {
         if (this.isFifo && due >= count) break;
         const first = this.message(key) as Message;

@@ -66,7 +66,8 @@ function plan(queue: Queue, target: Queue | null, asked: Fields<typeof fields>) 
       changes.push({ from, to: null });
     } else {
       const receives = Math.min(from.receives + 1, receivesMax);
-      const [dueMs, firstMs] = [nowMs + asked.visibilityMs, from.firstMs || nowMs];
+      const dueMs = nowMs + asked.visibilityMs;
+      const firstMs = from.firstMs || nowMs;
       changes.push({ from, to: { ...from, dueMs, receives, firstMs, lastMs: nowMs } });
     }
   }

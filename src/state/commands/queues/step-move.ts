@@ -17,7 +17,8 @@ interface Delivery {
 /** Reads which messages go where. `failure` is the reason why the next one cannot go. */
 function plan(db: Database, source: Queue, task: MoveTask, next: Message[], ids: string[]) {
   const deliveries = new Map<string, Delivery>();
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   const ended = (failure: string) => ({ deliveries, count, failure });
   for (const from of next) {
     if (bytes >= movedBytesMax) break;

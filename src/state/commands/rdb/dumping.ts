@@ -70,7 +70,8 @@ function elementsOf(db: Database, key: Buffer, type: ValueType): Elements {
 }
 
 function listPayload(db: Database, key: Buffer): Buffer {
-  const [out, node] = [new RdbWriter(), new ListpackWriter()];
+  const out = new RdbWriter();
+  const node = new ListpackWriter();
   let nodes = 0;
   let isPackable = true;
   const endNode = (): void => {

@@ -51,7 +51,8 @@ export class ListpackWriter {
       return;
     }
     const { out } = this;
-    const [begin, length] = [out.at, end - start];
+    const begin = out.at;
+    const length = end - start;
     if (length < 64) out.u8(0x80 | length);
     else if (length < 4096) out.u16(0xe000 | length);
     else {
@@ -65,7 +66,8 @@ export class ListpackWriter {
 
   integer(exact: number | bigint): void {
     const { out } = this;
-    const [begin, value] = [out.at, Number(exact)];
+    const begin = out.at;
+    const value = Number(exact);
     if (value >= 0 && value < 128) out.u8(value);
     else if (value >= -4096 && value < 4096) out.u16(0xc000 | (value & 0x1fff));
     else {

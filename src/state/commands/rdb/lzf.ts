@@ -55,7 +55,9 @@ export function lzfCompress(
 ): number {
   const base = baseFor(start, end);
   // The control byte of the open run of literals is at `run`.
-  let [ip, op, run] = [start, from + 1, from];
+  let ip = start;
+  let op = from + 1;
+  let run = from;
   while (ip < end) {
     let earlier = -1;
     if (ip < end - 2) {
@@ -73,7 +75,8 @@ export function lzfCompress(
       run = op++;
       continue;
     }
-    const [distance, coded] = [ip - earlier - 1, matchLength(input, earlier, ip, end) - 2];
+    const distance = ip - earlier - 1;
+    const coded = matchLength(input, earlier, ip, end) - 2;
     if (op === run + 1) op--;
     else output[run] = op - run - 2;
     output[op++] = (distance >> 8) | (Math.min(coded, 7) << 5);

@@ -30,7 +30,8 @@ const rangeOf = (stream: Stream, [{ id }, next]: NodeSpan) =>
 
 /** @returns whether an entry has exactly these names. */
 function hasNames(reader: EntryReader, names: readonly Buffer[]): boolean {
-  let [isSame, n] = [reader.count === names.length, 0];
+  let isSame = reader.count === names.length;
+  let n = 0;
   reader.names((buffer, start, end) => {
     const name = names[n++];
     isSame &&= name.length === end - start && sameBytes(name, 0, buffer, start, name.length);
@@ -129,7 +130,8 @@ export function filledNodes(stream: Stream): NodeSpan[] {
 export function encodeNode(budget: Budget, stream: Stream, span: NodeSpan): Buffer[] {
   const { from, count } = rangeOf(stream, span);
   const [{ id }] = span;
-  const [ms, sequence] = [id.readBigUInt64BE(0), id.readBigUInt64BE(8)];
+  const ms = id.readBigUInt64BE(0);
+  const sequence = id.readBigUInt64BE(8);
   const pack = new ListpackWriter(8192);
   let names: Buffer[] | null = null;
   stream.records.visit(from, count, (key, start, _end, value, at, valueEnd) => {

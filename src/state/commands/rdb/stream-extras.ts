@@ -100,7 +100,8 @@ export const isUnusedProduction = (
 
 /** Reads the end of a stream of Redis 8.6 and later. @throws Invalid */
 export function readProducers(reader: RdbReader): Omit<StreamExtras, "released"> {
-  const [seconds, countMax] = [readCount(reader), readCount(reader)];
+  const seconds = readCount(reader);
+  const countMax = readCount(reader);
   check(seconds >= 1 && seconds <= productionMax.seconds);
   check(countMax >= 1 && countMax <= productionMax.countMax);
   const messages = readList(reader, () => {
@@ -111,7 +112,8 @@ export function readProducers(reader: RdbReader): Omit<StreamExtras, "released">
     }).slice(-countMax);
   }).flat();
   checkMessages(messages, countMax);
-  const [added, repeated] = [readCount(reader), readCount(reader)];
+  const added = readCount(reader);
+  const repeated = readCount(reader);
   const isUnused = isUnusedProduction({ seconds, countMax }, added + messages.length);
   return { production: isUnused ? null : { seconds, countMax, added, repeated }, messages };
 }
@@ -124,7 +126,8 @@ function checkMessages(messages: readonly Produced[], countMax: number): void {
   for (const [n, { producer, name }] of messages.entries()) {
     if (n === 0 || !producer.equals(messages[n - 1].producer)) {
       check(producers.add(producer));
-      [names, count] = [new DistinctBytes(), 0];
+      names = new DistinctBytes();
+      count = 0;
     }
     check(names.add(name) && ++count <= countMax);
   }

@@ -93,7 +93,8 @@ class Elements {
 /** A node may have no entries: a trim leaves one whose last entry was deleted. @throws Invalid */
 export function readNode(id: Buffer, pack: Buffer): LoadedNode {
   const elements = new Elements(need(decodeListpack(pack)));
-  const [live, deleted] = [elements.count(), elements.count()];
+  const live = elements.count();
+  const deleted = elements.count();
   const names = elements.list(elements.count());
   check(elements.integer() === 0n);
   const entries: { id: Buffer; fields: Buffer[] }[] = [];
@@ -125,7 +126,8 @@ function storedNodes({ node, entries }: LoadedNode): LoadedNode[] {
   if (node.live + node.deleted <= nodeEntriesMax) return node.live > 0 ? [{ node, entries }] : [];
   return Array.from({ length: Math.ceil(node.live / nodeEntriesMax) }, (_, n) => {
     const some = entries.slice(n * nodeEntriesMax, (n + 1) * nodeEntriesMax);
-    const [id, lastId] = [some[0].id, some.at(-1)!.id];
+    const id = some[0].id;
+    const lastId = some.at(-1)!.id;
     return { node: { ...node, id, lastId, live: some.length, deleted: 0 }, entries: some };
   });
 }
@@ -159,13 +161,15 @@ function readGroup(reader: RdbReader, type: number): LoadedGroup {
   const lastId = readId(reader);
   const entriesRead = isNew ? BigInt.asIntN(64, need(reader.long())) : null;
   const rows = readList(reader, () => {
-    const [id, deliveredMs] = [takeId(reader), readTime(reader)];
+    const id = takeId(reader);
+    const deliveredMs = readTime(reader);
     return { id, deliveredMs, deliveries: BigInt.asIntN(64, need(reader.long())) };
   });
   const pending = new Map(rows.map((row) => [nameOf(row.id), row]));
   check(pending.size === rows.length);
   const consumers = readList(reader, () => {
-    const [name, seenMs] = [need(reader.string()), readTime(reader)];
+    const name = need(reader.string());
+    const seenMs = readTime(reader);
     const activeMs = type >= rdbType.activeStream ? readTime(reader, neverActive) : seenMs;
     return { name, seenMs, activeMs, ids: readList(reader, () => takeId(reader)) };
   });

@@ -1,5 +1,5 @@
-// Goal: RESTORE refuses damaged streams without a change, and never fails in a way that would halt
-// a node. The sizes of listpack elements are those of the encoder.
+// Goal: RESTORE refuses corrupted streams without a change, and never fails in a way that would
+// halt a node. The sizes of listpack elements are those of the encoder.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { RespWriter } from "../../../resp/writer.ts";

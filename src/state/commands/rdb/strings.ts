@@ -179,7 +179,8 @@ export class RdbReader {
     }
     this.at++;
     if (first !== 0xc3) return first < 0xc3 && this.take(1 << (first - 0xc0)) !== null;
-    const [packedLength, length] = [this.length(), this.length()];
+    const packedLength = this.length();
+    const length = this.length();
     this.unpacked += length;
     return packedLength >= 0 && length >= 0 && this.take(packedLength) !== null;
   }

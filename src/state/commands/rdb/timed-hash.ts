@@ -106,7 +106,8 @@ function readListpack(reader: RdbReader, { values, expiries }: TimedHash): boole
 
 function readRow(reader: RdbReader, isValkey: boolean, first: number, into: TimedHash): boolean {
   const after = isValkey ? 0 : reader.length();
-  const [field, value] = [reader.string(), reader.string()];
+  const field = reader.string();
+  const value = reader.string();
   if (after < 0 || field === null || value === null) return false;
   const expireAt = isValkey ? readTime(reader) : after === 0 ? -1 : first + after - 1;
   into.values.push(field, value);

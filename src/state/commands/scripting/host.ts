@@ -175,7 +175,8 @@ function bytesOf(args: Args): number {
 /** Removes the name from the arguments. Returns it in lower case, or "" if it is too long. */
 function takeName(args: Args): string {
   const { buffer } = args;
-  const [start, end] = [args.start(0), args.end(0)];
+  const start = args.start(0);
+  const end = args.end(0);
   let place = 0;
   for (let at = start; at < end && at < start + nameBytesMax; at++)
     place = (place * 31 + (buffer[at] | 0x20)) & placesMask;

@@ -60,7 +60,8 @@ export function takeLimits(args: Args): ScriptLimits {
   if (last < 0 || args.length(last) < fixedBytes)
     throw new StrongroomError("FORMAT_RANGE", "a script without its limits");
   const { buffer } = args;
-  const [at, end] = [args.start(last), args.end(last)];
+  const at = args.start(last);
+  const end = args.end(last);
   const version = buffer.readUInt32BE(at);
   if (version !== engineVersion)
     throw new StrongroomError("FORMAT_VERSION", `a script for version ${version} of the engine`);

@@ -70,7 +70,8 @@ test("sets: the intersection has the members of all sets, up to a limit", () => 
 
 test("sets: long members are compared too", () => {
   const db = new OracleKeyspace().database(0);
-  const [one, other] = [Buffer.from("1"), Buffer.from("2")];
+  const one = Buffer.from("1");
+  const other = Buffer.from("2");
   const long = Buffer.alloc(2 ** 20 + 1, "x");
   db.set(one).add(long);
   db.set(other).add(long);

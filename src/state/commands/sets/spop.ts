@@ -35,7 +35,7 @@ function parse(args: Args): Parsed {
 function popMany({ keyspace, db }: CommandContext, { key, count }: Parsed, reply: Reply): void {
   const set = db.set(key);
   const removed = Math.min(count, set.length);
-  if (removed < set.length) set.needChanges(removed);
+  if (removed < set.length) set.requireChangeBudget(removed);
   else db.budget.need(removed * 2 * price.visit, 0);
   reply.set(removed);
   if (removed === 0) return;

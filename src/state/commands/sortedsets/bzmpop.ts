@@ -6,7 +6,7 @@
  * @module
  */
 import { type Blocking, defineBlocking, timeoutAt, timeoutMs } from "../blocking.ts";
-import { type MultiPopCall, needPop, parseMultiPop, popElements } from "./popping.ts";
+import { type MultiPopCall, parseMultiPop, popElements, requirePopBudget } from "./popping.ts";
 
 export const bzmpop = defineBlocking<MultiPopCall & Blocking>({
   name: "bzmpop",
@@ -28,7 +28,7 @@ export const bzmpop = defineBlocking<MultiPopCall & Blocking>({
     timeoutMs,
     serve({ db }, { end, count }, key, reply) {
       const elements = db.sortedSet(key);
-      needPop(db, elements, count);
+      requirePopBudget(db, elements, count);
       reply.array(2);
       reply.bulk(key);
       popElements(db, key, elements, end, count, "nested", reply);

@@ -31,7 +31,8 @@ function countBelow(elements: SortedSetView, bound: MemberBound, orEqual: boolea
 
 /** Binary search for the first position whose member passes the test. */
 function firstPosition(elements: SortedSetView, test: (member: Buffer) => boolean): number {
-  let [low, high] = [0, elements.length];
+  let low = 0;
+  let high = elements.length;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     elements.visit(middle, 1, (buffer, start, end) => {

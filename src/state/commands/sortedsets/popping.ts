@@ -68,7 +68,7 @@ export function parsePop(args: Args): PopCall {
 export function pop(db: Database, { key, count }: PopCall, end: End, reply: Reply): void {
   const elements = db.sortedSet(key);
   const form = count !== null && reply.resp3 ? "nested" : "flat";
-  needPop(db, elements, count ?? 1);
+  requirePopBudget(db, elements, count ?? 1);
   if (elements.length === 0) reply.array(0);
   else popElements(db, key, elements, end, count ?? 1, form, reply);
 }
@@ -108,9 +108,9 @@ function positive(args: Args, at: number, error: string): number {
 }
 
 /** Call it before the reply. @throws OverBudget if the request cannot afford so many elements. */
-export function needPop(db: Database, elements: SortedSetView, countMax: number): void {
+export function requirePopBudget(db: Database, elements: SortedSetView, countMax: number): void {
   const count = Math.min(countMax, elements.length);
   if (count <= 1) return;
-  elements.needRemoval(count);
+  elements.requireRemovalBudget(count);
   db.budget.need(count * price.search, 0);
 }

@@ -80,7 +80,8 @@ export function parseRange(args: Args, keyAt: number, implied: Implied, stores =
     );
   if (withScores && by === "member")
     throw new CommandError("ERR syntax error, WITHSCORES not supported in combination with BYLEX");
-  const [first, last] = [keyAt + 1, keyAt + 2];
+  const first = keyAt + 1;
+  const last = keyAt + 2;
   // A reversed range by score or member starts with its maximum.
   const [min, max] = reverse ? [last, first] : [first, last];
   let ends: Ends;

@@ -13,7 +13,7 @@ export function removeRange(db: Database, range: Range, event: string, reply: Re
   const elements = db.sortedSet(key);
   const { length } = elements;
   const { from, count } = length === 0 ? { from: 0, count: 0 } : partOf(elements, range);
-  elements.needRemoval(count);
+  elements.requireRemovalBudget(count);
   reply.integer(count);
   if (count === 0) return;
   elements.deleteRange(from, count);

@@ -7,7 +7,7 @@
  * @module
  */
 import { defineCommand } from "../command.ts";
-import { type MultiPopCall, needPop, parseMultiPop, popElements } from "./popping.ts";
+import { type MultiPopCall, parseMultiPop, popElements, requirePopBudget } from "./popping.ts";
 
 export const zmpop = defineCommand<MultiPopCall>({
   name: "zmpop",
@@ -30,7 +30,7 @@ export const zmpop = defineCommand<MultiPopCall>({
     for (const key of keys) {
       const elements = db.sortedSet(key);
       if (elements.length === 0) continue;
-      needPop(db, elements, count);
+      requirePopBudget(db, elements, count);
       reply.array(2);
       reply.bulk(key);
       return popElements(db, key, elements, end, count, "nested", reply);

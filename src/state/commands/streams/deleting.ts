@@ -30,7 +30,8 @@ const outcome = { absent: -1, deleted: 1, referenced: 2 } as const;
 /** @param first - Index of the first option. @throws CommandError */
 export function parseDeletion(args: Args, first: number): DeleteCall {
   let rule: ReferenceRule | undefined;
-  let [idsAt, count] = [0, 0];
+  let idsAt = 0;
+  let count = 0;
   for (let at = first; at < args.count; at++) {
     if (rule === undefined && ruleAt(args, at) !== undefined) rule = ruleAt(args, at);
     else if (args.is(at, "ids") && at + 1 < args.count) {

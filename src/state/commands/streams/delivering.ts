@@ -129,7 +129,7 @@ const nameWrites = 3;
  * @param bytes - Further changes of the command.
  * @throws OverBudget if the request cannot afford to deliver or claim so many entries.
  */
-export function needDeliveries(db: Database, count: number, units = 0, bytes = 0): void {
+export function requireDeliveryBudget(db: Database, count: number, units = 0, bytes = 0): void {
   db.budget.need(count * deliveryUnits + units, count * deliveryBytes + bytes);
 }
 
@@ -138,7 +138,7 @@ export function needDeliveries(db: Database, count: number, units = 0, bytes = 0
  * later. Call it before the first change.
  * @throws OverBudget if the request cannot afford all of them.
  */
-export function needAll(db: Database, deliveries: readonly Delivery[]): void {
+export function requireBudgetForAll(db: Database, deliveries: readonly Delivery[]): void {
   const { budget } = db;
   const { used } = budget;
   const earlier = new Map<Group, number>();
@@ -154,7 +154,7 @@ export function needAll(db: Database, deliveries: readonly Delivery[]): void {
     }
   });
   const units = passes * (budget.used - used) + nameBytes * price.examinedByte;
-  needDeliveries(db, count, units, nameBytes);
+  requireDeliveryBudget(db, count, units, nameBytes);
 }
 
 /** @returns the most entries whose records the delivery changes. */

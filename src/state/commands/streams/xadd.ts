@@ -14,7 +14,7 @@ import { newEntry } from "../../keyspace/streams/entry.ts";
 import { idAfter, idText, isZero, maxId, newId } from "../../keyspace/streams/ids.ts";
 import { productionOf } from "../../keyspace/streams/production.ts";
 import { openOrNew } from "../../keyspace/streams/stream.ts";
-import { needTrim, type Trim, trimStream } from "../../keyspace/streams/trim.ts";
+import { requireTrimBudget, type Trim, trimStream } from "../../keyspace/streams/trim.ts";
 import type { Args } from "../args.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { wrongArity } from "../errors.ts";
@@ -110,7 +110,7 @@ function run({ db, keyspace }: CommandContext, parsed: Parsed, reply: Reply): vo
   const id = nextId(stream.header.lastId, given, db.nowMs);
   const entry = newEntry(fields);
   if (entry.contentBytes > contentBytesMax) throw tooLarge();
-  if (trim !== null) needTrim(db.budget, stream, trim, 1);
+  if (trim !== null) requireTrimBudget(db.budget, stream, trim, 1);
   if (message && production) production.record(db.budget, { ...message, id });
   stream.append(id, entry, keyspace.limits);
   reply.bulkText(idText(id));

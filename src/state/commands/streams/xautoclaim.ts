@@ -18,7 +18,7 @@ import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { syntaxError } from "../errors.ts";
 import { Claim, claimFlags } from "./claiming.ts";
-import { needDeliveries } from "./delivering.ts";
+import { requireDeliveryBudget } from "./delivering.ts";
 import { startAt } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
 
@@ -51,7 +51,9 @@ function parse(args: Args): Parsed {
       count = Number(given);
     } else if (args.is(at, "justid")) justIds = true;
     else throw syntaxError();
-  const [key, group, consumer] = [args.bytes(0), args.bytes(1), args.bytes(2)];
+  const key = args.bytes(0);
+  const group = args.bytes(1);
+  const consumer = args.bytes(2);
   return { key, group, consumer, minIdleMs: Math.max(0, minIdleMs), start, count, justIds };
 }
 
@@ -60,7 +62,7 @@ function run(db: Database, parsed: Parsed, reply: Reply): void {
   const group = groupOrError(db, key, parsed.group);
   const options = { minIdleMs, deliveredMs: db.nowMs, justIds };
   const pending = group.pendingCount();
-  needDeliveries(db, Math.min(count, pending));
+  requireDeliveryBudget(db, Math.min(count, pending));
   db.budget.need(Math.min(count * attemptsPerEntry, pending) * 6 * price.search, 0);
   const claim = new Claim(db, key, group, parsed.consumer, options);
   const deleted: Buffer[] = [];

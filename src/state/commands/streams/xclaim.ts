@@ -15,7 +15,7 @@ import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { Claim, claimFlags } from "./claiming.ts";
-import { needDeliveries } from "./delivering.ts";
+import { requireDeliveryBudget } from "./delivering.ts";
 import { idAt } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
 
@@ -79,7 +79,7 @@ function run(db: Database, args: Args, reply: Reply): void {
   const { budget } = db;
   const { used } = budget;
   if (!justIds) budget.reading(() => ids.filter((id) => group.stream.read(id)));
-  needDeliveries(db, ids.length, budget.used - used);
+  requireDeliveryBudget(db, ids.length, budget.used - used);
   if (lastId.compare(group.lastId) > 0) {
     group.lastId = lastId;
     group.save();

@@ -25,7 +25,10 @@ export const xidmprecord = defineCommand<Produced & { readonly key: Buffer }>({
   complexity: "O(log N)",
   arguments: "key@0 pid iid stream-id",
   parse(args) {
-    const [key, producer, name, id] = [args.bytes(0), args.bytes(1), args.bytes(2), idAt(args, 3)];
+    const key = args.bytes(0);
+    const producer = args.bytes(1);
+    const name = args.bytes(2);
+    const id = idAt(args, 3);
     if (producer.length === 0) throw new CommandError("ERR producer ID must be non-empty");
     if (name.length === 0) throw new CommandError("ERR idempotent ID must be non-empty");
     return { key, producer, name, id };

@@ -11,7 +11,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import { noConsumer } from "../../keyspace/streams/groups.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
-import { needDeliveries } from "./delivering.ts";
+import { requireDeliveryBudget } from "./delivering.ts";
 import { idsFrom } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
 
@@ -32,7 +32,9 @@ const modes: Readonly<Record<string, Options["count"]>> = {
 function optionsOf(args: Args): Options {
   let count = Object.entries(modes).find(([word]) => args.is(2, word))?.[1];
   if (count === undefined) throw new CommandError("ERR mode must be SILENT, FAIL, or FATAL");
-  let [idsAt, idCount, force] = [0, 0, false];
+  let idsAt = 0;
+  let idCount = 0;
+  let force = false;
   for (let at = 3; at < args.count; at++) {
     const hasValue = at + 1 < args.count;
     if (hasValue && args.is(at, "ids")) {
@@ -77,7 +79,7 @@ export const xnack = defineCommand<Args>({
     const released = db.budget.reading(() =>
       ids.filter((id) => group.pending(id) !== null || (force && group.stream.has(id))),
     );
-    needDeliveries(db, released.length);
+    requireDeliveryBudget(db, released.length);
     for (const id of released) {
       const old = group.pending(id);
       const deliveries = count(old?.deliveries ?? 0n);

@@ -35,7 +35,8 @@ interface Parsed {
 }
 
 function parse(args: Args): Parsed {
-  const [key, group] = [args.bytes(0), args.bytes(1)];
+  const key = args.bytes(0);
+  const group = args.bytes(1);
   if (args.count === 2) return { key, group, rows: null };
   if (args.count < 5 || args.count > 8) throw syntaxError();
   const hasIdle = args.is(2, "idle");

@@ -19,7 +19,7 @@ import { defineBlocking } from "../blocking.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { nameInError } from "../errors.ts";
-import { deliverAgain, deliverNew, idleInMs, needAll } from "./delivering.ts";
+import { deliverAgain, deliverNew, idleInMs, requireBudgetForAll } from "./delivering.ts";
 import { idAt } from "./ids.ts";
 import { findGroup, openedOnce } from "./lookup.ts";
 import { findStreamKeys, isBlocking, parseRead, type ReadCall } from "./read-arguments.ts";
@@ -57,7 +57,7 @@ function deliver(db: Database, call: ReadCall): Found[] {
     if (after !== null) claimMs = null;
     return { key, group, consumer, count, acknowledges, claimMs, after };
   });
-  needAll(db, deliveries);
+  requireBudgetForAll(db, deliveries);
   const found: Found[] = [];
   for (const delivery of deliveries) {
     const { after } = delivery;

@@ -7,7 +7,7 @@
  * @module
  */
 import { openStream } from "../../keyspace/streams/stream.ts";
-import { needTrim, type Trim, trimStream } from "../../keyspace/streams/trim.ts";
+import { requireTrimBudget, type Trim, trimStream } from "../../keyspace/streams/trim.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
@@ -48,7 +48,7 @@ export const xtrim = defineCommand<Parsed>({
   run({ db, keyspace }, { key, trim: given }, reply) {
     const trim = withLimit(given, keyspace.limits);
     const stream = openStream(db.stream(key));
-    if (stream !== null) needTrim(db.budget, stream, trim, 0);
+    if (stream !== null) requireTrimBudget(db.budget, stream, trim, 0);
     const removed = stream === null ? 0 : trimStream(stream, trim);
     if (removed > 0) {
       stream?.save();

@@ -36,8 +36,8 @@ abstract class OracleCollection {
   changed: () => void = () => {};
   abstract readonly length: number;
   abstract readonly encoding: string;
-  needChanges(): void {}
-  needRemoval(): void {}
+  requireChangeBudget(): void {}
+  requireRemovalBudget(): void {}
 }
 
 /** Visits `list[from]`, `list[from + step]` … until a visit returns false. */

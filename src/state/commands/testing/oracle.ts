@@ -198,7 +198,7 @@ class OracleDatabase implements Database {
       },
       read,
       visit: (from, to, visitor) => read(from, to).length > 0 && visitor(read(from, to), from),
-      needWrites: () => {},
+      requireWriteBudget: () => {},
       write: (offset, bytes) => {
         const value = Buffer.alloc(Math.max(present().length, offset + bytes.length));
         value.set(present());

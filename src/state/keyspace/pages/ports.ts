@@ -49,7 +49,7 @@ export interface PageStore {
 
   /**
    * The id of a page, loaded if necessary. A loaded page must pass `checkPage`. Never 0.
-   * @throws StrongroomError if the store has no such page or the page is damaged.
+   * @throws StrongroomError if the store has no such page or the page is corrupted.
    */
   find(page: number): number;
   /**

@@ -36,7 +36,7 @@ function wantAll(store: PageStore, pages: readonly number[]): void {
     try {
       if (page !== 0) store.exists(page);
     } catch {
-      // The page's own turn reports damage.
+      // The page's own turn reports corruption.
     }
 }
 

@@ -35,8 +35,12 @@ export const evictionPolicies = [
 ] as const;
 
 export const defaultPolicy: AccessPolicy = {
-  ...{ counts: false, logFactor: 10, decayMinutes: 1 },
-  ...{ bytesMax: 0, name: "noeviction", samples: 5 },
+  counts: false,
+  logFactor: 10,
+  decayMinutes: 1,
+  bytesMax: 0,
+  name: "noeviction",
+  samples: 5,
 };
 
 export class AccessRecorder implements AccessNotes {

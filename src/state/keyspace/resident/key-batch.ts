@@ -32,7 +32,9 @@ export class KeyBatch {
   hashHere(n: number, buffer: Buffer): number {
     const { rows, secret } = this;
     const at = head + n * row;
-    const [start, end, tweak] = [rows[at], rows[at + 1], rows[at + 2]];
+    const start = rows[at];
+    const end = rows[at + 1];
+    const tweak = rows[at + 2];
     const hash = hashKey(secret, tweak, buffer, start, end);
     rows[at + 3] = hash;
     return hash;

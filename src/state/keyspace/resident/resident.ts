@@ -395,7 +395,7 @@ export class ResidentSet {
     const { entries } = this;
     for (const id of frozen) {
       const old = entries.flags(id);
-      assert((old & (flag.frozen | flag.flushing)) === 0, "frozen while a run is under way");
+      assert((old & (flag.frozen | flag.flushing)) === 0, "frozen while a run is in progress");
       entries.setFlags(id, (old & ~flag.dirty) | flag.frozen);
       bytes += this.recordBytes(id);
     }

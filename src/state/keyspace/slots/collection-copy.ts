@@ -89,7 +89,7 @@ export class CollectionCopy implements ElementObserver {
     try {
       this.emit(this.editOf(change, position, element));
     } catch (error) {
-      // The page of a long name is damaged. The write itself does not need it.
+      // The page of a long name is corrupted. The write itself does not need it.
       if (!isStrongroomError(error)) throw error;
       this.stop();
     }

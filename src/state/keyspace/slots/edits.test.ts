@@ -1,4 +1,4 @@
-// Goal: the format of edits never drifts, and damaged edits are never read as the original ones.
+// Goal: the format of edits never drifts, and corrupted edits are never read as the original ones.
 import { expect, test } from "vitest";
 import { decodeEdits, encodeEdits, type ValueEdits } from "./edits.ts";
 

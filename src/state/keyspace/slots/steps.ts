@@ -1,5 +1,5 @@
 /**
- * The steps of a move of slots, as changes of the rows of its two groups.
+ * The steps of a slot migration, as changes of the rows of its two groups.
  *
  *   source    target      where the keys are
  *   copying   receiving   at the source. The target gets copies

@@ -80,7 +80,8 @@ function writePending({ consumer, deliveredMs, deliveries, turn }: Pending): Buf
 }
 
 function readConsumer(name: Buffer, bytes: Buffer, at = 0): Consumer {
-  const [seenMs, activeMs] = [getSafe64(bytes, at + 4), Number(bytes.readBigInt64BE(at + 12))];
+  const seenMs = getSafe64(bytes, at + 4);
+  const activeMs = Number(bytes.readBigInt64BE(at + 12));
   return { name, number: bytes.readUInt32BE(at), seenMs, activeMs };
 }
 

@@ -51,7 +51,8 @@ const orderKeyOf = ({ producer, id, name }: Produced): Buffer =>
 export function storedProduction({ records }: Stream): ProductionState | null {
   const bytes = records.get(section.production, noKey);
   if (bytes === null) return null;
-  const [seconds, countMax] = [bytes.readUInt32BE(0), bytes.readUInt32BE(4)];
+  const seconds = bytes.readUInt32BE(0);
+  const countMax = bytes.readUInt32BE(4);
   return { seconds, countMax, added: getSafe64(bytes, 8), repeated: getSafe64(bytes, 16) };
 }
 
@@ -123,7 +124,8 @@ export class Production {
     this.stream.records.visit(from, count, (buffer, start, end) => {
       const key = Buffer.from(buffer.subarray(start, end));
       const idAt = 4 + key.readUInt32BE(0);
-      const [id, name] = [key.subarray(idAt, idAt + idBytes), key.subarray(idAt + idBytes + 1)];
+      const id = key.subarray(idAt, idAt + idBytes);
+      const name = key.subarray(idAt + idBytes + 1);
       found.push({ producer: key.subarray(4, idAt), name, id });
     });
     return found;
@@ -195,7 +197,7 @@ export class Production {
   clear(): void {
     const { records } = this.stream;
     const count = 2 * this.all.count;
-    records.needRemoval(count);
+    records.requireRemovalBudget(count);
     records.deleteRange(records.countBelow(section.produced, noKey), count);
   }
 }

@@ -111,7 +111,7 @@ function shrinkNode(stream: Stream, node: StreamNode, entries: number): void {
  * @param added - Number of entries that the command adds first.
  * @throws OverBudget if the request cannot afford the removal.
  */
-export function needTrim(budget: Budget, stream: Stream, trim: Trim, added: number): void {
+export function requireTrimBudget(budget: Budget, stream: Stream, trim: Trim, added: number): void {
   if (trim.rule !== "keepref") {
     budget.reading(() => {
       const references = new References(stream, trim.rule);
@@ -120,10 +120,10 @@ export function needTrim(budget: Budget, stream: Stream, trim: Trim, added: numb
       // Finding the entries again costs as much as it did now.
       const seen = losses.reduce((sum, { node }) => sum + node.live, added);
       budget.need(seen * (references.units + 4 * price.search) + count * price.change, 0);
-      stream.records.needChanges(count);
+      stream.records.requireChangeBudget(count);
     });
     return;
   }
   const count = Math.min(wanted(stream, trim), trim.limit > 0 ? trim.limit : stream.length);
-  stream.records.needRemoval(count);
+  stream.records.requireRemovalBudget(count);
 }

@@ -37,7 +37,7 @@ export class Shelf implements RecordSource, FrozenEntryObserver, KeyCatalog {
   readonly records: Run = new Map();
   loads = 0;
   /** Records that cannot be opened, by keyspace id and key. */
-  readonly damaged = new Set<string>();
+  readonly corrupted = new Set<string>();
   /** Number of roots in the last prefetch batch. */
   prefetched = 0;
   /** Number of records that were encoded early, because they were about to change. */
@@ -65,7 +65,7 @@ export class Shelf implements RecordSource, FrozenEntryObserver, KeyCatalog {
     this.loads++;
     const name = nameOf(keyspace, buffer.subarray(start, end));
     const held = this.records.get(name);
-    if (held != null && this.damaged.has(name)) throw new StrongroomError("STORE_RECORD_DAMAGED");
+    if (held != null && this.corrupted.has(name)) throw new StrongroomError("STORE_RECORD_DAMAGED");
     // A store reuses its read buffer. Overwriting it exposes code that keeps a view.
     this.scratch.fill(0xee);
     if (held == null) return null;

@@ -290,7 +290,8 @@ export class StoredHash extends CollectionView implements HashView {
   /** The position in the tree of the field that commands see at `position`. */
   private storedPosition(position: number): number {
     const due = position === 0 ? [] : this.duePositions;
-    let [low, high] = [0, due.length];
+    let low = 0;
+    let high = due.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (due[middle] - middle <= position) low = middle + 1;

@@ -92,7 +92,7 @@ export class StoredString extends CollectionView implements StringView {
     });
   }
 
-  needWrites(count: number, end: number): void {
+  requireWriteBudget(count: number, end: number): void {
     const bytes = Math.min(2 * count * chunkBytes, end + chunkBytes);
     if (bytes > 2 * chunkBytes) this.resident.budget.need(count * price.change, bytes);
   }
@@ -129,7 +129,8 @@ export class StoredString extends CollectionView implements StringView {
       this.fill(id, Buffer.from(this.read(0, length)));
       resident.budget.change(length);
     }
-    const [source, end] = [asBuffer(bytes), offset + bytes.length];
+    const source = asBuffer(bytes);
+    const end = offset + bytes.length;
     for (let at = offset, next = at; at < end; at = next) {
       next = Math.min(chunkAt(at) + chunkBytes, end);
       this.writeChunk(at, source.subarray(at - offset, next - offset));
@@ -194,7 +195,8 @@ export class StoredString extends CollectionView implements StringView {
    */
   discardNew(): number {
     const { entries, index } = this.resident;
-    const [root, at] = [entries.buffer(this.id), entries.valueAt(this.id)];
+    const root = entries.buffer(this.id);
+    const at = entries.valueAt(this.id);
     if (root.readBigUInt64BE(at + collectionOffset) !== BigInt(index)) return 0;
     const { store, contentBytes } = this.collection;
     for (let page = root.readUIntBE(at + nextPageOffset, 6) - 1; page > 0; page--) {

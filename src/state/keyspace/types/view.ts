@@ -150,7 +150,7 @@ export abstract class CollectionView {
     this.resident.budget.change(bytes);
   }
 
-  needChanges(count: number): void {
+  requireChangeBudget(count: number): void {
     const { counted } = this;
     const units = count * (2 * price.search + this.trees * price.change);
     this.resident.budget.need(units, counted === null ? 0 : changeBytes(counted, count, false));
@@ -192,7 +192,7 @@ export abstract class CollectionView {
     return count * 2 * price.change + this.shareOf(count) * price.copiedByte;
   }
 
-  needRemoval(count: number): void {
+  requireRemovalBudget(count: number): void {
     // The check before each command covers a single element.
     if (count <= 1 || this.length === 0 || this.dropsAll(count)) return;
     const { counted, trees } = this;

@@ -10,8 +10,17 @@ import { arrayMetatable, depthMax, type JsonOptions } from "./options.ts";
 import { describeToken, numberPattern } from "./tokens.ts";
 
 const char = {
-  ...{ quote: 34, comma: 44, minus: 45, zero: 48, nine: 57, colon: 58 },
-  ...{ openArray: 91, escape: 92, closeArray: 93, openObject: 123, closeObject: 125 },
+  quote: 34,
+  comma: 44,
+  minus: 45,
+  zero: 48,
+  nine: 57,
+  colon: 58,
+  openArray: 91,
+  escape: 92,
+  closeArray: 93,
+  openObject: 123,
+  closeObject: 125,
 };
 const numberBytesMax = 400;
 /** Integers with fewer digits are exact. */

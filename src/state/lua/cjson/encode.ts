@@ -17,8 +17,14 @@ const partBytes = 4096;
 /** Escaped forms of bytes; null for those that are written as they are. */
 const escapes: readonly (string | null)[] = Array.from({ length: 256 }, (_, byte) => {
   const short: Record<number, string> = {
-    ...{ 8: "\\b", 9: "\\t", 10: "\\n", 12: "\\f", 13: "\\r" },
-    ...{ 34: '\\"', 47: "\\/", 92: "\\\\" },
+    8: "\\b",
+    9: "\\t",
+    10: "\\n",
+    12: "\\f",
+    13: "\\r",
+    34: '\\"',
+    47: "\\/",
+    92: "\\\\",
   };
   if (short[byte] !== undefined) return short[byte];
   return byte < 32 || byte === 127 ? `\\u${byte.toString(16).padStart(4, "0")}` : null;

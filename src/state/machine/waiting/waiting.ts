@@ -199,7 +199,8 @@ export class Waiting {
 
 /** @param turns - The earliest client is the last. */
 function insertTurn(turns: Turn[], turn: Turn): void {
-  let [low, high] = [0, turns.length];
+  let low = 0;
+  let high = turns.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (byArrival(turns[middle].waiter, turn.waiter) > 0) low = middle + 1;

@@ -4,7 +4,7 @@
  * @module
  */
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
-import { transactPatiently } from "./client/patience.ts";
+import { transactWithRetries } from "./client/retry.ts";
 import { ClusterKeys, nameIn } from "./format/keys.ts";
 import { EtcdRecovery, type EtcdRecoveryPorts } from "./recovery.ts";
 
@@ -28,7 +28,7 @@ const groupsMax = 1000;
 /** The groups with which the cluster began, and all that have had a leader since. */
 async function groupsIn(channel: EtcdChannel, options: CloseOptions): Promise<number[]> {
   const keys = new ClusterKeys(options.root);
-  const { ranges } = await transactPatiently(channel, options, {
+  const { ranges } = await transactWithRetries(channel, options, {
     success: [
       { kind: "get", key: keys.count },
       { kind: "get", ...keys.slots, keysOnly: true },

@@ -94,7 +94,7 @@ export class Follower {
     let generation = -1;
     try {
       for (;;) {
-        this.needOpen();
+        this.requireOpen();
         if (generation !== tail.generation) {
           ({ generation } = tail);
           held = await this.compare(held);
@@ -124,7 +124,7 @@ export class Follower {
     return held.index === next - 1 ? held : { index: next - 1, revision: 0 };
   }
 
-  private needOpen(): void {
+  private requireOpen(): void {
     if (this.deps.closed()) throw new StrongroomError("LOG_CLOSED");
   }
 
@@ -171,7 +171,7 @@ export class Follower {
 
   private async page(from: number, to: number, limit: number): Promise<readonly KeyValue[]> {
     const { pages, keys, tail } = this.deps;
-    this.needOpen();
+    this.requireOpen();
     const get = { kind: "get" as const, ...keys.entriesFrom(from, to + 1), limit };
     const halve = (): void => {
       get.limit = Math.min(firstPageKeys, Math.ceil(Math.min(get.limit, to + 1 - from) / 2));
@@ -234,7 +234,7 @@ export class Follower {
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
       }
-      this.needOpen();
+      this.requireOpen();
       await this.deps.scheduler.delay(retryMs);
     }
   }

@@ -1,8 +1,9 @@
 /**
  * Reads the leaders, members and slots of all groups from etcd, a few times per second. The groups
- * themselves write their lives and leaders (`format/keys.ts`); the leader of each group also writes
- * the slots that the group owns. Hazard: anybody may have written these keys. So only groups with
- * an accepted keyring document count, and the leader corrects its slots. docs/formats/etcd.md.
+ * themselves write their liveness records and leaders (`format/keys.ts`); the leader of each group
+ * also writes the slots that the group owns. Hazard: anybody may have written these keys. So only
+ * groups with an accepted keyring document count, and the leader corrects its slots.
+ * docs/formats/etcd.md.
  * @module
  */
 import { isStrongroomError } from "../../../base/errors.ts";
@@ -12,9 +13,9 @@ import { parseSlots, shareOfSlots, slotCount } from "../../../base/slots.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import type { ClusterGroups, GroupSummary, GroupTrust } from "../cluster-groups.ts";
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
-import { transactPatiently } from "./client/patience.ts";
 import type { Operation } from "./client/requests.ts";
 import type { KeyValue } from "./client/responses.ts";
+import { transactWithRetries } from "./client/retry.ts";
 import { ClusterKeys } from "./format/keys.ts";
 import { GroupView } from "./group/view.ts";
 
@@ -57,9 +58,9 @@ async function firstCount(channel: EtcdChannel, options: EtcdGroupsOptions): Pro
   const value = Buffer.from(String(options.count));
   const get: Operation = { kind: "get", key };
   // A full etcd refuses every transaction with a put, even if its comparison fails.
-  let { ranges } = await transactPatiently(channel, options, { success: [get] });
+  let { ranges } = await transactWithRetries(channel, options, { success: [get] });
   if (ranges[0].found.length === 0)
-    ({ ranges } = await transactPatiently(channel, options, {
+    ({ ranges } = await transactWithRetries(channel, options, {
       compare: [{ key, revision: "created", is: "equal", to: 0 }],
       success: [{ kind: "put", key, value }, get],
       failure: [get],
@@ -146,8 +147,8 @@ export class EtcdGroups implements ClusterGroups {
       const groups = [...this.views.keys()].sort((one, other) => one - other);
       const success: Operation[] = [{ kind: "get", ...this.keys.slots }];
       for (const group of groups) {
-        const { leader, lives } = this.keys.group(group);
-        success.push({ kind: "get", key: leader }, { kind: "get", ...lives });
+        const { leader, livenessRecords } = this.keys.group(group);
+        success.push({ kind: "get", key: leader }, { kind: "get", ...livenessRecords });
       }
       const found: KeyValue[][] = [];
       for (let at = 0; at < success.length; at += operationsMax) {
@@ -162,7 +163,9 @@ export class EtcdGroups implements ClusterGroups {
     this.report();
   }
 
-  /** @param found - The slots of all groups, then the leader and the lives of each group. */
+  /**
+   * @param found - The slots of all groups, then the leader and the liveness records of each group.
+   */
   private load(
     trusted: GroupTrust,
     groups: readonly number[],
@@ -171,8 +174,8 @@ export class EtcdGroups implements ClusterGroups {
     groups.forEach((group, n) => {
       const [leader] = states[2 * n];
       const keys = this.keys.group(group);
-      const lives = states[2 * n + 1].filter(({ key }) => !keys.isStray(key));
-      this.views.get(group)?.load({ leader, lives, lost: undefined, synced: [] });
+      const livenessRecords = states[2 * n + 1].filter(({ key }) => !keys.isStray(key));
+      this.views.get(group)?.load({ leader, livenessRecords, lost: undefined, synced: [] });
     });
     const claims = new Map<number, KeyValue>();
     for (const claim of written) {
@@ -192,11 +195,11 @@ export class EtcdGroups implements ClusterGroups {
       .map((group) => summaryOf(group, this.slots, this.views.get(group)));
   }
 
-  /** Keeps a view of each named group whose lives this node can authenticate. */
+  /** Keeps a view of each named group whose liveness records this node can authenticate. */
   private updateViews(trusted: GroupTrust, named: readonly number[]): void {
     for (const group of this.views.keys()) if (!named.includes(group)) this.views.delete(group);
     for (const group of named) {
-      const keys = trusted.lifeKeysOf(group);
+      const keys = trusted.livenessKeysOf(group);
       if (keys === null) this.views.delete(group);
       else if (!this.views.has(group)) {
         this.views.set(group, new GroupView(this.options.clock, { incarnation: "" }, keys));
@@ -248,13 +251,13 @@ export class EtcdGroups implements ClusterGroups {
 
   async keyring(group: number): Promise<Buffer | null> {
     const success: Operation[] = [{ kind: "get", key: this.keys.group(group).keyring }];
-    const { ranges } = await transactPatiently(this.channel, this.options, { success });
+    const { ranges } = await transactWithRetries(this.channel, this.options, { success });
     return ranges[0]?.found[0]?.value ?? null;
   }
 
   async markLost(group: number): Promise<void> {
     const { lost, leader } = this.keys.group(group);
-    await transactPatiently(this.channel, this.options, {
+    await transactWithRetries(this.channel, this.options, {
       success: [
         { kind: "put", key: lost, value: Buffer.from("1") },
         { kind: "put", key: leader, value: Buffer.alloc(0) },

@@ -1,6 +1,6 @@
 /**
  * A group's log in etcd, as one node sees it. This module connects the parts: a heartbeat keeps the
- * node's life in etcd, an observer watches the others, and the leader cleans up.
+ * node's liveness record in etcd, an observer watches the others, and the leader cleans up.
  * @module
  */
 
@@ -11,7 +11,7 @@ import { Signal } from "../../../base/signal.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import {
   type ClusterLog,
-  type LifeKeys,
+  type LivenessKeys,
   type LocalMember,
   liveOthers,
   type Member,
@@ -41,7 +41,7 @@ export interface EtcdLogOptions {
   readonly scheduler: Scheduler;
   readonly limits: EtcdLogLimits;
   /** See `ClusterRoot.openLog`. */
-  readonly lifeKeys: LifeKeys | null;
+  readonly livenessKeys: LivenessKeys | null;
   /** Asks another node for the index up to which its store is durable. */
   readonly durable: (member: Member) => Promise<LogIndex>;
   readonly busySigner?: BusySigner;
@@ -52,7 +52,7 @@ const closeTimeoutMs = 3000;
 const retryMs = 20;
 /** A node that frees a full etcd waits this long for the answers of the others. */
 const askMsMax = 3000;
-/** The life is renewed this often while one renewal is valid. */
+/** The liveness record is renewed this often while one renewal is valid. */
 const renewalsPerPeriod = 4;
 /** Pause between two cleanups of the leader. */
 const cleanupMs = 1000;
@@ -65,8 +65,14 @@ const cleanupsPerCheck = 5;
 function openChannels({ servers, random, limits }: EtcdLogOptions) {
   const first = random.bytes(1).readUInt8();
   const open = (timeoutMsMin = 0): EtcdChannel => new EtcdChannel(servers, first, timeoutMsMin);
-  const patient = (): EtcdChannel => open(limits.validMs / 2);
-  return { append: open(), pages: open(), watch: open(), control: patient(), space: patient() };
+  const openWithTimeout = (): EtcdChannel => open(limits.validMs / 2);
+  return {
+    append: open(),
+    pages: open(),
+    watch: open(),
+    control: openWithTimeout(),
+    space: openWithTimeout(),
+  };
 }
 
 export class EtcdLog implements ClusterLog {
@@ -96,7 +102,7 @@ export class EtcdLog implements ClusterLog {
   private closing: Promise<void> | null = null;
 
   constructor(options: EtcdLogOptions, keys: GroupKeys, local: LocalMember) {
-    const { clock, random, scheduler, limits, lifeKeys } = options;
+    const { clock, random, scheduler, limits, livenessKeys } = options;
     const { validMs, storesMin, quotaBytes } = limits;
     const channels = openChannels(options);
     const { append, control, pages } = channels;
@@ -104,8 +110,8 @@ export class EtcdLog implements ClusterLog {
     const { tail } = this;
     const closed = (): boolean => this.stopped;
     const ports = { clock, random, scheduler, keys, tail, changed, validMs, closed, limits };
-    const heartbeat = new Heartbeat({ ...ports, channel: control, self: local, lifeKeys });
-    const view = new GroupView(clock, heartbeat, lifeKeys);
+    const heartbeat = new Heartbeat({ ...ports, channel: control, self: local, livenessKeys });
+    const view = new GroupView(clock, heartbeat, livenessKeys);
     const leaderChanged = (): void => {
       this.leadership.check();
       this.reportChanges();
@@ -116,7 +122,9 @@ export class EtcdLog implements ClusterLog {
     const leading = { ...group, leadership, storesMin, quotaBytes };
     const appendedBytes = (): number => this.appender.appendedBytes;
     const space = new Space({
-      ...{ ...leading, channel: channels.space, appendedBytes },
+      ...leading,
+      channel: channels.space,
+      appendedBytes,
       durable: (member) => this.askStore(member),
       obstacle: () => this.truncator.obstacle(),
     });
@@ -149,7 +157,7 @@ export class EtcdLog implements ClusterLog {
     await this.observer.refresh();
   }
 
-  /** Renews the life of this node until the log is closed. */
+  /** Renews the liveness record of this node until the log is closed. */
   private async beat(): Promise<void> {
     const { clock, scheduler, limits } = this.options;
     while (!this.stopped) {
@@ -178,10 +186,10 @@ export class EtcdLog implements ClusterLog {
 
   private armBusySign(): void {
     const { incarnation, createRevision } = this.heartbeat;
-    const lifeKey = this.keys.life(incarnation).toString();
+    const livenessKey = this.keys.liveness(incarnation).toString();
     const syncedKey = this.keys.syncedOf(incarnation).toString();
     const leads = this.leads && !this.stopped;
-    this.options.busySigner?.standFor(leads ? { lifeKey, syncedKey, createRevision } : null);
+    this.options.busySigner?.standFor(leads ? { livenessKey, syncedKey, createRevision } : null);
   }
 
   /** Hands over if an append takes too long, and another node could lead. */
@@ -240,7 +248,7 @@ export class EtcdLog implements ClusterLog {
 
   get failureTimeoutMs(): number {
     let longestMs = this.options.limits.validMs;
-    for (const { isMember, validMs } of this.view.lives.values())
+    for (const { isMember, validMs } of this.view.livenessRecords.values())
       if (isMember) longestMs = Math.max(longestMs, validMs);
     return longestMs;
   }
@@ -381,11 +389,11 @@ export class EtcdLog implements ClusterLog {
     this.abandon();
   }
 
-  /** Deletes the life of this process, so that nobody waits for it. */
+  /** Deletes the liveness record of this process, so that nobody waits for it. */
   private async leave(): Promise<void> {
     const { heartbeat, keys } = this;
     const { incarnation, exists } = heartbeat;
-    const success = keys.lifeDeletion(incarnation);
+    const success = keys.livenessDeletion(incarnation);
     try {
       await this.channels.control.transact({ compare: [exists], success }, closeTimeoutMs);
     } catch (error) {

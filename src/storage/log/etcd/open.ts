@@ -10,16 +10,16 @@ import type {
   ClusterRoot,
   DocumentPlace,
   KnownNode,
-  LifeKeys,
+  LivenessKeys,
   LocalMember,
   Member,
   StorageReport,
 } from "../cluster-log.ts";
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
 import { examine } from "./client/maintenance.ts";
-import { transactPatiently } from "./client/patience.ts";
 import type { EtcdTransaction, Operation } from "./client/requests.ts";
 import type { TransactionResult } from "./client/responses.ts";
+import { transactWithRetries } from "./client/retry.ts";
 import { GroupKeys } from "./format/keys.ts";
 import { type EtcdLogLimits, etcdLogDefaults } from "./format/limits.ts";
 import type { BusySigner } from "./group/busy-sign.ts";
@@ -128,14 +128,14 @@ export class EtcdRoot implements ClusterRoot {
   }
 
   private transact(transaction: EtcdTransaction): Promise<TransactionResult> {
-    return transactPatiently(this.channel, this.options, transaction);
+    return transactWithRetries(this.channel, this.options, transaction);
   }
 
-  async openLog(self: LocalMember, lifeKeys: LifeKeys | null): Promise<EtcdLog> {
+  async openLog(self: LocalMember, livenessKeys: LivenessKeys | null): Promise<EtcdLog> {
     const { options, keys, limits } = this;
     const durable =
       options.durable ?? (() => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
-    const log = new EtcdLog({ ...options, limits, durable, lifeKeys }, keys, self);
+    const log = new EtcdLog({ ...options, limits, durable, livenessKeys }, keys, self);
     await log.open();
     return log;
   }

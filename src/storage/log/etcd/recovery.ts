@@ -8,7 +8,6 @@
 import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
 import type { Adoption, LogCondition, LogRecovery } from "../cluster-recovery.ts";
 import type { EtcdChannel } from "./client/channel.ts";
-import { transactPatiently } from "./client/patience.ts";
 import {
   type Comparison,
   type EtcdKeyRange,
@@ -17,6 +16,7 @@ import {
   writtenAt,
 } from "./client/requests.ts";
 import type { TransactionResult } from "./client/responses.ts";
+import { transactWithRetries } from "./client/retry.ts";
 import { EntryBuffers } from "./format/entry-value.ts";
 import type { GroupKeys } from "./format/keys.ts";
 
@@ -47,7 +47,7 @@ export class EtcdRecovery implements LogRecovery {
   }
 
   private transact(transaction: EtcdTransaction): Promise<TransactionResult> {
-    return transactPatiently(this.channel, this.ports, transaction);
+    return transactWithRetries(this.channel, this.ports, transaction);
   }
 
   async inspect(): Promise<LogCondition & { readonly lostRevision: number }> {
@@ -57,16 +57,16 @@ export class EtcdRecovery implements LogRecovery {
         { kind: "get", key: keys.keyring },
         { kind: "get", key: keys.lost },
         { kind: "get", ...keys.entries, limit: 1, keysOnly: true },
-        { kind: "get", ...keys.lives, limit: 1, keysOnly: true },
+        { kind: "get", ...keys.livenessRecords, limit: 1, keysOnly: true },
       ],
     });
-    const [document, lost, entry, life] = ranges.map(({ found }) => found.at(0));
+    const [document, lost, entry, liveness] = ranges.map(({ found }) => found.at(0));
     const text = lost?.value.toString("latin1") ?? "";
     return {
       document: document?.value ?? null,
       documentRevision: document?.modRevision ?? 0,
       hasEntries: entry !== undefined,
-      hasMembers: life !== undefined,
+      hasMembers: liveness !== undefined,
       isLost: lost !== undefined,
       lostRevision: lost?.modRevision ?? 0,
       closure: text.startsWith(closedMark) ? text.slice(closedMark.length) : null,
@@ -93,7 +93,7 @@ export class EtcdRecovery implements LogRecovery {
         success: [
           { kind: "put", key: keys.lost, value },
           { kind: "put", key: keys.leader, value: nothing },
-          { kind: "delete", ...keys.lives },
+          { kind: "delete", ...keys.livenessRecords },
           { kind: "delete", ...keys.synced },
         ],
       });
@@ -125,8 +125,8 @@ export class EtcdRecovery implements LogRecovery {
 
   /** Holds if the group has nothing but offers. */
   private get blank(): Comparison[] {
-    const { keyring, lost, entries, lives } = this.keys;
-    return [{ key: keyring }, { key: lost }, entries, lives].map(isEmpty);
+    const { keyring, lost, entries, livenessRecords } = this.keys;
+    return [{ key: keyring }, { key: lost }, entries, livenessRecords].map(isEmpty);
   }
 
   async offer(peerAddress: string): Promise<Map<string, number> | null> {

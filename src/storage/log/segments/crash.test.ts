@@ -61,7 +61,7 @@ async function appendSome(log: SegmentLog, oracle: Oracle, sizes: number[]): Pro
 }
 
 /** Returns early when the disk stops. */
-async function life(disk: MemoryDisk, oracle: Oracle): Promise<void> {
+async function incarnation(disk: MemoryDisk, oracle: Oracle): Promise<void> {
   try {
     for (let round = 0; round < 2; round++) {
       const log = openOn(disk);
@@ -117,13 +117,13 @@ for (const [first, direct, loop] of [
   const how = `${direct ? "direct" : "buffered"}, ${loop ? "on the event loop" : "on a thread"}`;
   test(`a crash after a disk operation, ${how}`, async () => {
     const whole = makeDisk(direct, loop);
-    await life(whole, newOracle());
+    await incarnation(whole, newOracle());
     expect(whole.operations).toBeGreaterThan(100);
     for (let stop = Math.min(first, stride); stop <= whole.operations; stop += stride) {
       const disk = makeDisk(direct, loop);
       const oracle = newOracle();
       disk.stopAfter(stop);
-      await life(disk, oracle);
+      await incarnation(disk, oracle);
       for (const variant of variants) {
         const found = disk.fork(variant);
         const known = { ...oracle, tried: [...oracle.tried] };
@@ -140,7 +140,7 @@ test("any failed sync, then a restart, then a power failure", async () => {
     const oracle = newOracle();
     let left = nth;
     disk.fail("sync", "EIO", 1, () => --left === 0);
-    await life(disk, oracle).catch((error: unknown) => {
+    await incarnation(disk, oracle).catch((error: unknown) => {
       if (!isStrongroomError(error, "LOG_WRITE_FAILED")) throw error;
     });
     met = left <= 0;
@@ -164,7 +164,7 @@ test("repeated crashes at random points of recovery", async () => {
       const disk = makeDisk(direct, loop);
       const oracle = newOracle();
       disk.stopAfter(first);
-      await life(disk, oracle);
+      await incarnation(disk, oracle);
       disk.crash({ kind: "torn", seed });
       for (const stop of later) {
         disk.stopAfter(stop);

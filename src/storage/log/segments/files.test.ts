@@ -31,7 +31,8 @@ for (const linked of [".log", ".free"])
   test(`log: a hard link to a ${linked} file is not overwritten`, async () => {
     const folder = mkdtempSync(join(tmpdir(), "strongroom-log-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
-    const [directory, copy] = [join(folder, "log"), join(folder, "copy")];
+    const directory = join(folder, "log");
+    const copy = join(folder, "copy");
     const limits = { fileBytes: 32 * 1024, batchBytesMax: 16 * 1024, freeFilesMax: 2 };
     const disk = new NodeDisk();
     const log = openSegmentLog({ disk, directory, scheduler, limits, ...identity });

@@ -73,7 +73,8 @@ class KindsDisk extends MemoryDisk {
   override open(path: string, options: OpenOptions): DiskFile {
     const file = super.open(path, options);
     if (path.includes("manifest")) return file;
-    const [write, writeAsync] = [file.write.bind(file), file.writeAsync.bind(file)];
+    const write = file.write.bind(file);
+    const writeAsync = file.writeAsync.bind(file);
     const handedOver = new WeakSet<Uint8Array>();
     file.write = (data, position) => {
       if (!handedOver.has(data)) this.kinds += "W";

@@ -18,7 +18,8 @@ import { openSegmentLog } from "./open.ts";
 test("integrity: the log writes no other file through a link that was put into it", async () => {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-log-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const [directory, outside] = [join(folder, "log"), join(folder, "outside")];
+  const directory = join(folder, "log");
+  const outside = join(folder, "outside");
   writeFileSync(outside, "kept");
   const limits = { fileBytes: 32 * 1024, batchBytesMax: 16 * 1024, freeFilesMax: 2 };
   const log = openSegmentLog({ disk: new NodeDisk(), directory, scheduler, limits, ...identity });

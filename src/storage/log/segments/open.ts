@@ -34,7 +34,7 @@ export interface SegmentLogOptions extends LogIdentity {
 
 /**
  * Reads and verifies the whole log. Changes nothing on disk; see `start`.
- * @throws LOG_*, FILE_*, FORMAT_* if acknowledged entries are missing or damaged.
+ * @throws LOG_*, FILE_*, FORMAT_* if acknowledged entries are missing or corrupted.
  */
 export function openSegmentLog(options: SegmentLogOptions): SegmentLog {
   return new SegmentLog(options);

@@ -111,12 +111,12 @@ export function recoverLog(disk: Disk, directory: string, identity: LogIdentity)
 
 function readState(disk: Disk, directory: string, identity: LogIdentity): LogState | null {
   const path = join(directory, manifestName);
-  const damaged = () => new StrongroomError("FILE_MANIFEST_DAMAGED", path);
+  const corrupted = () => new StrongroomError("FILE_MANIFEST_DAMAGED", path);
   const manifest = readManifest(disk, path, logManifestKind, () => {
-    throw damaged();
+    throw corrupted();
   });
   if (manifest === null) return null;
-  if (manifest.entries.length !== 1) throw damaged();
+  if (manifest.entries.length !== 1) throw corrupted();
   return decodeLogState(identity, manifest.entries[0]!, path);
 }
 
@@ -145,7 +145,8 @@ function openedFile(disk: Disk, directory: string, identity: LogIdentity, number
 
 /** Returns the state of a file without entries. */
 export function newFile(number: number, path: string): LogFile {
-  const [lastFrame, end] = [blockBytes, blockBytes];
+  const lastFrame = blockBytes;
+  const end = blockBytes;
   const usage = new FileUsage();
   return { number, path, seed: fileSeed(number), firstIndex: 0, lastFrame, end, readers: 0, usage };
 }

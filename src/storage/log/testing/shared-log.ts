@@ -131,7 +131,8 @@ class SharedRecovery implements LogRecovery {
   async inspect(): Promise<LogCondition> {
     await this.storage.scheduler.yieldNow();
     const { entries, members, lost: isLost, closure } = this.group;
-    const [hasEntries, hasMembers] = [entries.length > 0, members.size > 0];
+    const hasEntries = entries.length > 0;
+    const hasMembers = members.size > 0;
     const { document } = this.storage;
     return { document, documentRevision: 0, hasEntries, hasMembers, isLost, closure };
   }

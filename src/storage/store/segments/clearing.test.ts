@@ -19,7 +19,7 @@ test("store: clearing control records removes their old versions from every file
   const disk = new MemoryDisk();
   const keys = new TestKeys(1);
   let store = openTestStore(disk, keys);
-  const name = { table: 1, key: Buffer.from("wraps of key 7") };
+  const name = { table: 1, key: Buffer.from("wrapped copies of key 7") };
   for (let i = 0; i < 8; i++) {
     if (i === 4) {
       await store.close();

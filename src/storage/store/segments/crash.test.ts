@@ -83,12 +83,14 @@ test("store: after a crash at any disk operation recovery equals the oracle", as
 
 test("store: after any failed sync the next process loses no acknowledged commit", async () => {
   const problems: string[] = [];
-  let [nth, met] = [1, true];
+  let nth = 1;
+  let met = true;
   for (; met; nth++) {
     const disk = new MemoryDisk();
     const keys = new TestKeys();
     const oracle = new Oracle();
-    let [left, acknowledged] = [nth, 0];
+    let left = nth;
+    let acknowledged = 0;
     disk.fail("sync", "EIO", 1, () => --left === 0);
     await script(disk, keys, oracle, (number) => {
       acknowledged = number;

@@ -109,7 +109,7 @@ for (const keyId of [1, 0]) {
       const { store, compactExecutor } = await written(disk, keys);
       keys.keyId = 2;
       compactExecutor.meddle = () => forge(disk, which, edit);
-      expect(await store.compactor.rewrite(keyId)).toMatchObject({ segmentsLeft: 1, damaged: 1 });
+      expect(await store.compactor.rewrite(keyId)).toMatchObject({ segmentsLeft: 1, corrupted: 1 });
       await store.close();
     }
   });
@@ -132,7 +132,7 @@ test("integrity: unencrypted records changed at rest are not sealed", async () =
     signHint(disk);
     const forged = openTestStore(disk, keys);
     keys.keyId = 1;
-    expect(await forged.compactor.rewrite(0)).toMatchObject({ segmentsLeft: 1, damaged: 1 });
+    expect(await forged.compactor.rewrite(0)).toMatchObject({ segmentsLeft: 1, corrupted: 1 });
     await forged.close();
   }
 });

@@ -44,7 +44,8 @@ test("store: every segment has its own subkey, also after a backup was restored"
     await store.close();
   }
   const path = `${storeDirectory}/0000000002.segment`;
-  const [one, other] = [disk.readFile(path), saved.readFile(path)];
+  const one = disk.readFile(path);
+  const other = saved.readFile(path);
   expect(one.length).toBe(other.length);
   // The same record lies at the same offset, but its ciphertext must differ.
   const text = [one, other].map((data) => data.subarray(4096 + 16 + 64, 4096 + 16 + 64 + 21));
@@ -236,7 +237,7 @@ test("store: a rewrite leaves nothing under the old key, so that key can go", as
   keys.keyId = 2;
   await store.rotate();
   expect(store.compactor.rewriteProgress(1).segmentsLeft).toBeGreaterThan(1);
-  const none = { keyId: 1, segmentsLeft: 0, bytesLeft: 0, recordsLeft: 0, damaged: 0 };
+  const none = { keyId: 1, segmentsLeft: 0, bytesLeft: 0, recordsLeft: 0, corrupted: 0 };
   expect(await store.compactor.rewrite(1)).toEqual(none);
   expect(store.stats().keys.map((usage) => usage.keyId)).toEqual([2]);
   keys.retired.add(1);
@@ -328,18 +329,19 @@ test("store: opening and settling a cleanly closed store writes nothing", async 
 test("store: small segments left by restarts are merged", async () => {
   const disk = new MemoryDisk();
   const keys = new TestKeys();
-  for (let life = 0; life < 40; life++) {
+  for (let incarnation = 0; incarnation < 40; incarnation++) {
     const store = openTestStore(disk, keys, {
       segmentBytes: 1 << 20,
       compactor: { bytesPerSecond: Number.POSITIVE_INFINITY, outputBytes: 1 << 20 },
     });
-    await flush(store, (run) => putText(run, `k${life}`, `life ${life}`));
+    await flush(store, (run) => putText(run, `k${incarnation}`, `incarnation ${incarnation}`));
     for (let turn = 0; turn < 50; turn++) await new Promise(setImmediate);
     await store.close();
   }
   const store = openTestStore(disk, keys);
   expect(store.stats().segments).toBeLessThan(20);
-  for (let life = 0; life < 40; life++) expect(readText(store, `k${life}`)).toBe(`life ${life}`);
+  for (let incarnation = 0; incarnation < 40; incarnation++)
+    expect(readText(store, `k${incarnation}`)).toBe(`incarnation ${incarnation}`);
   await store.close();
 });
 

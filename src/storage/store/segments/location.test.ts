@@ -14,7 +14,7 @@ import type { SegmentStore } from "./store.ts";
 import { runSteps } from "./worker/segment-scan.ts";
 
 const directory = "/data/store";
-const damaged = "STORE_RECORD_DAMAGED";
+const corrupted = "STORE_RECORD_DAMAGED";
 
 /** Overwrites the body of a frame with that of another frame of the same length. */
 function copyOver(disk: MemoryDisk, from: Frame, to: Frame, number = 1): void {
@@ -61,16 +61,16 @@ for (const kind of ["node", "native"] as const)
       await (await written(disk, keys)).close();
       putBackOldest(disk);
       const store = openTestStore(disk, keys, options);
-      expect(() => readText(store, "balance")).toThrow(damaged);
+      expect(() => readText(store, "balance")).toThrow(corrupted);
       foresee(store, ["balance", "other 0"]);
-      expect(() => readText(store, "balance")).toThrow(damaged);
+      expect(() => readText(store, "balance")).toThrow(corrupted);
       expect(readText(store, "other 0")).toBe("0".repeat(50));
       const [segment] = store.closedSegments();
       const visitor = { record: () => {}, failed: () => {} };
       expect(() => runSteps(store.verify(segment!, visitor))).toThrow("STORE_DAMAGED");
       keys.keyId = 2;
-      expect(await store.compactor.rewrite(1)).toMatchObject({ segmentsLeft: 1, damaged: 1 });
-      expect(() => readText(store, "balance")).toThrow(damaged);
+      expect(await store.compactor.rewrite(1)).toMatchObject({ segmentsLeft: 1, corrupted: 1 });
+      expect(() => readText(store, "balance")).toThrow(corrupted);
       await store.close();
     });
 
@@ -80,7 +80,7 @@ for (const kind of ["node", "native"] as const)
       const open = await written(disk, keys);
       expect(readText(open, "balance")).toBe("005");
       putBackOldest(disk);
-      expect(() => readText(open, "balance")).toThrow(damaged);
+      expect(() => readText(open, "balance")).toThrow(corrupted);
       await open.close();
       disk.unlink(hintPath(directory, 1));
       expect(() => openTestStore(disk, keys, options)).toThrow("STORE_DAMAGED");
@@ -104,7 +104,7 @@ for (const kind of ["node", "native"] as const)
       for (const from of [one, same]) {
         const changed = disk.fork({ kind: "kept" });
         copyOver(changed, from, two, 2);
-        expect(() => readText(openTestStore(changed, keys, options), "a")).toThrow(damaged);
+        expect(() => readText(openTestStore(changed, keys, options), "a")).toThrow(corrupted);
       }
       expect(readText(openTestStore(disk, keys, options), "a")).toBe("A2");
     });
@@ -125,7 +125,7 @@ for (const kind of ["node", "native"] as const)
       copyOver(disk, gone, kept);
       const hinted = openTestStore(disk, keys, options);
       expect(readText(hinted, "gone")).toBeNull();
-      expect(() => readText(hinted, "kept")).toThrow(damaged);
+      expect(() => readText(hinted, "kept")).toThrow(corrupted);
       disk.unlink(hintPath(directory, 1));
       expect(() => openTestStore(disk, keys, options)).toThrow("STORE_DAMAGED");
     });

@@ -15,7 +15,7 @@ export function statsOf(
   compactor: Compactor,
 ): StoreStats {
   const keys = new Map<number, Sum>();
-  const damage: string[] = [];
+  const corruption: string[] = [];
   const all = { segments: 0, bytes: 0, records: 0, deadBytes: 0 };
   for (const segment of storeState.segments.values()) {
     const { keyId } = segment.header;
@@ -27,7 +27,7 @@ export function statsOf(
       into.records += segment.records;
       into.deadBytes += segment.deadBytes;
     }
-    if (segment.damage !== null) damage.push(segment.damage);
+    if (segment.corruption !== null) corruption.push(segment.corruption);
   }
   return {
     ...all,
@@ -37,6 +37,6 @@ export function statsOf(
     flushedBytes: flusher.flushedBytes,
     compactions: compactor.compactions,
     compactedBytes: compactor.compactedBytes,
-    damage,
+    damage: corruption,
   };
 }

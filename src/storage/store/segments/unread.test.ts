@@ -166,8 +166,8 @@ test("rewrite: an unreadable segment is counted, and rewritten by the next reque
   const store = await begun(disk, keys, []);
   keys.keyId = 2;
   breakReads(disk, "EIO", 1);
-  expect(await store.compactor.rewrite(1)).toMatchObject({ segmentsLeft: 1, damaged: 1 });
-  expect(await store.compactor.rewrite(1)).toMatchObject({ segmentsLeft: 0, damaged: 0 });
+  expect(await store.compactor.rewrite(1)).toMatchObject({ segmentsLeft: 1, corrupted: 1 });
+  expect(await store.compactor.rewrite(1)).toMatchObject({ segmentsLeft: 0, corrupted: 0 });
   expect(readText(store, "old")).toBe("old value");
   await store.close();
 });

@@ -1,5 +1,5 @@
 /**
- * Damages the files of a directory on an in-memory disk, one fault at a time.
+ * Corrupts the files of a directory on an in-memory disk, one fault at a time.
  * @module
  */
 import { crc32 } from "node:zlib";
@@ -51,7 +51,7 @@ function writtenPlace(data: Buffer, draw: (bound: number) => number): number {
  * @param older - An earlier state of the same directory.
  * @returns A description, or null if the fault would change nothing.
  */
-export function damage(
+export function corrupt(
   disk: MemoryDisk,
   kind: FaultKind,
   older: MemoryDisk,
@@ -83,7 +83,8 @@ export function damage(
     case "swap-blocks": {
       const size = Math.min(blockBytes, data.length >> 1);
       const count = Math.floor(data.length / size);
-      const [one, other] = [draw(count) * size, draw(count) * size];
+      const one = draw(count) * size;
+      const other = draw(count) * size;
       const changed = Buffer.from(data);
       data.copy(changed, one, other, other + size);
       data.copy(changed, other, one, one + size);

@@ -1,6 +1,6 @@
 /**
  * A segment store on an in-memory disk, and an oracle that knows the state after every commit. For
- * tests that crash at any point or damage files.
+ * tests that crash at any point or corrupt files.
  * @module
  */
 import type { Disk } from "../../../base/ports.ts";

@@ -60,7 +60,9 @@ export function describe(key: Key, at: KeyVersion, kid: string): Answer {
   const { n, e } = at.pair.publicKey.export({ format: "jwk" });
   const material = key.kty === "RSA" ? { n, e } : {};
   const attributes = {
-    ...{ enabled: at.enabled, created: 1_700_000_000, updated: 1_700_000_000 },
+    enabled: at.enabled,
+    created: 1_700_000_000,
+    updated: 1_700_000_000,
     ...(at.expired ? { exp: 1_700_000_001 } : {}),
   };
   const jwk = { kid, kty: key.kty, key_ops: key.operations, ...material };

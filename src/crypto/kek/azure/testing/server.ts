@@ -26,7 +26,8 @@ export interface TlsFiles extends Tls {
 
 /** Creates a self-signed certificate for 127.0.0.1 in a folder. */
 export function makeTls(folder: string): TlsFiles {
-  const [keyFile, caFile] = [join(folder, "tls.key"), join(folder, "tls.pem")];
+  const keyFile = join(folder, "tls.key");
+  const caFile = join(folder, "tls.pem");
   execFileSync(
     "openssl",
     ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"].concat(
@@ -122,7 +123,8 @@ export class AzureKeyServer extends KmsServer {
   #authority(path: string, text: string): Answer {
     const base = `${this.origin}/${principal.tenant}`;
     if (path.endsWith("/.well-known/openid-configuration")) {
-      const [issuer, oauth] = [`${base}/v2.0`, `${base}/oauth2/v2.0`];
+      const issuer = `${base}/v2.0`;
+      const oauth = `${base}/oauth2/v2.0`;
       const endpoints = { authorization_endpoint: `${oauth}/authorize`, jwks_uri: `${oauth}/keys` };
       return { status: 200, body: { issuer, token_endpoint: `${oauth}/token`, ...endpoints } };
     }

@@ -113,7 +113,8 @@ export class GcpKmsServer extends KmsServer {
     if (key.purpose !== "ENCRYPT_DECRYPT")
       return failure(400, "FAILED_PRECONDITION", "The purpose does not fit.");
     for (const field of ["plaintext", "ciphertext", "additionalAuthenticatedData"]) {
-      const [bytes, sum] = [input[field], input[`${field}Crc32c`]];
+      const bytes = input[field];
+      const sum = input[`${field}Crc32c`];
       if (bytes !== undefined && sum !== String(crc32c(Buffer.from(bytes, "base64"))))
         return failure(400, "INVALID_ARGUMENT", `The checksum in field ${field}_crc32c differs.`);
     }

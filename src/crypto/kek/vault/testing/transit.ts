@@ -26,7 +26,8 @@ const ciphers: Readonly<Record<string, Cipher>> = {
   "aes256-gcm96": "aes-256-gcm",
   "chacha20-poly1305": "chacha20-poly1305",
 };
-const [nonceBytes, tagBytes] = [12, 16];
+const nonceBytes = 12;
+const tagBytes = 16;
 
 /** One mount. */
 export class Transit {

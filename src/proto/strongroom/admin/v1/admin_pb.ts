@@ -1054,7 +1054,7 @@ export type Kek = Message<"strongroom.admin.v1.Kek"> & {
   checkedMs: bigint;
 
   /**
-   * Duration of one wrap and one unwrap in milliseconds.
+   * Duration of one wrapped key and one unwrap in milliseconds.
    *
    * @generated from field: double latency_ms = 6;
    */
@@ -1499,7 +1499,7 @@ export type Proof = Message<"strongroom.admin.v1.Proof"> & {
 
   /**
    * True if no data is encrypted under the key and the key is not active. If the key is retired,
-   * its wraps must also be deleted.
+   * its wrapped copies must also be deleted.
    *
    * @generated from field: bool clean = 4;
    */
@@ -1558,7 +1558,8 @@ export type Proof = Message<"strongroom.admin.v1.Proof"> & {
   mac: string;
 
   /**
-   * Places outside the node that can hold wraps of the key, and that the node cannot examine.
+   * Places outside the node that can hold wrapped copies of the key, and that the node cannot
+   * examine.
    *
    * @generated from field: repeated string unchecked = 13;
    */
@@ -1957,7 +1958,7 @@ export type ReplaceKekRequest = Message<"strongroom.admin.v1.ReplaceKekRequest">
 
   /**
    * Spec or id of the new KEK. The node's configuration must name it. If both are the same KEK, the
-   * node renews its wraps under the newest version of the KEK.
+   * node renews its wrapped copies under the newest version of the KEK.
    *
    * @generated from field: string spec = 3;
    */
@@ -4327,8 +4328,8 @@ export const AdminService: GenService<{
     output: typeof RegisterWriterResponseSchema;
   },
   /**
-   * Wraps every data key with one more KEK, and verifies each wrap. Returns KEK_NOT_ALLOWED if the
-   * node's configuration does not name the KEK.
+   * Wraps every data key with one more KEK, and verifies each wrapped key. Returns KEK_NOT_ALLOWED
+   * if the node's configuration does not name the KEK.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.AddKek
    */
@@ -4338,8 +4339,8 @@ export const AdminService: GenService<{
     output: typeof AddKekResponseSchema;
   },
   /**
-   * Deletes all wraps of a KEK. Returns KEY_LAST_WRAP if the node could then not open one of the
-   * data keys with any other KEK.
+   * Deletes all keys wrapped by a KEK. Returns KEY_LAST_WRAP if the node could then not open one of
+   * the data keys with any other KEK.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.RemoveKek
    */
@@ -4349,7 +4350,7 @@ export const AdminService: GenService<{
     output: typeof RemoveKekResponseSchema;
   },
   /**
-   * Replaces the wraps of one KEK by wraps of another KEK.
+   * Replaces the keys wrapped by one KEK by keys wrapped by another KEK.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.ReplaceKek
    */
@@ -4370,8 +4371,8 @@ export const AdminService: GenService<{
     output: typeof FenceKeyResponseSchema;
   },
   /**
-   * Destroys a key and all its wraps. This cannot be undone. Returns CONTROL_KEY_ACTIVE for an
-   * active key, and KEY_IN_USE while any data is encrypted under the key.
+   * Destroys a key and all its wrapped copies. This cannot be undone. Returns CONTROL_KEY_ACTIVE
+   * for an active key, and KEY_IN_USE while any data is encrypted under the key.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.RetireKey
    */
@@ -4471,7 +4472,8 @@ export const AdminService: GenService<{
   /**
    * Begins to delete the keys with some prefixes in all databases and all groups, and to erase them
    * from all files. This cannot be undone. The id of the request is the id of the erasure. The call
-   * does not wait: the keys are gone when GetErasures of each group shows a state after `confirming`.
+   * does not wait: the keys are gone when GetErasures of each group shows a state after
+   * `confirming`.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.Erase
    */
@@ -4732,8 +4734,8 @@ export const AdminService: GenService<{
     output: typeof SampleSlotsResponseSchema;
   },
   /**
-   * Begins to move slots from one group to another. Any node can be asked. Clients can use the slots
-   * meanwhile. `GetSlots` returns the progress and the result.
+   * Begins to move slots from one group to another. Any node can be asked. Clients can use the
+   * slots meanwhile. `GetSlots` returns the progress and the result.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.MoveSlots
    */

@@ -188,7 +188,8 @@ export const GetSessionResponseSchema: GenMessage<GetSessionResponse> = /*@__PUR
  */
 export const SessionService: GenService<{
   /**
-   * Creates a token for LogIn, which works once. Only the admin token or a certificate permits this.
+   * Creates a token for LogIn, which works once. Only the admin token or a certificate permits
+   * this.
    *
    * @generated from rpc strongroom.admin.v1.SessionService.CreateLoginToken
    */
@@ -219,7 +220,7 @@ export const SessionService: GenService<{
     output: typeof LogOutResponseSchema;
   },
   /**
-   * Returns the rights of the caller. A stranger has none.
+   * Returns the rights of the caller. An unauthenticated client has none.
    *
    * @generated from rpc strongroom.admin.v1.SessionService.GetSession
    */

@@ -41,7 +41,8 @@ function setUp(answer?: Answer) {
   const server = new FakeServer();
   const target = new FakeTarget(answer);
   server.host.connect = async () => target;
-  const [mover, other] = [server.connect(), server.connect()];
+  const mover = server.connect();
+  const other = server.connect();
   const migrate = async (line: string): Promise<string> => {
     mover.send(line);
     for (let n = 0; n < 50; n++) {

@@ -75,7 +75,8 @@ function list(call: Call): void {
   for (const entry of entries) call.reply.bulkText(entry.name);
 }
 
-const [early, late] = [{ since: "2.8.13" }, { since: "7.0.0" }];
+const early = { since: "2.8.13" };
+const late = { since: "7.0.0" };
 const filters = "filterby=?{module-name:string=MODULE|category:string=ACLCAT|pattern:pattern=}";
 
 const subcommands = [

@@ -48,7 +48,8 @@ function graph({ server, args, reply }: Call): void {
     label: ago(Math.max(0, now - unixSeconds)),
   }));
   const all = samples.map(({ ms }) => ms);
-  const [low, high] = [Math.min(...all), Math.max(...all)];
+  const low = Math.min(...all);
+  const high = Math.max(...all);
   const head = `${event} - high ${high} ms, low ${low} ms (all time high ${maxMs} ms)\n`;
   reply.verbatim("txt", `${head}${"-".repeat(columns)}\n${sparkline(points)}`);
 }

@@ -27,7 +27,7 @@ export const delconsumer = defineCommand<ConsumerCall>({
     const group = existingGroup(db, call);
     const consumer = group.consumer(call.consumer);
     const owned = consumer === null ? 0 : group.pendingCount(consumer.number);
-    group.stream.records.needChanges(group.hasAges ? 4 * owned : owned);
+    group.stream.records.requireChangeBudget(group.hasAges ? 4 * owned : owned);
     reply.integer(consumer === null ? 0 : group.deleteConsumer(consumer));
     if (consumer !== null) db.notify("t", "xgroup-delconsumer", call.key);
   },

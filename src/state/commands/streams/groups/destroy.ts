@@ -26,7 +26,7 @@ export const destroy = defineCommand<GroupCall>({
   preload: preloadKey,
   run({ db }, { key, name }, reply) {
     const group = groupOf(streamOrError(db, key), name);
-    group?.stream.records.needRemoval(3 * group.pendingCount() + 2 * group.consumerCount);
+    group?.stream.records.requireRemovalBudget(3 * group.pendingCount() + 2 * group.consumerCount);
     reply.integer(group === null ? 0 : 1);
     if (group === null) return;
     group.delete();

@@ -159,7 +159,8 @@ function separatorBefore(
   if (lower.prefix !== upper.prefix) return { prefix: upper.prefix, field: noSeparator.field };
   const one = lower.key.buffer;
   const other = upper.key.buffer;
-  const [from, start] = [lower.key.start, upper.key.start];
+  const from = lower.key.start;
+  const start = upper.key.start;
   let length = 0;
   while (length < lower.key.length && one[from + length] === other[start + length]) length++;
   return { prefix: upper.prefix, field: separatorField(tree, other, start, start + length + 1) };

@@ -227,7 +227,8 @@ export class Tree extends TreeState {
     const slotBytes = slotBytesOf(this.kind, 0);
     store.open(path.leaf);
     const room = editor.limits.leafBytesMax - store.length;
-    let [to, bytes] = [from, 0];
+    let to = from;
+    let bytes = 0;
     for (; to < count; to++) {
       source(to, wanted);
       if (this.isLong(wanted.key) || this.isLong(wanted.value)) break;

@@ -49,7 +49,7 @@ export function isFull(error: unknown): boolean {
   return error instanceof GrpcError && fullErrors.test(error.message);
 }
 
-/** @throws GrpcError for a damaged answer. The outcome of the call is then unknown. */
+/** @throws GrpcError for a corrupted answer. The outcome of the call is then unknown. */
 export function decodeAnswer<T>(answer: Buffer, decode: (answer: Buffer) => T): T {
   try {
     return decode(answer);

@@ -93,15 +93,15 @@ const decoders = [
 test("responses: truncations and flipped bits give a result or a coded error", () => {
   for (const [name, decode] of decoders) {
     const whole = bytes(name);
-    const damaged: Buffer[] = [];
-    for (let size = 0; size < whole.length; size++) damaged.push(whole.subarray(0, size));
+    const corrupted: Buffer[] = [];
+    for (let size = 0; size < whole.length; size++) corrupted.push(whole.subarray(0, size));
     for (let bit = 0; bit < whole.length * 8; bit++) {
       const copy = Buffer.from(whole);
       copy[bit >> 3] = copy[bit >> 3] ^ (1 << (bit & 7));
-      damaged.push(copy);
+      corrupted.push(copy);
     }
     let refused = 0;
-    for (const one of damaged)
+    for (const one of corrupted)
       try {
         decode(one);
       } catch (error) {

@@ -129,7 +129,9 @@ export async function examine(
   return {
     endpoints: found.map(
       ({ endpoint, failure, status }): StorageMember => ({
-        ...{ endpoint, failure, name: nameOf(status?.member) },
+        endpoint,
+        failure,
+        name: nameOf(status?.member),
         usedBytes: status?.usedBytes ?? 0,
         fileBytes: status?.fileBytes ?? 0,
         quotaBytes: status === null ? 0 : status.quotaBytes || quotaBytes,

@@ -21,7 +21,7 @@ export class GrowingTimeout {
   }
 
   /**
-   * The time-out in milliseconds while this many bytes are under way. It grows slowly for small
+   * The time-out in milliseconds while this many bytes are in flight. It grows slowly for small
    * requests: they were probably lost, and an early retry is better.
    */
   msFor(bytes: number): number {

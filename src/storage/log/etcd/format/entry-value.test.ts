@@ -1,4 +1,4 @@
-// Goal: the value of an entry in etcd keeps its format, and damaged parts are never applied.
+// Goal: the value of an entry in etcd keeps its format, and corrupted parts are never applied.
 // Method: golden vectors, every truncation, every flipped bit.
 import { expect, test } from "vitest";
 import {
@@ -37,7 +37,7 @@ test("value: truncated, extended and unknown values are refused", () => {
   expect(() => decodeValue(Buffer.from([2]))).toThrow("FORMAT_VERSION");
 });
 
-test("value: parts that are missing, swapped or damaged are refused", () => {
+test("value: parts that are missing, swapped or corrupted are refused", () => {
   const entry = Buffer.from(Array.from({ length: 2500 }, (_, n) => n % 251));
   const parts = splitEntry(entry, 1000);
   expect(parts.map(({ length }) => length)).toEqual([1000, 1000, 500]);

@@ -48,7 +48,7 @@ export class GroupKeys {
   readonly keyring: Buffer;
   readonly leader: Buffer;
   readonly lost: Buffer;
-  readonly lives: Required<EtcdKeyRange>;
+  readonly livenessRecords: Required<EtcdKeyRange>;
   /** Client addresses of all nodes that belong to the group, also of stopped ones. */
   readonly nodes: Required<EtcdKeyRange>;
   /** Peer addresses of empty nodes that want to found the database. */
@@ -64,7 +64,7 @@ export class GroupKeys {
   /** @param root - Prefix of the group's keys, without a slash at the end. */
   constructor(root: string) {
     this.keyring = Buffer.from(`${root}/keyring`);
-    this.lives = below(`${root}/life/`);
+    this.livenessRecords = below(`${root}/life/`);
     this.nodes = below(`${root}/node/`);
     this.founders = below(`${root}/founder/`);
     this.leader = Buffer.from(`${root}/leader`);
@@ -76,9 +76,11 @@ export class GroupKeys {
     this.watchedByLeader = { key: this.synced.key, end: this.watched.end };
   }
 
-  /** True for a key among the entries, lives or positions whose name no node would write. */
+  /**
+   * True for a key among the entries, liveness records or positions whose name no node would write.
+   */
   isStray(key: Buffer): boolean {
-    for (const range of [this.entries, this.lives, this.synced]) {
+    for (const range of [this.entries, this.livenessRecords, this.synced]) {
       if (!isIn(key, range)) continue;
       const name = range === this.entries ? indexName : incarnationName;
       return !name.test(key.toString("latin1", range.key.length));
@@ -94,8 +96,8 @@ export class GroupKeys {
     return Buffer.from(`${this.founders.key}${peerAddress}`);
   }
 
-  life(incarnation: string): Buffer {
-    return Buffer.from(`${this.lives.key}${incarnation}`);
+  liveness(incarnation: string): Buffer {
+    return Buffer.from(`${this.livenessRecords.key}${incarnation}`);
   }
 
   syncedOf(incarnation: string): Buffer {
@@ -129,10 +131,10 @@ export class GroupKeys {
     ];
   }
 
-  /** Deletes the life of a process, and the position of its store. */
-  lifeDeletion(incarnation: string): Delete[] {
+  /** Deletes the liveness record of a process, and the position of its store. */
+  livenessDeletion(incarnation: string): Delete[] {
     return [
-      { kind: "delete", key: this.life(incarnation) },
+      { kind: "delete", key: this.liveness(incarnation) },
       { kind: "delete", key: this.syncedOf(incarnation) },
     ];
   }

@@ -42,7 +42,8 @@ export async function writeParts(
     const { succeeded } = await transact({ compare: conditions(), success: [put] });
     if (!succeeded) return null;
   }
-  const [bytes, checksum] = [entry.length, crc32(entry)];
+  const bytes = entry.length;
+  const checksum = crc32(entry);
   return encodePartList({ term, count: parts.length, bytes, checksum });
 }
 

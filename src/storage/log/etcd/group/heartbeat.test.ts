@@ -5,7 +5,7 @@ import type { EtcdChannel } from "../client/channel.ts";
 import type { EtcdTransaction } from "../client/requests.ts";
 import type { TransactionResult } from "../client/responses.ts";
 import { GroupKeys } from "../format/keys.ts";
-import { decodeLife } from "../format/life.ts";
+import { decodeLiveness } from "../format/liveness.ts";
 import { Heartbeat } from "./heartbeat.ts";
 
 const validMs = 2000;
@@ -29,7 +29,7 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
   let revision = 0;
   const transact = async ({ success }: EtcdTransaction): Promise<TransactionResult> => {
     const [put] = success;
-    if (put?.kind === "put") clockMs = decodeLife(put.value as Buffer).clockMs;
+    if (put?.kind === "put") clockMs = decodeLiveness(put.value as Buffer).clockMs;
     return { succeeded: true, revision: ++revision, ranges: [] };
   };
   let ids = 0;
@@ -39,7 +39,7 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
     clock: time.clock,
     random: { bytes: (length) => Buffer.alloc(length, ++ids) },
     self: { nodeId: "A", peerAddress: "", clientAddress: "" },
-    lifeKeys: null,
+    livenessKeys: null,
     validMs,
   });
   return { heartbeat, published: () => clockMs };

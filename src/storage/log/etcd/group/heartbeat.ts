@@ -1,17 +1,18 @@
 /**
- * The life of this process in etcd, and the period in which it may serve reads as the leader. Two
- * hazards. A late copy of a transaction must not bring a deleted life back or set its clock back:
- * each renewal therefore names the revision of the one before. And a suspended machine must not
- * serve old data when it wakes up: the period ends on the monotonic clock and on the wall clock.
+ * The liveness record of this process in etcd, and the period in which it may serve reads as the
+ * leader. Two hazards. A late copy of a transaction must not bring a deleted liveness record back
+ * or set its clock back: each renewal therefore names the revision of the one before. And a
+ * suspended machine must not serve old data when it wakes up: the period ends on the monotonic
+ * clock and on the wall clock.
  * @module
  */
 import type { LogIndex } from "../../../../base/brand.ts";
 import type { Clock, Random } from "../../../../base/ports.ts";
-import type { LifeKeys, LocalMember } from "../../cluster-log.ts";
+import type { LivenessKeys, LocalMember } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { type Operation, type RevisionComparison, writtenAt } from "../client/requests.ts";
 import { type GroupKeys, waitsMark } from "../format/keys.ts";
-import { encodeLife } from "../format/life.ts";
+import { encodeLiveness } from "../format/liveness.ts";
 
 export interface HeartbeatDeps {
   readonly channel: EtcdChannel;
@@ -19,7 +20,7 @@ export interface HeartbeatDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly self: LocalMember;
-  readonly lifeKeys: LifeKeys | null;
+  readonly livenessKeys: LivenessKeys | null;
   readonly validMs: number;
 }
 
@@ -31,7 +32,7 @@ const incarnationBytes = 16;
 const catchUpSpeed = 15 / 16;
 /** If this part of `validMs` passes without a renewal, etcd was interrupted. */
 const interruptionShare = 0.5;
-/** The other nodes then get this part of `validMs` to renew their lives. */
+/** The other nodes then get this part of `validMs` to renew their liveness records. */
 const graceShare = 0.25;
 
 /** The clocks when a renewal was sent. */
@@ -45,9 +46,11 @@ export interface SentRenewal {
 const never: SentRenewal = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: 0, clockMs: 0 };
 
 export class Heartbeat {
-  /** Random id of this life. A node whose life was deleted begins a new one. */
+  /**
+   * Random id of this liveness record. A node whose liveness record was deleted begins a new one.
+   */
   incarnation = "";
-  /** Revision that created the life; 0 if there is none yet. */
+  /** Revision that created the liveness record; 0 if there is none yet. */
   createRevision = 0;
   /** This node's store is durable up to this entry. */
   synced = 0 as LogIndex;
@@ -126,10 +129,10 @@ export class Heartbeat {
     return Math.min(this.sent.clockMs + this.deps.validMs, this.endMs);
   }
 
-  /** Holds if etcd still has the life that this process created. */
+  /** Holds if etcd still has the liveness record that this process created. */
   get exists(): RevisionComparison {
     const { incarnation, createRevision } = this;
-    const key = this.deps.keys.life(incarnation);
+    const key = this.deps.keys.liveness(incarnation);
     return { key, revision: "created", is: "equal", to: createRevision };
   }
 
@@ -138,14 +141,14 @@ export class Heartbeat {
    * `sent` to `renewed` if it succeeds.
    */
   prepare(): { sent: SentRenewal; put: Operation } {
-    const { clock, keys, self, lifeKeys, validMs } = this.deps;
+    const { clock, keys, self, livenessKeys, validMs } = this.deps;
     const wallMs = clock.nowMs();
     const monotonicMs = clock.monotonicMs();
     const { clockMs } = this;
     this.base = { clockMs, monotonicMs };
     const sent = { monotonicMs, wallMs, clockMs };
-    const key = keys.life(this.incarnation);
-    const value = encodeLife(key, { ...self, validMs, clockMs }, lifeKeys);
+    const key = keys.liveness(this.incarnation);
+    const value = encodeLiveness(key, { ...self, validMs, clockMs }, livenessKeys);
     return { sent, put: { kind: "put", key, value } };
   }
 
@@ -157,7 +160,7 @@ export class Heartbeat {
     if (sent.monotonicMs > this.sent.monotonicMs) this.sent = sent;
   }
 
-  /** Draws the id of a new life. The next call of `renew` creates it. */
+  /** Draws the id of a new liveness record. The next call of `renew` creates it. */
   private reset(): void {
     this.createRevision = 0;
     this.revision = 0;
@@ -166,13 +169,13 @@ export class Heartbeat {
   }
 
   /**
-   * Creates the life. Later calls renew it and publish `synced`.
-   * @returns false if the life was deleted. The next call creates another one.
+   * Creates the liveness record. Later calls renew it and publish `synced`.
+   * @returns false if the liveness record was deleted. The next call creates another one.
    * @throws GrpcError if the outcome is unknown.
    */
   async renew(): Promise<boolean> {
     const { keys } = this.deps;
-    const key = keys.life(this.incarnation);
+    const key = keys.liveness(this.incarnation);
     for (;;) {
       const { createRevision } = this;
       const { sent, put } = this.prepare();

@@ -33,7 +33,11 @@ test("observer: finds the end of the log after a time-out, and after it has shru
   } as unknown as EtcdChannel;
   const tail = new LogTail();
   const observer = new Observer({
-    ...{ keys, tail, clock, scheduler, validMs: 2000 },
+    keys,
+    tail,
+    clock,
+    scheduler,
+    validMs: 2000,
     channels: { control: channel, watch: channel },
     view: new GroupView(clock, { incarnation: "" }, null),
     changed: new Signal(scheduler),

@@ -114,7 +114,7 @@ export class Observer {
       const operations: Operation[] = [
         { kind: "get", key: keys.leader },
         { kind: "get", key: keys.lost },
-        { kind: "get", ...keys.lives },
+        { kind: "get", ...keys.livenessRecords },
         { kind: "get", ...keys.synced },
         { kind: "get", ...keys.entries, limit: 1, keysOnly: true },
         { kind: "get", key: keys.entry(last), keysOnly: true },
@@ -143,22 +143,16 @@ export class Observer {
 
   private loaded({ ranges, revision }: TransactionResult): number {
     const { view, tail, changed, leaderChanged } = this.deps;
-    const [leader, lost, lives, synced, oldest, last, end] = ranges.map(({ found }) => found) as [
-      KeyValue[],
-      KeyValue[],
-      KeyValue[],
-      KeyValue[],
-      KeyValue[],
-      KeyValue[],
-      KeyValue[],
-    ];
+    const [leader, lost, livenessRecords, synced, oldest, last, end] = ranges.map(
+      ({ found }) => found,
+    ) as [KeyValue[], KeyValue[], KeyValue[], KeyValue[], KeyValue[], KeyValue[], KeyValue[]];
     const first = oldest[0] === undefined ? 0 : indexIn(oldest[0].key);
     const continues = last[0] !== undefined && last[0].modRevision === tail.lastRevision;
     const entries = end.map(({ key, modRevision }) => {
       return { index: indexIn(key), revision: modRevision };
     });
     tail.load(first, entries, continues);
-    view.load({ leader: leader[0], lost: lost[0], lives, synced });
+    view.load({ leader: leader[0], lost: lost[0], livenessRecords, synced });
     leaderChanged();
     changed.notify();
     return revision;
@@ -209,9 +203,9 @@ export class Observer {
       if (!deleted) return tail.added({ index, revision: modRevision, value });
       return tail.removed(index);
     }
-    if (isIn(key, keys.lives)) {
-      if (deleted) view.lives.delete(nameIn(key));
-      else view.lifeChanged(entry);
+    if (isIn(key, keys.livenessRecords)) {
+      if (deleted) view.livenessRecords.delete(nameIn(key));
+      else view.livenessChanged(entry);
     } else if (isIn(key, keys.synced)) {
       if (deleted) view.synced.delete(nameIn(key));
       else view.syncedChanged(entry);

@@ -1,6 +1,7 @@
 /**
  * Reads ranges of a group's keys. Hazard: somebody else may have put keys with other names into
- * these ranges. They would be taken for entries or lives, or fill a page. So a node deletes them.
+ * these ranges. They would be taken for entries or liveness records, or fill a page. So a node
+ * deletes them.
  * @module
  */
 import type { EtcdChannel } from "../client/channel.ts";

@@ -4,21 +4,25 @@
 import { expect, test } from "vitest";
 import { systemClock } from "../../../../platform/process/clock.ts";
 import { GroupKeys } from "../format/keys.ts";
-import { encodeLife } from "../format/life.ts";
+import { encodeLiveness } from "../format/liveness.ts";
 import { GroupView } from "./view.ts";
 
 const keys = new GroupKeys("/test");
-const [a, b] = ["a".repeat(32), "b".repeat(32)];
+const a = "a".repeat(32);
+const b = "b".repeat(32);
 const validMs = 2000;
 
-/** Life `a` leads with the clock 10,000. Life `b` follows with the clock 11,000. */
+/**
+ * Liveness record `a` leads with the clock 10,000. Liveness record `b` follows with the clock
+ * 11,000.
+ */
 function watch() {
   const view = new GroupView(systemClock, { incarnation: "c".repeat(32) }, null);
   const at = (modRevision: number) => ({ createRevision: 1, modRevision });
   const renew = (incarnation: string, clockMs: number, revision: number): void => {
-    const key = keys.life(incarnation);
-    const life = { nodeId: "n", peerAddress: "h:1", clientAddress: "h:2", validMs, clockMs };
-    view.lifeChanged({ key, value: encodeLife(key, life, null), ...at(revision) });
+    const key = keys.liveness(incarnation);
+    const liveness = { nodeId: "n", peerAddress: "h:1", clientAddress: "h:2", validMs, clockMs };
+    view.livenessChanged({ key, value: encodeLiveness(key, liveness, null), ...at(revision) });
   };
   const name = (value: string, revision: number): void =>
     view.leaderChanged({ key: keys.leader, value: Buffer.from(value), ...at(revision) });
@@ -41,7 +45,7 @@ test("view: the clock of a leader that resigns ends at its last renewal", () => 
 
 test("view: a leader that goes without a last renewal keeps its whole period", () => {
   const { view, name } = watch();
-  view.lives.delete(a);
+  view.livenessRecords.delete(a);
   name("", 3);
   expect(view.newestClockMs).toBe(10_000 + validMs);
 });

@@ -2,34 +2,35 @@
  * Remembers the leader and the members of the group, as this node has seen them in etcd. The
  * silence of a member begins when this node last saw a change of the member's key. This node
  * measures it on its own monotonic clock. Hazard: anybody may have written these keys. Only a
- * life with a valid MAC is a member. Takeovers use all lives, so that they never wait for a key.
+ * liveness record with a valid MAC is a member. Takeovers use all liveness records, so that they
+ * never wait for a key.
  * @module
  */
 import type { LogIndex } from "../../../../base/brand.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock } from "../../../../base/ports.ts";
-import type { LifeKeys, Member } from "../../cluster-log.ts";
+import type { LivenessKeys, Member } from "../../cluster-log.ts";
 import type { KeyValue } from "../client/responses.ts";
 import { nameIn, waitsMark } from "../format/keys.ts";
-import { checkLife, decodeLife, type LifeRecord } from "../format/life.ts";
+import { checkLiveness, decodeLiveness, type LivenessRecord } from "../format/liveness.ts";
 
-export interface SeenLife extends LifeRecord {
+export interface SeenLiveness extends LivenessRecord {
   readonly createRevision: number;
   readonly modRevision: number;
   /** Revision of the last renewal or busy sign. */
   readonly signRevision: number;
   /** When this node saw that revision, on its monotonic clock. */
   readonly seenMs: number;
-  /** True if the life belongs to a holder of the peer key. */
+  /** True if the liveness record belongs to a holder of the peer key. */
   readonly isMember: boolean;
   /** `seenMs` of its last value with a valid MAC, or else of its first value. */
   readonly provedMs: number;
 }
 
-/** A life is silent after this many times the period for which a renewal is valid. */
+/** A liveness record is silent after this many times the period for which a renewal is valid. */
 export const silenceFactor = 1.1;
 
-/** No life raises the clock of this node further above its wall clock. */
+/** No liveness record raises the clock of this node further above its wall clock. */
 export const clockAheadMsMax = 300_000;
 /** The nodes learn of a new peer key at different times. A member has this long, plus `validMs`. */
 const rotationMs = 3000;
@@ -40,19 +41,19 @@ export class GroupView {
   /** True if a node found that the log had lost entries. Nobody may lead. */
   lost = false;
   /** By incarnation. */
-  readonly lives = new Map<string, SeenLife>();
+  readonly livenessRecords = new Map<string, SeenLiveness>();
   /** Index up to which the store of an incarnation is durable; -1 while its node waits. */
   readonly synced = new Map<string, number>();
-  /** The greatest clock in another life, or that an earlier leader may have used. */
+  /** The greatest clock in another liveness record, or that an earlier leader may have used. */
   private clockMs = 0;
-  /** The life that the `leader` key named last, and the upper limit of its clock. */
+  /** The liveness record that the `leader` key named last, and the upper limit of its clock. */
   private named = { incarnation: "", ceilingMs: 0 };
-  private readonly keys: LifeKeys | null;
+  private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
   private readonly self: { readonly incarnation: string };
 
-  /** @param keys - Null: every readable life is a member. */
-  constructor(clock: Clock, self: { readonly incarnation: string }, keys: LifeKeys | null) {
+  /** @param keys - Null: every readable liveness record is a member. */
+  constructor(clock: Clock, self: { readonly incarnation: string }, keys: LivenessKeys | null) {
     this.keys = keys;
     this.clock = clock;
     this.self = self;
@@ -62,13 +63,14 @@ export class GroupView {
   load(found: {
     leader: KeyValue | undefined;
     lost: KeyValue | undefined;
-    lives: readonly KeyValue[];
+    livenessRecords: readonly KeyValue[];
     synced: readonly KeyValue[];
   }): void {
     this.lost = found.lost !== undefined;
-    const names = new Set(found.lives.map(({ key }) => nameIn(key)));
-    for (const name of this.lives.keys()) if (!names.has(name)) this.lives.delete(name);
-    for (const entry of found.lives) this.lifeChanged(entry);
+    const names = new Set(found.livenessRecords.map(({ key }) => nameIn(key)));
+    for (const name of this.livenessRecords.keys())
+      if (!names.has(name)) this.livenessRecords.delete(name);
+    for (const entry of found.livenessRecords) this.livenessChanged(entry);
     this.leaderChanged(found.leader);
     this.synced.clear();
     for (const entry of found.synced) this.syncedChanged(entry);
@@ -78,24 +80,25 @@ export class GroupView {
     this.leader = leaderIn(entry);
     const { incarnation, revision } = this.leader;
     if (incarnation === this.named.incarnation) return;
-    // A leader that resigns puts the last clock that it used into its life.
-    const hasTold = (this.lives.get(this.named.incarnation)?.modRevision ?? -1) >= revision;
+    // A leader that resigns puts the last clock that it used into its liveness record.
+    const hasTold =
+      (this.livenessRecords.get(this.named.incarnation)?.modRevision ?? -1) >= revision;
     if (!hasTold) this.clockMs = Math.max(this.clockMs, this.named.ceilingMs);
     this.named = { incarnation, ceilingMs: 0 };
-    const life = this.lives.get(incarnation);
-    if (life !== undefined) this.noteClock(incarnation, life);
+    const liveness = this.livenessRecords.get(incarnation);
+    if (liveness !== undefined) this.noteClock(incarnation, liveness);
   }
 
-  lifeChanged({ key, value, createRevision, modRevision }: KeyValue): void {
+  livenessChanged({ key, value, createRevision, modRevision }: KeyValue): void {
     const incarnation = nameIn(key);
-    const before = this.lives.get(incarnation);
+    const before = this.livenessRecords.get(incarnation);
     const isKnown = before?.modRevision === modRevision;
-    // This node may have got the key of a known life in the meantime.
+    // This node may have got the key of a known liveness record in the meantime.
     if (isKnown && before.isMember) return;
-    const record = decodeLife(value);
+    const record = decodeLiveness(value);
     const seenMs = isKnown ? before.seenMs : this.clock.monotonicMs();
     const { keys } = this;
-    const verdict = keys && checkLife(key, value, keys);
+    const verdict = keys && checkLiveness(key, value, keys);
     const isProved = keys === null ? record.nodeId !== "" : verdict === "valid";
     const provedMs = isProved ? seenMs : (before?.provedMs ?? seenMs);
     const mayRotate = seenMs - provedMs < rotationMs + (before ?? record).validMs;
@@ -104,9 +107,9 @@ export class GroupView {
     const revisions = { createRevision, modRevision, signRevision };
     const seen = { ...revisions, seenMs, provedMs, isMember: isProved || stays };
     // Nothing that a client or an operator sees comes from a value without a valid MAC.
-    this.lives.set(incarnation, { ...(stays ? before : record), ...seen });
+    this.livenessRecords.set(incarnation, { ...(stays ? before : record), ...seen });
     if (verdict === "unsigned" || (!isProved && !mayRotate))
-      keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `life ${incarnation}`));
+      keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `liveness record ${incarnation}`));
     this.noteClock(incarnation, record);
   }
 
@@ -114,11 +117,13 @@ export class GroupView {
    * Only a leader uses times after its last renewal. Hazard: a limit that is higher than necessary
    * puts the next leader ahead of the wall clock, so keys expire early.
    */
-  private noteClock(incarnation: string, { clockMs, validMs }: LifeRecord): void {
+  private noteClock(incarnation: string, { clockMs, validMs }: LivenessRecord): void {
     if (incarnation === this.self.incarnation) return;
     const mostMs = this.clock.nowMs() + clockAheadMsMax;
     if (clockMs > mostMs)
-      this.keys?.report(new StrongroomError("CLUSTER_CLOCK_AHEAD", `life ${incarnation}`));
+      this.keys?.report(
+        new StrongroomError("CLUSTER_CLOCK_AHEAD", `liveness record ${incarnation}`),
+      );
     this.clockMs = Math.max(this.clockMs, Math.min(clockMs, mostMs));
     const { named } = this;
     if (incarnation === named.incarnation)
@@ -139,30 +144,33 @@ export class GroupView {
     const index = /^\d{1,15}$/.test(text) ? Number(text) : 0;
     const incarnation = nameIn(key);
     this.synced.set(incarnation, text === waitsMark ? -1 : index);
-    const life = this.lives.get(incarnation);
-    if (life === undefined || modRevision <= life.signRevision) return;
+    const liveness = this.livenessRecords.get(incarnation);
+    if (liveness === undefined || modRevision <= liveness.signRevision) return;
     const seenMs = this.clock.monotonicMs();
-    this.lives.set(incarnation, { ...life, signRevision: modRevision, seenMs });
+    this.livenessRecords.set(incarnation, { ...liveness, signRevision: modRevision, seenMs });
   }
 
-  isAlive(life: SeenLife): boolean {
-    return this.clock.monotonicMs() - life.seenMs <= silenceFactor * life.validMs;
+  isAlive(liveness: SeenLiveness): boolean {
+    return this.clock.monotonicMs() - liveness.seenMs <= silenceFactor * liveness.validMs;
   }
 
   member(incarnation: string): Member | null {
-    const life = this.lives.get(incarnation);
-    if (life?.isMember !== true) return null;
-    const { nodeId, peerAddress, clientAddress, tlsPort } = life;
+    const liveness = this.livenessRecords.get(incarnation);
+    if (liveness?.isMember !== true) return null;
+    const { nodeId, peerAddress, clientAddress, tlsPort } = liveness;
     const held = this.synced.get(incarnation) ?? 0;
     const synced = Math.max(0, held) as LogIndex;
-    const alive = this.isAlive(life);
+    const alive = this.isAlive(liveness);
     const addresses = { peerAddress, clientAddress, ...(tlsPort === undefined ? {} : { tlsPort }) };
-    const busy = alive && life.signRevision > life.modRevision ? { isBusy: true as const } : {};
+    const busy =
+      alive && liveness.signRevision > liveness.modRevision ? { isBusy: true as const } : {};
     return { incarnation, nodeId, ...addresses, synced, alive, waits: held < 0, ...busy };
   }
 
   get members(): Member[] {
-    return [...this.lives.keys()].flatMap((incarnation) => this.member(incarnation) ?? []);
+    return [...this.livenessRecords.keys()].flatMap(
+      (incarnation) => this.member(incarnation) ?? [],
+    );
   }
 }
 

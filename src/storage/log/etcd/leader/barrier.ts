@@ -23,7 +23,7 @@ export interface BarrierDeps {
 const timeoutMs = 1000;
 const retryMs = 30;
 /** A client gets an error if etcd does not answer for this long. */
-const patienceMs = 5000;
+const retryDeadlineMs = 5000;
 
 export class Barrier {
   private readonly deps: BarrierDeps;
@@ -50,7 +50,7 @@ export class Barrier {
   private async confirm(): Promise<void> {
     const { channel, keys, leadership, clock, scheduler, closed } = this.deps;
     const { term } = leadership;
-    const endMs = clock.monotonicMs() + patienceMs;
+    const endMs = clock.monotonicMs() + retryDeadlineMs;
     const get = { kind: "get", key: keys.leader, keysOnly: true } as const;
     while (clock.monotonicMs() < endMs) {
       if (closed()) throw new StrongroomError("LOG_CLOSED");

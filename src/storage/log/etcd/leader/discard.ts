@@ -40,10 +40,10 @@ export async function discardFrom(
     // A new revision: candidates must compare their position with the log again.
     { kind: "put", key: keys.leader, value: Buffer.alloc(0) },
   ];
-  const life = view.lives.get(incarnation);
-  if (life !== undefined) {
-    compare.push(writtenAt(keys.life(incarnation), life.modRevision));
-    success.push(...keys.lifeDeletion(incarnation));
+  const liveness = view.livenessRecords.get(incarnation);
+  if (liveness !== undefined) {
+    compare.push(writtenAt(keys.liveness(incarnation), liveness.modRevision));
+    success.push(...keys.livenessDeletion(incarnation));
   }
   try {
     return (await channel.transact({ compare, success }, timeoutMs)).succeeded;

@@ -46,7 +46,11 @@ test("lead: a resignation is repeated until etcd has confirmed it", async () => 
 });
 
 test("lead: a candidate that loses does not take the winner's limit for its clock", async () => {
-  const view = { leader: { incarnation: "", revision: 7 }, lives: new Map(), newestClockMs: 1000 };
+  const view = {
+    leader: { incarnation: "", revision: 7 },
+    livenessRecords: new Map(),
+    newestClockMs: 1000,
+  };
   const transact = async ({ compare = [] }: EtcdTransaction) => {
     // The winner takes over while the candidate compares its position with the log.
     Object.assign(view, { leader: { incarnation: "b", revision: 8 }, newestClockMs: 3000 });
@@ -69,8 +73,8 @@ test("lead: a candidate that loses does not take the winner's limit for its cloc
 
 test("lead: a node that would refuse writes lets the others go first, but not for ever", () => {
   let nowMs = 10_000;
-  const lives = new Map([["old", { seenMs: nowMs, validMs: 2000 }]]);
-  const view = { leader: { incarnation: "old", revision: 7 }, lives };
+  const livenessRecords = new Map([["old", { seenMs: nowMs, validMs: 2000 }]]);
+  const view = { leader: { incarnation: "old", revision: 7 }, livenessRecords };
   const heartbeat = { incarnation: "own", createRevision: 3, graceMs: 0 };
   const clock = { monotonicMs: () => nowMs };
   const deps = { view, heartbeat, clock, validMs: 2000 } as unknown as LeadershipDeps;

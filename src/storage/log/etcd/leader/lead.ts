@@ -34,12 +34,12 @@ export interface LeadershipDeps {
 const timeoutMs = 1000;
 const retryMs = 50;
 /** A leader that resigns tries for this long to tell etcd. */
-const patienceMs = 3000;
+const retryDeadlineMs = 3000;
 /** Candidates wait up to this part of `validMs` longer, so that they rarely collide. */
 const jitterShareMax = 0.03;
 /**
  * In the `leader` key, this precedes the incarnation that should lead next. The key then names no
- * life, so any node may take over. The others wait for a part of `validMs` first.
+ * liveness record, so any node may take over. The others wait for a part of `validMs` first.
  */
 const successorMark = ">";
 const successorShare = 0.25;
@@ -107,14 +107,16 @@ export class EtcdLeader {
     if (view.lost || heartbeat.createRevision === 0) return Number.POSITIVE_INFINITY;
     // The answer to an earlier attempt was lost, or this node could not tell that it resigned.
     const own = incarnation === heartbeat.incarnation;
-    const life = own ? undefined : view.lives.get(incarnation);
+    const liveness = own ? undefined : view.livenessRecords.get(incarnation);
     const silentMs =
-      life === undefined ? 0 : life.seenMs + silenceFactor * life.validMs + this.jitterMs;
+      liveness === undefined
+        ? 0
+        : liveness.seenMs + silenceFactor * liveness.validMs + this.jitterMs;
     if (incarnation === successorMark + heartbeat.incarnation) return 0;
     const isPromised = incarnation.startsWith(successorMark);
     const promisedMs = isPromised ? this.seen.atMs + successorShare * this.deps.validMs : 0;
     const leftMs = Math.max(silentMs, promisedMs, this.restsUntilMs) - clock.monotonicMs();
-    return Math.max(life === undefined ? 0 : heartbeat.graceMs, leftMs);
+    return Math.max(liveness === undefined ? 0 : heartbeat.graceMs, leftMs);
   }
 
   /**
@@ -144,7 +146,7 @@ export class EtcdLeader {
   private async propose(held: Held): Promise<number> {
     const { channel, keys, view, heartbeat } = this.deps;
     const { incarnation, revision } = view.leader;
-    const life = view.lives.get(incarnation);
+    const liveness = view.livenessRecords.get(incarnation);
     // Another node may take over during the wait. Its limit would put this clock seconds ahead.
     const { newestClockMs } = view;
     if (!(await this.continues(held))) return 0;
@@ -160,8 +162,8 @@ export class EtcdLeader {
     const value = Buffer.from(own);
     const success: Operation[] = [put, { kind: "put", key: keys.leader, value }];
     if (incarnation !== "" && incarnation !== own && !incarnation.startsWith(successorMark)) {
-      compare.push(writtenAt(keys.life(incarnation), life?.modRevision ?? 0));
-      success.push(...keys.lifeDeletion(incarnation));
+      compare.push(writtenAt(keys.liveness(incarnation), liveness?.modRevision ?? 0));
+      success.push(...keys.livenessDeletion(incarnation));
     }
     const result = await channel.transact({ compare, success }, timeoutMs);
     if (!result.succeeded || heartbeat.incarnation !== own) return 0;
@@ -260,17 +262,17 @@ export class EtcdLeader {
     const { clock, scheduler, heartbeat, validMs } = this.deps;
     this.resigning = true;
     heartbeat.endClock(usedMs);
-    await Promise.race([finished, scheduler.delay(patienceMs)]);
+    await Promise.race([finished, scheduler.delay(retryDeadlineMs)]);
     if (this.term !== term) return;
     this.restsUntilMs = clock.monotonicMs() + validMs;
-    await Promise.race([this.empty(term, successor), scheduler.delay(patienceMs)]);
+    await Promise.race([this.empty(term, successor), scheduler.delay(retryDeadlineMs)]);
     this.depose();
   }
 
   /**
    * Gives the term back. Tries until the outcome is known, or until `stop`. Hazard: a node that has
-   * halted renews its life, so nobody else could lead while the key names it. Once the life is
-   * deleted, any node may take over.
+   * halted renews its liveness record, so nobody else could lead while the key names it. Once the
+   * liveness record is deleted, any node may take over.
    */
   private async empty(term: number, successor?: string): Promise<void> {
     const { channel, keys, view, heartbeat, scheduler } = this.deps;

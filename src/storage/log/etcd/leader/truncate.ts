@@ -1,7 +1,8 @@
 /**
  * Deletes entries that enough stores hold, as the leader. Hazard: a node restarts or loses its
- * disk, and its old life still names an index. So only the newest life of a node counts, and only
- * while it is renewed, and its node does not wait. The newest entry always stays: appends name it.
+ * disk, and its old liveness record still names an index. So only the newest liveness record of a
+ * node counts, and only while it is renewed, and its node does not wait. The newest entry always
+ * stays: appends name it.
  * @module
  */
 import type { Clock } from "../../../../base/ports.ts";
@@ -75,12 +76,12 @@ export class Truncator {
   private durable(): number[] {
     const { view, heartbeat, self } = this.deps;
     const newest = new Map<string, { createRevision: number; synced: number }>();
-    for (const [incarnation, life] of view.lives) {
-      if (!life.isMember) continue;
-      const other = newest.get(life.nodeId);
-      if (other !== undefined && other.createRevision > life.createRevision) continue;
-      const synced = view.isAlive(life) ? (view.synced.get(incarnation) ?? 0) : -1;
-      newest.set(life.nodeId, { createRevision: life.createRevision, synced });
+    for (const [incarnation, liveness] of view.livenessRecords) {
+      if (!liveness.isMember) continue;
+      const other = newest.get(liveness.nodeId);
+      if (other !== undefined && other.createRevision > liveness.createRevision) continue;
+      const synced = view.isAlive(liveness) ? (view.synced.get(incarnation) ?? 0) : -1;
+      newest.set(liveness.nodeId, { createRevision: liveness.createRevision, synced });
     }
     newest.set(self.nodeId, { createRevision: 0, synced: heartbeat.synced });
     const held = [...newest.values()].map(({ synced }) => synced).filter((synced) => synced >= 0);
@@ -147,14 +148,17 @@ export class Truncator {
     }
   }
 
-  /** Deletes the lives of processes that have ended. */
+  /** Deletes the liveness records of processes that have ended. */
   async removeSilent(): Promise<void> {
     const { channel, keys, view, heartbeat, leadership } = this.deps;
-    for (const [incarnation, life] of view.lives) {
+    for (const [incarnation, liveness] of view.livenessRecords) {
       if (!leadership.leads || heartbeat.graceMs > 0) return;
-      if (incarnation === heartbeat.incarnation || view.isAlive(life)) continue;
-      const compare = [leadership.mine, writtenAt(keys.life(incarnation), life.modRevision)];
-      await channel.transact({ compare, success: keys.lifeDeletion(incarnation) }, timeoutMs);
+      if (incarnation === heartbeat.incarnation || view.isAlive(liveness)) continue;
+      const compare = [
+        leadership.mine,
+        writtenAt(keys.liveness(incarnation), liveness.modRevision),
+      ];
+      await channel.transact({ compare, success: keys.livenessDeletion(incarnation) }, timeoutMs);
     }
   }
 

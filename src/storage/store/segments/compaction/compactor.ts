@@ -248,7 +248,7 @@ export class Compactor {
       (segment) =>
         segment.closed &&
         !segment.leaving &&
-        segment.damage === null &&
+        segment.corruption === null &&
         segment.header.number !== open,
     );
   }
@@ -344,13 +344,13 @@ export class Compactor {
 
   /** Returns the work left for a key, less the progress of the running compaction. */
   rewriteProgress(keyId: number): RewriteProgress {
-    const progress = { keyId, segmentsLeft: 0, bytesLeft: 0, recordsLeft: 0, damaged: 0 };
+    const progress = { keyId, segmentsLeft: 0, bytesLeft: 0, recordsLeft: 0, corrupted: 0 };
     for (const segment of this.parts.storeState.segments.values()) {
       if (segment.header.keyId !== keyId || segment.leaving) continue;
       progress.segmentsLeft++;
       progress.bytesLeft += segment.length;
       progress.recordsLeft += segment.records;
-      if (segment.damage !== null) progress.damaged++;
+      if (segment.corruption !== null) progress.corrupted++;
     }
     const { current } = this;
     const ours = current?.work.victims[0]?.header.keyId === keyId && current.work.keyId === keyId;

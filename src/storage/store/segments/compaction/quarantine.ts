@@ -1,6 +1,6 @@
 /**
  * Quarantines segments that a compaction could not read. Their files stay listed and readable as
- * far as possible, so nothing is lost, and other segments are still compacted. Damaged segments
+ * far as possible, so nothing is lost, and other segments are still compacted. Corrupted segments
  * stay in quarantine until an operator repairs them. After a failed disk read (for example too few
  * descriptors or too little memory) the segment is retried at growing intervals.
  * @module
@@ -30,7 +30,7 @@ export class Quarantine {
   /** Records a failed read of this segment. */
   add(segment: Segment, error: StrongroomError): void {
     const { number } = segment.header;
-    segment.damage = error.message;
+    segment.corruption = error.message;
     this.alarm("segment-set-aside", error);
     const before = this.unread.get(number);
     this.unread.delete(number);
@@ -43,12 +43,12 @@ export class Quarantine {
   tick(): void {
     for (const [number, one] of this.unread) {
       if (one.segment.leaving) this.unread.delete(number);
-      else if (--one.left <= 0) one.segment.damage = null;
+      else if (--one.left <= 0) one.segment.corruption = null;
     }
   }
 
   /** Retries all unreadable segments at once, because a compaction was requested. */
   retry(): void {
-    for (const { segment } of this.unread.values()) segment.damage = null;
+    for (const { segment } of this.unread.values()) segment.corruption = null;
   }
 }

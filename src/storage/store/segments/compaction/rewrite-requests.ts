@@ -21,7 +21,7 @@ export interface RewriteProgress {
   readonly bytesLeft: number;
   readonly recordsLeft: number;
   /** Segments in quarantine because they cannot be read completely (quarantine.ts). */
-  readonly damaged: number;
+  readonly corrupted: number;
 }
 
 export class RewriteRequests {

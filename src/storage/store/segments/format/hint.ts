@@ -1,7 +1,7 @@
 /**
  * The hint of a closed segment: every record without its body, sorted by physical key. With a hint,
- * a start does not have to read the segment. A hint that is missing or damaged is rebuilt from the
- * segment.
+ * a start does not have to read the segment. A hint that is missing or corrupted is rebuilt from
+ * the segment.
  *
  *   magic 8 | version u8 | key_id u32 | number u32 | segment length u64 | last commit MAC 32
  *   | records u32 | controls u32 | record 54 * records | (offset u32 | length u32) * controls

@@ -1,6 +1,6 @@
 /**
  * The two keys of a segment, both derived with its salt: the subkey that seals its records, and the
- * MAC key. Unencrypted segments use a MAC key of zeros, which only detects accidental damage.
+ * MAC key. Unencrypted segments use a MAC key of zeros, which only detects accidental corruption.
  * @module
  */
 import type { MacKey, Primitives } from "../../../../platform/crypto/primitives.ts";

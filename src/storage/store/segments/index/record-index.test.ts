@@ -112,7 +112,8 @@ test("index: a stepwise iteration visits every stable slot once while others mov
   const index = new RecordIndex(false);
   // All keys are in one shard, and half of them come and go.
   const near = keys.map((key) => Buffer.concat([Buffer.alloc(2), key.subarray(2)]));
-  const [staying, moving] = [near.slice(0, 150), near.slice(150, 400)];
+  const staying = near.slice(0, 150);
+  const moving = near.slice(150, 400);
   for (const [i, key] of near.slice(0, 300).entries()) put(index, key, i + 1, 0);
   const sweep = new IndexCursor(index);
   for (let round = 0; round < 20; round++) {

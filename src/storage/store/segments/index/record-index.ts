@@ -35,7 +35,8 @@ const copiesShift = 8;
 /** A bit in the results of `IndexRecords`: the record is a collection with pages. */
 const placedCollection = 32;
 /** Two more: the record before was a put, and the new one is. */
-const [putBefore, putAfter] = [64, 128];
+const putBefore = 64;
+const putAfter = 128;
 /** A count that reaches this maximum is never reduced. Its tombstone stays until the next start. */
 const copiesMax = 0xff_ffff;
 const expirySecondsMax = 0xffff_ffff;
@@ -101,7 +102,7 @@ export class RecordIndex {
   }
 
   /**
-   * Brings the slots of `count` keys, one every `stride` bytes, into the processor's cache, where
+   * Brings the slots of `count` keys, one every `stride` bytes, into the CPU's cache, where
    * the addon is there. Their look-ups then wait for memory together.
    */
   cachePrefetch(keys: Uint8Array, at: number, stride: number, count: number): void {

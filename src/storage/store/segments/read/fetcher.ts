@@ -1,7 +1,7 @@
 /**
  * Collects the records that are not in the page cache, and has other threads read them into it.
  * The caller then repeats its work. No bytes come back from the threads, so a record that changes,
- * moves or is damaged meanwhile is found as by any other read. docs/decisions/0114-cold-reads.md.
+ * moves or is corrupted meanwhile is found as by any other read. docs/decisions/0114-cold-reads.md.
  *
  * The requests take turns, so that a command with many records delays no other for long.
  * @module

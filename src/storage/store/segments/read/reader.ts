@@ -254,14 +254,14 @@ export class SegmentReader {
         this.fetcher.add({ segment, offset, bytes });
         throw cold;
       }
-      if (entry.file.read(frame, offset) !== bytes) throw damaged(segment, offset);
+      if (entry.file.read(frame, offset) !== bytes) throw corrupted(segment, offset);
     }
-    if (scratch.readUInt32BE(0) !== length) throw damaged(segment, offset);
+    if (scratch.readUInt32BE(0) !== length) throw corrupted(segment, offset);
     const at = frameHeaderBytes;
-    if (scratch[at] !== kindPut || length < recordHeaderBytes) throw damaged(segment, offset);
-    if (!isOf(scratch, at, physical, keyAt)) throw damaged(segment, offset);
+    if (scratch[at] !== kindPut || length < recordHeaderBytes) throw corrupted(segment, offset);
+    if (!isOf(scratch, at, physical, keyAt)) throw corrupted(segment, offset);
     if (entry.opener === null) {
-      if (!frameIsWhole(scratch, 0, length, entry.seed, offset)) throw damaged(segment, offset);
+      if (!frameIsWhole(scratch, 0, length, entry.seed, offset)) throw corrupted(segment, offset);
       return this.filled(scratch, at, at + recordHeaderBytes, at + length, false);
     }
     entry.opener.open(scratch, at, length, offset);
@@ -279,8 +279,9 @@ export class SegmentReader {
   ): OpenedRecord {
     const { memory, bodyStart, bodyEnd, compressed } = this.ahead;
     const at = this.ahead.at[n];
-    if (!isOf(memory, at, physical, keyAt)) throw damaged(segment, offset);
-    const [start, end] = [bodyStart[n], bodyEnd[n]];
+    if (!isOf(memory, at, physical, keyAt)) throw corrupted(segment, offset);
+    const start = bodyStart[n];
+    const end = bodyEnd[n];
     return this.filled(memory, at, start, end, compressed[n] === 1);
   }
 
@@ -322,6 +323,6 @@ function isOf(buffer: Buffer, at: number, physical: Uint8Array, keyAt: number): 
   return sameBytes(buffer, at + physicalAt, physical, keyAt, physicalBytes);
 }
 
-function damaged(segment: Segment, offset: number): StrongroomError {
+function corrupted(segment: Segment, offset: number): StrongroomError {
   return new StrongroomError("STORE_RECORD_DAMAGED", `${segment.path} at offset ${offset}`);
 }

@@ -47,7 +47,7 @@ export interface Recovered {
   readonly tail: Tail | null;
   /** Files left by a crash that nothing refers to. */
   readonly leftovers: readonly string[];
-  /** Closed segments that had to be read because their hint was missing or damaged. */
+  /** Closed segments that had to be read because their hint was missing or corrupted. */
   readonly withoutHint: ReadonlyMap<Segment, HintEntries>;
 }
 
@@ -76,7 +76,8 @@ export function recover(input: RecoveryInput): Recovered {
   const signed = input.requireSealed || input.requireCutover === true;
   if (signed && read !== null && manifestKeyId === 0)
     throw new StrongroomError("STORE_CLEAR_REFUSED", `${directory}/${manifestName} has no MAC`);
-  if (input.requireCutover === true) needCutover(directory, read === null ? null : manifest);
+  if (input.requireCutover === true)
+    requireCutoverKnown(directory, read === null ? null : manifest);
   const leftovers = checkFiles(input, manifest, read === null);
   return new Recovery(input, manifest).finish(manifestKeyId, read === null, leftovers);
 }
@@ -85,7 +86,7 @@ export function recover(input: RecoveryInput): Recovered {
  * Requires a manifest from after the cutover. Such a manifest has a MAC and lists all unencrypted
  * segments, so an attacker cannot add one.
  */
-function needCutover(directory: string, manifest: ManifestState | null): void {
+function requireCutoverKnown(directory: string, manifest: ManifestState | null): void {
   const path = `${directory}/${manifestName}`;
   if (manifest === null) throw new StrongroomError("STORE_MANIFEST_MISSING", path);
   if (manifest.clearBelow === 0)
@@ -216,7 +217,7 @@ class Recovery {
       records: 0,
       recordBytes: 0,
       deadBytes: 0,
-      damage: null,
+      corruption: null,
       leaving: false,
     };
   }

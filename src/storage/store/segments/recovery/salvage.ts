@@ -1,8 +1,8 @@
 /**
  * Reads a store's control records without a key. A node that lost its keyring file needs them,
  * because they contain the wrapped keys in plaintext records. The result is not trustworthy:
- * checksums only detect accidental damage. The caller must open the store with the unwrapped keys,
- * which verifies every MAC, and compare. Changes nothing on disk. Format:
+ * checksums only detect accidental corruption. The caller must open the store with the unwrapped
+ * keys, which verifies every MAC, and compare. Changes nothing on disk. Format:
  * docs/formats/keyring-file.md.
  * @module
  */

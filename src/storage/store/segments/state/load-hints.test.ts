@@ -106,7 +106,8 @@ test("loading: a batch gives the same index as single records in any order", () 
           Buffer.compare(keys[a.key] as Buffer, keys[b.key] as Buffer);
         return sorted ? placed.sort(byKey) : placed;
       });
-      const [wanted, deaths] = [new Deaths(), new Deaths()];
+      const wanted = new Deaths();
+      const deaths = new Deaths();
       const index = new RecordIndex(true);
       const all = segments.map((records, n) => new SegmentRecords(entriesOf(records), n + 1));
       loadRecords(index, all, (segment, length) => deaths.add(segment, length));

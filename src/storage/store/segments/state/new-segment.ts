@@ -54,7 +54,7 @@ export function newSegment(
     records: 0,
     recordBytes: 0,
     deadBytes: 0,
-    damage: null,
+    corruption: null,
     leaving: false,
   };
   const plan: SegmentPlan = {

@@ -39,7 +39,7 @@ export interface Segment {
   /**
    * Why the segment is in quarantine, or null. It is not compacted then, so that nothing is lost.
    */
-  damage: string | null;
+  corruption: string | null;
   /**
    * True once its replacement is durable. The manifest no longer lists it, but reads may still use
    * it.

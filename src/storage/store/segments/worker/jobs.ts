@@ -64,7 +64,8 @@ export type Job =
   | { readonly type: "replace"; readonly path: string; readonly data: Uint8Array }
   | { readonly type: "remove"; readonly directory: string; readonly paths: readonly string[] }
   /**
-   * Reads the hint of a closed segment. The result is null if it is missing, damaged or unreadable.
+   * Reads the hint of a closed segment. The result is null if it is missing, corrupted or
+   * unreadable.
    */
   | {
       readonly type: "hint";
@@ -151,7 +152,7 @@ export class StoreJobs {
     this.primitives = primitives;
   }
 
-  /** Never throws for I/O errors or damaged data: the outcome reports them. */
+  /** Never throws for I/O errors or corrupted data: the outcome reports them. */
   execute(job: Job): JobOutcome {
     const image = { end: job.type === "run" || job.type === "part" ? job.end : 0 };
     try {

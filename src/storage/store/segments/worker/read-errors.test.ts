@@ -1,6 +1,6 @@
-// Goal: damaged files cause a refused start that changes nothing, or an error when the record is
+// Goal: corrupted files cause a refused start that changes nothing, or an error when the record is
 // read. They never cause a wrong or silently missing value.
-// Method: after a clean shutdown, every kind of damage is applied to every kind of file, many
+// Method: after a clean shutdown, every kind of corruption is applied to every kind of file, many
 // times.
 
 import { expect, test } from "vitest";
@@ -10,7 +10,7 @@ import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { sized } from "../../../../platform/testing/sized.ts";
 import { commitAt, foresee, physicalOf, putText } from "../../suite.ts";
-import { damage, faultKinds, fingerprint, rewriteFile } from "../../testing/faults.ts";
+import { corrupt, faultKinds, fingerprint, rewriteFile } from "../../testing/faults.ts";
 import { TestKeys } from "../../testing/keys.ts";
 import { nameCount, Oracle, openTestStore, script, storeDirectory } from "../../testing/world.ts";
 
@@ -83,7 +83,7 @@ test.each(faultKinds)("store: %s is refused or reported, never accepted", async 
   const dice = new Oracle();
   for (let trial = 0; trial < (outcomes.size === 0 ? 500 : sized(30, 90)); trial++) {
     const copy = disk.fork({ kind: "kept" });
-    const done = damage(copy, kind, older, (bound) => dice.draw(bound));
+    const done = corrupt(copy, kind, older, (bound) => dice.draw(bound));
     if (done === null) continue;
     const [outcome, wrong] = await start(copy, oracle);
     outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
@@ -93,7 +93,7 @@ test.each(faultKinds)("store: %s is refused or reported, never accepted", async 
   expect(outcomes.size).toBeGreaterThan(0);
 });
 
-test("store: a damaged record in a prefetch does not affect the others", async () => {
+test("store: a corrupted record in a prefetch does not affect the others", async () => {
   const disk = new MemoryDisk();
   const store = openTestStore(disk, new TestKeys(), { segmentBytes: 1 << 20 });
   const run = store.newRun();
@@ -108,8 +108,8 @@ test("store: a damaged record in a prefetch does not affect the others", async (
   for (const place of [bodyAt - frameHeaderBytes, bodyAt, at, at + 60, at + 300]) {
     file.write(Buffer.of(data[place]! ^ 1), place);
     foresee(store, names);
-    const damaged = names.filter((name) => read(store, name) instanceof Error);
-    expect(damaged, `byte ${place - at}`).toEqual(["k5"]);
+    const corrupted = names.filter((name) => read(store, name) instanceof Error);
+    expect(corrupted, `byte ${place - at}`).toEqual(["k5"]);
     expect(read(store, "k6")).toBe("k6".padEnd(500));
     file.write(data.subarray(place, place + 1), place);
   }
@@ -133,7 +133,8 @@ test("store: a segment with another's name or from another cluster is refused", 
   const segments = disk.list(storeDirectory).filter((name) => name.endsWith(".segment"));
   const path = (name: string) => `${storeDirectory}/${name}`;
   const copy = disk.fork({ kind: "kept" });
-  const [one, other] = [path(segments[0]!), path(segments[1]!)];
+  const one = path(segments[0]!);
+  const other = path(segments[1]!);
   const data = copy.readFile(one);
   rewriteFile(copy, one, copy.readFile(other));
   rewriteFile(copy, other, data);
@@ -142,7 +143,7 @@ test("store: a segment with another's name or from another cluster is refused", 
   expect(() => openTestStore(disk, new TestKeys(2), { place: foreign })).toThrow(/STORE_FOREIGN/);
 });
 
-test("store: damage to synced data of the open segment is refused, a torn end cut", async () => {
+test("store: corrupt synced data in the open segment is refused, a torn end cut", async () => {
   const disk = new MemoryDisk();
   const keys = new TestKeys();
   const store = openTestStore(disk, keys, { segmentBytes: 1 << 20 });

@@ -145,7 +145,7 @@ export class CopyReader {
     this.windowLength = 0;
   }
 
-  private damaged(offset: number): StrongroomError {
+  private corrupted(offset: number): StrongroomError {
     return new StrongroomError("STORE_RECORD_DAMAGED", `${this.source.path} at offset ${offset}`);
   }
 
@@ -167,7 +167,7 @@ export class CopyReader {
     // After a failed read the window must not count as valid.
     this.windowLength = 0;
     this.windowLength = this.file.read(this.window.subarray(0, end - offset), offset);
-    if (this.windowLength < bytes) throw this.damaged(offset);
+    if (this.windowLength < bytes) throw this.corrupted(offset);
   }
 
   /**
@@ -180,16 +180,16 @@ export class CopyReader {
     const bodyAt = at + frameHeaderBytes;
     const whole =
       window.readUInt32BE(at) === length && frameIsWhole(window, at, length, this.seed, offset);
-    if (!whole) throw this.damaged(offset);
+    if (!whole) throw this.corrupted(offset);
     checkRecord(window, bodyAt, length, this.opener !== null);
     const header = n * recordHeaderBytes;
     const headerEnd = header + recordHeaderBytes;
     if (window.compare(headers, header, headerEnd, bodyAt, bodyAt + recordHeaderBytes) !== 0)
-      throw this.damaged(offset);
+      throw this.corrupted(offset);
     if (this.mac === null || window[bodyAt] !== kindPut) return;
     this.mac.sign(window, bodyAt, length, this.proof, 0, macBytes);
     if (this.proof.compare(proofs, n * macBytes, (n + 1) * macBytes) !== 0)
-      throw this.damaged(offset);
+      throw this.corrupted(offset);
   }
 
   private lay(offset: number, length: number, expired: boolean, image: Buffer, to: number): number {

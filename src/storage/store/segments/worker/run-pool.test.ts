@@ -77,7 +77,8 @@ test("runs: if pages cannot be released, rarely used memory is replaced", () => 
 
 test("runs: only one unused run is kept", () => {
   const runs = new RunPool(memory, 4096);
-  const [one, other] = [runs.acquire(0), runs.acquire(0)];
+  const one = runs.acquire(0);
+  const other = runs.acquire(0);
   runs.release(one);
   runs.release(other);
   expect(given).toEqual([other.buffer.length]);

@@ -152,7 +152,7 @@ class SegmentScan {
 
   /**
    * Handles a complete frame that breaks the commit chain. It is a leftover of a failed write,
-   * unless a later frame proves that this position had been synced. Then it is damage.
+   * unless a later frame proves that this position had been synced. Then it is corruption.
    */
   private broken(scanner: FrameScanner): void {
     const { position } = scanner;

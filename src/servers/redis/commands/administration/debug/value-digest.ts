@@ -89,7 +89,8 @@ export class Digest {
     const add = (buffer: Buffer, start: number, end: number): void =>
       this.mix(buffer.subarray(start, end));
     stream.records.visit(from, count, (id, start, _end, entry, at) => {
-      const [ms, sequence] = [id.readBigUInt64BE(start), id.readBigUInt64BE(start + 8)];
+      const ms = id.readBigUInt64BE(start);
+      const sequence = id.readBigUInt64BE(start + 8);
       this.mix(Buffer.from(`${ms}.${sequence}`));
       const reader = new EntryReader(entry, at);
       for (let n = 0; n < reader.count; n++) reader.next(add);

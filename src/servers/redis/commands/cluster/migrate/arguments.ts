@@ -48,7 +48,8 @@ export function migratedKeys(args: Args): number[] {
 export function parseMigrate(args: Args): MigrateRequest {
   const copyOf = (at: number): Buffer => Buffer.from(args.bytes(at));
   const end = keysOptionAt(args);
-  let [copies, replaces] = [false, false];
+  let copies = false;
+  let replaces = false;
   let login: Buffer[] | null = null;
   for (let at = optionsFrom; at < (end < 0 ? args.count : end); at++) {
     const words = args.is(at, "auth") ? 1 : args.is(at, "auth2") ? 2 : 0;

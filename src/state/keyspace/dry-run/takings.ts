@@ -21,7 +21,7 @@ export class Takings {
     return this.sums.get(name) ?? 0;
   }
 
-  /** For the write that is being rehearsed. */
+  /** For the write that is in its dry run. */
   add(name: string, count: number): void {
     this.all.push({ name, count, write: this.pending.written });
     this.sum(name, count);

@@ -12,15 +12,15 @@ import { keysOf } from "./routing.ts";
 type Words = readonly Word[];
 
 /** Each is a database, a space, and a key with one character per byte. */
-export type Doubts = readonly string[];
+export type SuspectKeys = readonly string[];
 
-const doubtOf = (database: number, key: Word): string =>
+const suspectKeyOf = (database: number, key: Word): string =>
   `${database} ${Buffer.from(key).toString("latin1")}`;
 
-export function placeOf(doubt: string): KeyPlace {
-  const space = doubt.indexOf(" ");
-  const key = Buffer.from(doubt.slice(space + 1), "latin1");
-  return { database: Number(doubt.slice(0, space)), key };
+export function placeOf(suspectKey: string): KeyPlace {
+  const space = suspectKey.indexOf(" ");
+  const key = Buffer.from(suspectKey.slice(space + 1), "latin1");
+  return { database: Number(suspectKey.slice(0, space)), key };
 }
 
 /** Frequent commands that no version refuses once another one has executed them. */
@@ -46,29 +46,29 @@ export function mayDiffer(words: Words): boolean {
   return name.startsWith("georadius") || name === "geosearchstore";
 }
 
-function swap(doubts: Set<string>, [one, other]: number[]): void {
-  const swapped = [...doubts].map(placeOf).map(({ database, key }) => {
-    return doubtOf(database === one ? other : database === other ? one : database, key);
+function swap(suspectKeys: Set<string>, [one, other]: number[]): void {
+  const swapped = [...suspectKeys].map(placeOf).map(({ database, key }) => {
+    return suspectKeyOf(database === one ? other : database === other ? one : database, key);
   });
-  doubts.clear();
-  for (const doubt of swapped) doubts.add(doubt);
+  suspectKeys.clear();
+  for (const suspectKey of swapped) suspectKeys.add(suspectKey);
 }
 
-function spread(doubts: Set<string>, words: Words, database: number, isWrong: boolean): void {
+function spread(suspectKeys: Set<string>, words: Words, database: number, isWrong: boolean): void {
   const name = nameOf(words);
   const keys = keysOf(words);
   const [other = database] = databasesIn(words);
   const places = keys.map(({ key, isChanged }, n) => ({
-    doubt: doubtOf(name === "copy" && n === 1 ? other : database, key),
+    suspectKey: suspectKeyOf(name === "copy" && n === 1 ? other : database, key),
     isChanged,
   }));
-  if (name === "move") places.push({ doubt: doubtOf(other, words[1]), isChanged: true });
+  if (name === "move") places.push({ suspectKey: suspectKeyOf(other, words[1]), isChanged: true });
   // The patterns of SORT may name any key.
   const hasPattern = name === "sort" && words.slice(2).some((word) => String(word).includes("*"));
   if (!isWrong && (name === "del" || name === "unlink"))
-    for (const { doubt } of places) doubts.delete(doubt);
-  else if (isWrong || hasPattern || places.some(({ doubt }) => doubts.has(doubt)))
-    for (const { doubt, isChanged } of places) if (isChanged) doubts.add(doubt);
+    for (const { suspectKey } of places) suspectKeys.delete(suspectKey);
+  else if (isWrong || hasPattern || places.some(({ suspectKey }) => suspectKeys.has(suspectKey)))
+    for (const { suspectKey, isChanged } of places) if (isChanged) suspectKeys.add(suspectKey);
 }
 
 /**
@@ -76,25 +76,26 @@ function spread(doubts: Set<string>, words: Words, database: number, isWrong: bo
  * @param database - Selected before the first command.
  * @param isWrong - True for a command that may have had another effect than in the source.
  */
-export function doubtsAfter(
-  before: Doubts,
+export function suspectKeysAfter(
+  before: SuspectKeys,
   commands: readonly Words[],
   database: number,
   isWrong: (words: Words, at: number) => boolean,
-): Doubts {
-  const doubts = new Set(before);
+): SuspectKeys {
+  const suspectKeys = new Set(before);
   let selected = database;
   for (const [at, words] of commands.entries()) {
     const name = nameOf(words);
     if (name === "select") [selected] = databasesIn(words);
-    else if (name === "swapdb") swap(doubts, databasesIn(words));
-    else if (name === "flushall") doubts.clear();
-    else if (doubts.size > 0 || isWrong(words, at))
-      spread(doubts, words, selected, isWrong(words, at));
+    else if (name === "swapdb") swap(suspectKeys, databasesIn(words));
+    else if (name === "flushall") suspectKeys.clear();
+    else if (suspectKeys.size > 0 || isWrong(words, at))
+      spread(suspectKeys, words, selected, isWrong(words, at));
   }
-  return [...doubts];
+  return [...suspectKeys];
 }
 
 /** True if the command uses a key that is in doubt. */
-export const usesDoubt = (doubts: Doubts, words: Words, database: number): boolean =>
-  doubts.length > 0 && keysOf(words).some(({ key }) => doubts.includes(doubtOf(database, key)));
+export const usesSuspectKey = (suspectKeys: SuspectKeys, words: Words, database: number): boolean =>
+  suspectKeys.length > 0 &&
+  keysOf(words).some(({ key }) => suspectKeys.includes(suspectKeyOf(database, key)));

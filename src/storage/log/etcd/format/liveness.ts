@@ -1,30 +1,30 @@
 /**
- * The value of a `life` key: a running process of a node. It rewrites the key several times while
- * `validMs` pass. Other nodes measure its silence on their own clocks. The value ends with a MAC
- * over the key and the rest of the value. Hazard: anybody may have written a life, and a takeover
- * must work without its MAC. So every value decodes, and its numbers are bounded.
+ * The value of a `liveness` key: a running process of a node. It rewrites the key several times
+ * while `validMs` pass. Other nodes measure its silence on their own clocks. The value ends with a
+ * MAC over the key and the rest of the value. Hazard: anybody may have written a liveness record,
+ * and a takeover must work without its MAC. So every value decodes, and its numbers are bounded.
  * docs/formats/etcd.md.
  * @module
  */
-import type { LifeKeys, LocalMember } from "../../cluster-log.ts";
+import type { LivenessKeys, LocalMember } from "../../cluster-log.ts";
 import { etcdLogDefaults } from "./limits.ts";
 
-export interface LifeRecord extends LocalMember {
+export interface LivenessRecord extends LocalMember {
   /** How long after a renewal the process may serve reads without asking etcd. */
   readonly validMs: number;
   /** The node's clock at the renewal, in milliseconds since 1970. */
   readonly clockMs: number;
 }
 
-export type LifeVerdict = "valid" | "invalid" | "unsigned";
+export type LivenessVerdict = "valid" | "invalid" | "unsigned";
 
-/** No life delays a takeover for longer than a renewal with this `validMs`. */
+/** No liveness record delays a takeover for longer than a renewal with this `validMs`. */
 export const validMsMax = 30_000;
-const lifeBytesMax = 4096;
+const livenessBytesMax = 4096;
 const macFields = /,"keyId":([1-9]\d{0,9}),"mac":"([0-9a-f]{64})"\}$/;
 
 /** Stands for a value that no node has written. */
-const unreadable: LifeRecord = {
+const unreadable: LivenessRecord = {
   nodeId: "",
   peerAddress: "",
   clientAddress: "",
@@ -35,19 +35,23 @@ const unreadable: LifeRecord = {
 const signedText = (key: Buffer, fields: Buffer): Buffer =>
   Buffer.concat([key, Buffer.of(0), fields]);
 
-/** @param keys - Null: the life gets no MAC. */
-export function encodeLife(key: Buffer, life: LifeRecord, keys: LifeKeys | null): Buffer {
-  const text = JSON.stringify(life);
+/** @param keys - Null: the liveness record gets no MAC. */
+export function encodeLiveness(
+  key: Buffer,
+  liveness: LivenessRecord,
+  keys: LivenessKeys | null,
+): Buffer {
+  const text = JSON.stringify(liveness);
   if (keys === null) return Buffer.from(text);
   const fields = text.slice(0, -1);
   const { keyId, tag } = keys.sign(signedText(key, Buffer.from(fields)));
   return Buffer.from(`${fields},"keyId":${keyId},"mac":"${tag.toString("hex")}"}`);
 }
 
-/** Does not authenticate the life. */
-export function decodeLife(value: Buffer): LifeRecord {
-  if (value.length > lifeBytesMax) return unreadable;
-  let found: Partial<Record<keyof LifeRecord, unknown>>;
+/** Does not authenticate the liveness record. */
+export function decodeLiveness(value: Buffer): LivenessRecord {
+  if (value.length > livenessBytesMax) return unreadable;
+  let found: Partial<Record<keyof LivenessRecord, unknown>>;
   try {
     found = JSON.parse(value.toString());
   } catch {
@@ -58,15 +62,16 @@ export function decodeLife(value: Buffer): LifeRecord {
   const numbers = [validMs, clockMs].every((number) => Number.isSafeInteger(number));
   if (!texts || !numbers) return unreadable;
   const bounded = Math.min(Math.max(validMs as number, 1), validMsMax);
-  return { ...(found as LifeRecord), validMs: bounded };
+  return { ...(found as LivenessRecord), validMs: bounded };
 }
 
 /**
  * Checks that a holder of a current peer key has written this value for this key. An honest node
- * can have an `invalid` life while the nodes learn of a rotation, but never an `unsigned` one.
+ * can have an `invalid` liveness record while the nodes learn of a rotation, but never an
+ * `unsigned` one.
  */
-export function checkLife(key: Buffer, value: Buffer, keys: LifeKeys): LifeVerdict {
-  const found = value.length > lifeBytesMax ? null : macFields.exec(value.toString("latin1"));
+export function checkLiveness(key: Buffer, value: Buffer, keys: LivenessKeys): LivenessVerdict {
+  const found = value.length > livenessBytesMax ? null : macFields.exec(value.toString("latin1"));
   if (found === null) return "unsigned";
   const mac = { keyId: Number(found[1]), tag: Buffer.from(found[2], "hex") };
   return keys.isValid(signedText(key, value.subarray(0, found.index)), mac) ? "valid" : "invalid";

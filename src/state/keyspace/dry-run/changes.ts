@@ -1,5 +1,5 @@
 /**
- * Remembers the sizes of the values that rehearsed writes have made. The databases do not
+ * Remembers the sizes of the values that dry-run writes have made. The databases do not
  * show them, but a later COPY or SUNIONSTORE of the same transaction will find them. Hazard: three
  * short commands could otherwise pass the estimate, and change gigabytes.
  * @module
@@ -18,12 +18,12 @@ export class Carried extends ValueSize {
   write = 0;
 }
 
-export class RehearsedChanges {
+export class DryRunChanges {
   /**
    * True if the command has announced the size of a new value. Its changes do not count.
    */
   replaces = false;
-  /** True while a script is rehearsed. */
+  /** True while a script gets a dry run. */
   isScripted = false;
   /** The largest of the carried values that the command has looked up. */
   read: ValueSize | null = null;

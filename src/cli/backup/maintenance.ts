@@ -32,9 +32,9 @@ export async function rewrapCommand(session: Session, id: string): Promise<numbe
   const name = timelineNamed(await timelinesAt(source), id);
   const going = listOf(options, "remove");
   const { unknown, ...done } = await rewrapTimeline(timelines.of(name), going, context.random);
-  for (const id of unknown) source.warn(`--remove: no wrap has the id ${id}`);
+  for (const id of unknown) source.warn(`--remove: no wrapped key has the id ${id}`);
   session.print({ ...name, ...done }, () => [
-    `added ${done.added} wraps and removed ${done.removed}`,
+    `added ${done.added} wrapped keys and removed ${done.removed}`,
     `these KEKs open timeline ${name.timeline}: ${done.kekIds.join(", ")}`,
   ]);
   return unknown.length > 0 ? 1 : 0;

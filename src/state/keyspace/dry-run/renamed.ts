@@ -1,6 +1,6 @@
 /**
  * Keys that pending writes rename. Hazard: a later write to the new name needs pages that are still
- * stored under the old one, and a damaged page must refuse that write, too.
+ * stored under the old one, and a corrupted page must refuse that write, too.
  * @module
  */
 import { asBuffer } from "../types/view.ts";

@@ -1,7 +1,7 @@
 /**
- * Keeps the wraps of a timeline's backup keys in step with the keyring. Hazard: a claim whose last
- * working wrap is deleted is lost, with every base that needs it. So a wrap is deleted only after
- * another one has opened the same key.
+ * Keeps the wrapped copies of a timeline's backup keys in step with the keyring. Hazard: a writer
+ * epoch whose last working wrapped key is deleted is lost, with every base that needs it. So a
+ * wrapped key is deleted only after another one has opened the same key.
  * @module
  */
 
@@ -21,10 +21,10 @@ import {
   type Reader,
   type StoredKey,
   unwrapWith,
-  withClaim,
-} from "./claims.ts";
+  withWriterEpoch,
+} from "./writer-epochs.ts";
 
-type ClaimPlace = TimelinePlace & { readonly claim: number };
+type WriterEpochPlace = TimelinePlace & { readonly writerEpoch: number };
 
 const kekIdsOf = (keys: readonly KeyObject[]): string[] => keys.map(({ wrap }) => wrap.kekId);
 
@@ -33,29 +33,34 @@ const kekIdsOf = (keys: readonly KeyObject[]): string[] => keys.map(({ wrap }) =
  * these, so a KEK that a rotation has left out must not get it.
  */
 export function keksOfKeyring<T extends Kek>(control: ControlState, keks: readonly T[]): T[] {
-  const wraps = (purpose: "storage" | "log") => (kek: T) =>
-    control.active(purpose)?.wraps.some(({ kekId }) => kekId === kek.id) === true;
-  const ofStore = keks.filter(wraps("storage"));
-  const ofBoth = ofStore.filter(wraps("log"));
+  const wrappedKeys = (purpose: "storage" | "log") => (kek: T) =>
+    control.active(purpose)?.wrappedKeys.some(({ kekId }) => kekId === kek.id) === true;
+  const ofStore = keks.filter(wrappedKeys("storage"));
+  const ofBoth = ofStore.filter(wrappedKeys("log"));
   return ofBoth.length > 0 ? ofBoth : ofStore;
 }
 
 /** True for a KEK that has wrapped data keys, and wraps none now. */
 export function wasRemoved({ keys, history }: ControlState, kekId: string): boolean {
-  if ([...keys.values()].some(({ wraps }) => wraps.some((wrap) => wrap.kekId === kekId)))
+  if (
+    [...keys.values()].some(({ wrappedKeys }) => wrappedKeys.some((wrap) => wrap.kekId === kekId))
+  )
     return false;
   return [...history.events.values()].some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
 }
 
-/** Makes a key object, with a wrap that has been opened once. @throws KEK_*, KEY_WRAP_DAMAGED. */
-export async function wrapKey(place: ClaimPlace, key: Buffer, kek: Kek, random: Random) {
-  const { database, group, timeline, claim } = place;
-  const bytes = await kek.wrap(key, backupKeyBinding(database, claim));
-  const object = { database, group, timeline, claim, wrap: { kekId: kek.id, bytes } };
+/**
+ * Makes a key object, with a wrapped key that has been opened once. @throws KEK_*,
+ * KEY_WRAP_DAMAGED.
+ */
+export async function wrapKey(place: WriterEpochPlace, key: Buffer, kek: Kek, random: Random) {
+  const { database, group, timeline, writerEpoch } = place;
+  const bytes = await kek.wrap(key, backupKeyBinding(database, writerEpoch));
+  const object = { database, group, timeline, writerEpoch, wrap: { kekId: kek.id, bytes } };
   if (!(await opens(kek, object, key)))
     throw new StrongroomError("KEY_WRAP_DAMAGED", `a new backup key, kek ${kek.id}`);
   const id = random.bytes(objectIdBytes).toString("hex");
-  return { name: objectName(place, "keys", { claim, id }), bytes: encodeKeyObject(object) };
+  return { name: objectName(place, "keys", { writerEpoch, id }), bytes: encodeKeyObject(object) };
 }
 
 async function opens(kek: Kek, object: KeyObject, key: Buffer): Promise<boolean> {
@@ -65,12 +70,12 @@ async function opens(kek: Kek, object: KeyObject, key: Buffer): Promise<boolean>
   return isSame;
 }
 
-export interface WrapChange {
+export interface WrappedKeyChange {
   /** The KEKs that must wrap each backup key. */
   readonly keks: readonly Kek[];
   /** True for a KEK whose present wraps are deleted. If it is in `keks`, it makes new ones. */
   readonly goes: (kekId: string) => boolean;
-  /** Open the present wraps of `keks`, instead of trusting their names. */
+  /** Open the present wrapped copies of `keks`, instead of trusting their names. */
   readonly verifies: boolean;
 }
 
@@ -78,11 +83,11 @@ export interface WrapChange {
  * Adds and deletes key objects. It may be repeated after a failure.
  * @throws DESTINATION_*, KEK_*, BACKUP_OBJECT_DAMAGED; KEY_LAST_WRAP.
  */
-export async function changeWraps(
+export async function changeWrappedKeys(
   reader: Reader,
   random: Random,
   place: TimelineName,
-  { keks, goes, verifies }: WrapChange,
+  { keks, goes, verifies }: WrappedKeyChange,
 ): Promise<void> {
   const { objects, signal } = reader;
   await forAll((await keysOf(reader, place)).values(), async (keys) => {
@@ -91,7 +96,7 @@ export async function changeWraps(
     const isComplete = keks.every(({ id }) => kekIdsOf(staying).includes(id));
     if (isComplete && going.length === 0 && !verifies) return;
     if (keks.length === 0) throw new StrongroomError("KEY_LAST_WRAP", "a key of the backup");
-    const isClaimed = await withClaim(reader, keys, async (_, key) => {
+    const hasWriterEpoch = await withWriterEpoch(reader, keys, async (_, key) => {
       for (const kek of keks) {
         if (await anyOpens(kek, staying, key)) continue;
         const { name, bytes } = await wrapKey(keys[0], key, kek, random);
@@ -99,8 +104,9 @@ export async function changeWraps(
       }
       return true;
     });
-    // The claim may be on its way. Otherwise its keys open nothing, and pruning deletes them.
-    if (isClaimed === null) return;
+    // The writer epoch may be on its way. Otherwise its keys open nothing, and pruning deletes
+    // them.
+    if (hasWriterEpoch === null) return;
     for (const { name } of going) await objects.delete(name, { signal });
   });
 }
@@ -113,9 +119,9 @@ async function anyOpens(kek: Kek, keys: readonly StoredKey[], key: Buffer): Prom
 /**
  * A node changes only its own timeline.
  * @param stay - Ids of the KEKs that remain.
- * @throws BACKUP_NEEDS_KEK if another timeline has a claim that only the KEK `goes` opens.
+ * @throws BACKUP_NEEDS_KEK if another timeline has a writer epoch that only the KEK `goes` opens.
  */
-export async function needOthersOpen(
+export async function requireOthersOpen(
   reader: Reader,
   own: TimelineName,
   goes: string,
@@ -126,11 +132,11 @@ export async function needOthersOpen(
     for (const keys of (await keysOf(reader, other)).values()) {
       const kekIds = kekIdsOf(keys);
       if (!kekIds.includes(goes) || stay.some((id) => kekIds.includes(id))) continue;
-      const isClaimed = await withClaim(reader, keys, () => true).catch((error) => {
+      const hasWriterEpoch = await withWriterEpoch(reader, keys, () => true).catch((error) => {
         if (!isUnreadable(error)) throw error;
         return true;
       });
-      if (isClaimed === null) continue;
+      if (hasWriterEpoch === null) continue;
       const detail = `timeline ${other.timeline} opens only with ${goes}`;
       throw new StrongroomError("BACKUP_NEEDS_KEK", detail);
     }

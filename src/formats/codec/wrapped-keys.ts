@@ -1,9 +1,9 @@
 /**
- * Purposes of DEKs, and their wraps, as used in control entries, control records and the keyring
- * file: `count u8 | (kek id: length u8, UTF-8 | length u16 | bytes)*`. A wrap is a DEK encrypted
- * with one KEK and bound to cluster, purpose and key id. Any one wrap is enough to decrypt the DEK.
- * Counts and lengths are checked against the remaining bytes before they are used. Format:
- * docs/formats/log-entry.md.
+ * Purposes of DEKs, and their wrapped copies, as used in control entries, control records and the
+ * keyring file: `count u8 | (kek id: length u8, UTF-8 | length u16 | bytes)*`. A wrapped key is a
+ * DEK encrypted with one KEK and bound to cluster, purpose and key id. Any one wrapped key is
+ * enough to decrypt the DEK. Counts and lengths are checked against the remaining bytes before they
+ * are used. Format: docs/formats/log-entry.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -19,19 +19,19 @@ export type Purpose = (typeof purposes)[number];
 export const backupPurposeNumber = 4;
 const purposeNumbers: Readonly<Record<Purpose, number>> = { storage: 1, log: 2, index: 3, peer: 5 };
 
-export const wrapsPerKeyMax = 16;
+export const wrappedKeysPerKeyMax = 16;
 export const wrapBytesMax = 4096;
 export const kekIdBytesMax = 255;
 
 /** One DEK wrapped by one KEK. `bytes`: 1..4096 bytes that only the KEK provider understands. */
-export interface Wrap {
+export interface WrappedKey {
   readonly kekId: string;
   readonly bytes: Uint8Array;
 }
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Returns the number that is used on disk and in the authenticated data of a wrap. */
+/** Returns the number that is used on disk and in the authenticated data of a wrapped key. */
 export function purposeNumber(purpose: Purpose): number {
   return purposeNumbers[purpose];
 }
@@ -60,42 +60,42 @@ export function readText(reader: ByteReader, length: number): string {
   }
 }
 
-export function writeWraps(writer: ByteWriter, wraps: readonly Wrap[]): void {
-  assert(wraps.length <= wrapsPerKeyMax);
-  writer.u8(wraps.length);
-  for (const { kekId, bytes } of wraps) {
+export function writeWrappedKeys(writer: ByteWriter, wrappedKeys: readonly WrappedKey[]): void {
+  assert(wrappedKeys.length <= wrappedKeysPerKeyMax);
+  writer.u8(wrappedKeys.length);
+  for (const { kekId, bytes } of wrappedKeys) {
     const id = Buffer.from(kekId, "utf8");
     assert(id.length >= 1 && id.length <= kekIdBytesMax, "length of a kek id");
-    assert(bytes.length >= 1 && bytes.length <= wrapBytesMax, "length of a wrap");
+    assert(bytes.length >= 1 && bytes.length <= wrapBytesMax, "length of a wrapped key");
     writer.u8(id.length).bytes(id).u16(bytes.length).bytes(bytes);
   }
 }
 
 /**
- * @param min - Minimum number of wraps: 1 for a usable key, 0 for a retired one.
+ * @param min - Minimum number of wrapped keys: 1 for a usable key, 0 for a retired one.
  * @throws FORMAT_RANGE for an invalid count or length, or a repeated KEK.
  */
-export function readWraps(reader: ByteReader, min = 1): Wrap[] {
+export function readWrappedKeys(reader: ByteReader, min = 1): WrappedKey[] {
   const count = reader.u8();
-  if (count < min || count > wrapsPerKeyMax)
-    throw new StrongroomError("FORMAT_RANGE", `${count} wraps of one key`);
-  const wraps: Wrap[] = [];
+  if (count < min || count > wrappedKeysPerKeyMax)
+    throw new StrongroomError("FORMAT_RANGE", `${count} wrapped copies of one key`);
+  const wrappedKeys: WrappedKey[] = [];
   for (let nth = 0; nth < count; nth++) {
     const idLength = reader.u8();
     if (idLength === 0) throw new StrongroomError("FORMAT_RANGE", "empty kek id");
     const kekId = readText(reader, idLength);
     const length = reader.u16();
     if (length === 0 || length > wrapBytesMax)
-      throw new StrongroomError("FORMAT_RANGE", `a wrap of ${length} bytes`);
-    if (wraps.some((wrap) => wrap.kekId === kekId))
-      throw new StrongroomError("FORMAT_RANGE", "two wraps by one kek");
-    wraps.push({ kekId, bytes: Buffer.from(reader.bytes(length)) });
+      throw new StrongroomError("FORMAT_RANGE", `a wrapped copy of ${length} bytes`);
+    if (wrappedKeys.some((wrap) => wrap.kekId === kekId))
+      throw new StrongroomError("FORMAT_RANGE", "two wrapped keys by one kek");
+    wrappedKeys.push({ kekId, bytes: Buffer.from(reader.bytes(length)) });
   }
-  return wraps;
+  return wrappedKeys;
 }
 
 /** Compares the KEKs, their order, and the wrapped bytes. */
-export function sameWraps(one: readonly Wrap[], other: readonly Wrap[]): boolean {
+export function sameWrappedKeys(one: readonly WrappedKey[], other: readonly WrappedKey[]): boolean {
   return (
     one.length === other.length &&
     one.every((wrap, at) => {

@@ -1,9 +1,9 @@
-// Goal: a damaged page of a queue never halts the node, although receives that are under way
-// change which pages the next one needs. A purge or a deletion removes the damage.
-// Method: consumers run at the same time on copies of one disk, each with another damaged page.
+// Goal: a corrupted page of a queue never halts the node, although receives that are in progress
+// change which pages the next one needs. A purge or a deletion removes the corruption.
+// Method: consumers run at the same time on copies of one disk, each with another corrupted page.
 import { expect, test } from "vitest";
-import { rotStore } from "../../src/node/testing/damage.ts";
-import { damagePages } from "../../src/node/testing/page-audit.ts";
+import { rotStore } from "../../src/node/testing/corruption.ts";
+import { corruptPages } from "../../src/node/testing/page-audit.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { call } from "../../src/replica/api/call.ts";
 import { type Json, redrive, TestQueues, urlOf } from "../../src/servers/sqs/testing/harness.ts";
@@ -20,7 +20,8 @@ async function filled(
   await sqs.create(name, redrive(`dead-${name}`, 1));
   for (let first = 0; first < 10 * batches; first += 10) {
     const Entries = Array.from({ length: 10 }, (_, at) => first + at).map((n) => ({
-      ...{ Id: `${n}`, MessageBody: bodyOf(n) },
+      Id: `${n}`,
+      MessageBody: bodyOf(n),
       ...(name.endsWith(".fifo") && {
         MessageGroupId: `${n % groups}`,
         MessageDeduplicationId: `${n}`,
@@ -44,7 +45,7 @@ async function consume(sqs: TestQueues, QueueUrl: string, consumer: number): Pro
   }
 }
 
-test.each(["plain", "ordered.fifo"])("damage: no page of the queue %s halts", async (name) => {
+test.each(["plain", "ordered.fifo"])("corruption: no page of the queue %s halts", async (name) => {
   const whole = await filled(name, 50);
   const QueueUrl = urlOf(name);
   let unpurged = 0;
@@ -53,7 +54,7 @@ test.each(["plain", "ordered.fifo"])("damage: no page of the queue %s halts", as
     sqs.disk = whole.fork({ kind: "kept" });
     const { node, alarms } = (await sqs.open()).test;
     await node.engine.evictAll();
-    pages = damagePages(node, sqs.disk, (n) => n === page);
+    pages = corruptPages(node, sqs.disk, (n) => n === page);
     await Promise.all(Array.from({ length: 8 }, (_, n) => consume(sqs, QueueUrl, n)));
     expect(node.status().state, `page ${page}`).toBe("serving");
     if ((await sqs.ask("PurgeQueue", { QueueUrl })).error === undefined)
@@ -67,7 +68,7 @@ test.each(["plain", "ordered.fifo"])("damage: no page of the queue %s halts", as
   expect(unpurged).toBeLessThanOrEqual(4);
 });
 
-test("damage: receives in flight that pass many messages of one group do not halt", async () => {
+test("corruption: receives that skip many in-flight messages of a group do not halt", async () => {
   const name = "ordered.fifo";
   const whole = await filled(name, 15, undefined, 1);
   for (let page = 0, pages = 1; page < pages; page += sized(3, 1)) {
@@ -75,7 +76,7 @@ test("damage: receives in flight that pass many messages of one group do not hal
     sqs.disk = whole.fork({ kind: "kept" });
     const { node, alarms } = (await sqs.open()).test;
     await node.engine.evictAll();
-    pages = damagePages(node, sqs.disk, (n) => n === page);
+    pages = corruptPages(node, sqs.disk, (n) => n === page);
     // With no retention, each receive deletes ten messages.
     const fields = {
       countMax: 10,
@@ -94,7 +95,7 @@ test("damage: receives in flight that pass many messages of one group do not hal
   }
 });
 
-test("damage: a receive leaves out a damaged body, and delivers the others", async () => {
+test("corruption: a receive leaves out a corrupted body, and delivers the others", async () => {
   await using sqs = new TestQueues();
   sqs.disk = await filled("plain", 1, (n) => `${n}`.repeat(n === 3 ? 50_000 : 1));
   rotStore(sqs.disk, 10_000);
@@ -103,7 +104,7 @@ test("damage: a receive leaves out a damaged body, and delivers the others", asy
   expect(sqs.test.alarms.splice(0).join()).toContain("record-damaged");
 });
 
-test("damage: a small queue, which is one record, can be deleted and created again", async () => {
+test("corruption: a small queue (one record) can be deleted and created again", async () => {
   await using sqs = new TestQueues();
   await sqs.open();
   await sqs.create("plain");
@@ -112,7 +113,7 @@ test("damage: a small queue, which is one record, can be deleted and created aga
   rotStore(sqs.disk, 700);
   await sqs.open();
   const listed = sqs.service.operations.list(null, { prefix: "", after: "" });
-  await expect(listed).rejects.toThrow("plain: A stored page of the queue is damaged");
+  await expect(listed).rejects.toThrow("plain: A stored page of the queue is corrupted");
   await sqs.on("plain", "DeleteQueue");
   await sqs.create("plain");
   await sqs.test.node.checkpoint();

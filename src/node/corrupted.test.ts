@@ -1,13 +1,14 @@
-// Goal: a damaged record fails only the commands that need it, and the node keeps serving. If a log
-// entry needs the record during startup, the node halts there, and an operator may skip the entry.
-// Method: the test damages records on an in-memory disk while the node is stopped.
+// Goal: a corrupted record fails only the commands that need it, and the node keeps serving. If a
+// log entry needs the record during startup, the node halts there, and an operator may skip the
+// entry.
+// Method: the test corrupts records on an in-memory disk while the node is stopped.
 
 import { expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import { Proposer } from "../replica/propose/proposer.ts";
-import { damagedDisk, rotStore } from "./testing/damage.ts";
+import { corruptedDisk, rotStore } from "./testing/corruption.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 
 /** Writes that need the old value of "bad". */
@@ -54,8 +55,8 @@ const givingUp: readonly (readonly [readonly [string, ...string[]], string])[] =
 
 const withGood = (node: TestNode): Promise<string> => node.run("set", "good", "g");
 
-test("damaged: only writes that need the record are refused", async () => {
-  const disk = await damagedDisk({}, withGood);
+test("corrupted: only writes that need the record are refused", async () => {
+  const disk = await corruptedDisk({}, withGood);
   const node = await openTestNode(disk);
   const before = node.node.status().appliedIndex;
   for (const [name, ...args] of asking)
@@ -71,8 +72,8 @@ test("damaged: only writes that need the record are refused", async () => {
   await again.node.close();
 });
 
-test("damaged: a command that discards the old value succeeds, also after a restart", async () => {
-  const whole = await damagedDisk({}, withGood);
+test("corrupted: a command that discards the value succeeds, also after a restart", async () => {
+  const whole = await corruptedDisk({}, withGood);
   for (const [[name, ...args], reply] of givingUp) {
     const disk = whole.fork({ kind: "kept" });
     const node = await openTestNode(disk);
@@ -90,8 +91,8 @@ test("damaged: a command that discards the old value succeeds, also after a rest
   }
 });
 
-test("damaged: a transaction is refused as a whole, before anything is proposed", async () => {
-  const node = await openTestNode(await damagedDisk({}, withGood));
+test("corrupted: a transaction is refused as a whole, before anything is proposed", async () => {
+  const node = await openTestNode(await corruptedDisk({}, withGood));
   const before = node.node.status().appliedIndex;
   expect(await node.exec(["set", "good", "h"], ["append", "bad", "y"])).toMatch(
     /^-EXECABORT Transaction discarded because of: \[NODE_RECORD_NEEDED\] .*\r\n$/,
@@ -109,8 +110,8 @@ test("damaged: a transaction is refused as a whole, before anything is proposed"
   await node.node.close();
 });
 
-test("damaged: a script that reads the record is refused, also without naming it", async () => {
-  const node = await openTestNode(await damagedDisk({}, withGood));
+test("corrupted: a script that reads the record is refused, also without naming it", async () => {
+  const node = await openTestNode(await corruptedDisk({}, withGood));
   const before = node.node.status().appliedIndex;
   const source = "redis.call('set', 'good', 'h') return redis.call('get', 'b' .. ARGV[1])";
   const needed = /^-ERR \[NODE_RECORD_NEEDED\]/;
@@ -124,8 +125,8 @@ test("damaged: a script that reads the record is refused, also without naming it
   await node.node.close();
 });
 
-test("damaged: SWAPDB does not hide a damaged record", async () => {
-  const node = await openTestNode(await damagedDisk({}, withGood));
+test("corrupted: SWAPDB does not hide a corrupted record", async () => {
+  const node = await openTestNode(await corruptedDisk({}, withGood));
   await node.run("swapdb", "0", "1");
   const sent = [node.run("swapdb", "0", "1"), node.run("append", "bad", "y")];
   const [swapped, appended] = await Promise.all(sent);
@@ -138,9 +139,9 @@ test("damaged: SWAPDB does not hide a damaged record", async () => {
   await node.node.close();
 });
 
-test("damaged: a write is checked even while the proposer refuses writes", async () => {
+test("corrupted: a write is checked even while the proposer refuses writes", async () => {
   const writes = vi.spyOn(Proposer.prototype, "write");
-  const node = await openTestNode(await damagedDisk());
+  const node = await openTestNode(await corruptedDisk());
   await node.run("set", "k", "v");
   const proposer = writes.mock.contexts.at(-1) as Proposer;
   proposer.refuse(new Error("of a test"));
@@ -152,13 +153,13 @@ test("damaged: a write is checked even while the proposer refuses writes", async
   await node.node.close();
 });
 
-test("damaged: WATCH of the key reports the error", async () => {
-  const node = await openTestNode(await damagedDisk());
+test("corrupted: WATCH of the key reports the error", async () => {
+  const node = await openTestNode(await corruptedDisk());
   expect(() => node.node.engine.watch(0, Buffer.from("bad"))).toThrow(/STORE_RECORD_DAMAGED/);
   await node.node.close();
 });
 
-test("damaged: a temporary read error does not halt the node", async () => {
+test("corrupted: a temporary read error does not halt the node", async () => {
   const disk = new MemoryDisk();
   const first = await openTestNode(disk);
   await first.run("set", "k", "v");
@@ -195,7 +196,7 @@ const pagedWrites: readonly ((n: number) => [string, ...string[]])[] = [
   () => ["rpoplpush", "l", "l"],
 ];
 
-test("damaged: a page of a collection refuses only the writes that need it", async () => {
+test("corrupted: a page of a collection refuses only the writes that need it", async () => {
   const disk = new MemoryDisk();
   const numbers = Array.from({ length: 3000 }, (_, n) => `${n}`);
   const first = await openTestNode(disk);
@@ -239,7 +240,7 @@ class Moved implements Clock {
   }
 }
 
-test("damaged: DEL of a key that is about to expire is refused until it has expired", async () => {
+test("corrupted: DEL of a key that is about to expire is refused until it expires", async () => {
   const disk = new MemoryDisk();
   const clock = new Moved();
   const first = await openTestNode(disk, {}, clock);
@@ -258,7 +259,7 @@ test("damaged: DEL of a key that is about to expire is refused until it has expi
   await node.node.close();
 });
 
-test("damaged: an entry that needs the record halts the start, and can be skipped", async () => {
+test("corrupted: an entry that needs the record halts the start, and can be skipped", async () => {
   const disk = new MemoryDisk();
   const first = await openTestNode(disk);
   await first.run("set", "bad", "x".repeat(3000));
@@ -296,7 +297,7 @@ test("damaged: an entry that needs the record halts the start, and can be skippe
   await again.node.close();
 });
 
-test("damaged: a plaintext segment without live keys does not stop a migration", async () => {
+test("corrupted: a plaintext segment without live keys does not stop a migration", async () => {
   const off = { encryption: "off" } as const;
   const disk = new MemoryDisk();
   // The first segment also holds the node's control records.
@@ -315,7 +316,7 @@ test("damaged: a plaintext segment without live keys does not stop a migration",
   await keys.enableStorage(fresh());
   await keys.startRewrite(fresh(), 0, 0);
   await until(() => keys.rewrite(0)?.state === "paused");
-  await expect(keys.enableLog(fresh())).rejects.toThrow(/damaged: .*0000000002\.segment/);
+  await expect(keys.enableLog(fresh())).rejects.toThrow(/corrupted: .*0000000002\.segment/);
   expect(await node.run("del", "bad")).toBe(":1\r\n");
   await node.node.checkpoint();
   await node.node.close();
@@ -328,7 +329,7 @@ test("damaged: a plaintext segment without live keys does not stop a migration",
   await again.node.close();
 });
 
-test("damaged: pipelined removals from a list stop before a damaged page", async () => {
+test("corrupted: pipelined removals from a list stop before a corrupted page", async () => {
   const disk = new MemoryDisk();
   const numbers = Array.from({ length: 3000 }, (_, n) => `number ${n}`);
   const first = await openTestNode(disk);
@@ -342,9 +343,9 @@ test("damaged: pipelined removals from a list stop before a damaged page", async
   await node.node.close();
 });
 
-test("damaged: a damaged page is reported once, and a read gets only an error", async () => {
+test("corrupted: a corrupted page is reported once, and a read gets only an error", async () => {
   const fields = Array.from({ length: 3000 }, (_, n) => [`f${n}`, "v"]).flat();
-  const disk = await damagedDisk({}, (node) =>
+  const disk = await corruptedDisk({}, (node) =>
     node.run("hset", "hash", ...fields, "long", "x".repeat(4000)),
   );
   const node = await openTestNode(disk);
@@ -353,6 +354,6 @@ test("damaged: a damaged page is reported once, and a read gets only an error", 
   const replies = await node.exec(["hgetall", "hash"], ["incr", "n"]);
   expect(replies).toMatch(new RegExp(`^\\*2\r\n${error}:1\r\n$`));
   expect(node.alarms.filter((text) => text.startsWith("record-damaged"))).toHaveLength(1);
-  expect(node.node.engine.counters().damagedRecords).toBe(1);
+  expect(node.node.engine.counters().corruptedRecords).toBe(1);
   await node.node.close();
 });

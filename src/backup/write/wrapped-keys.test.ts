@@ -45,7 +45,7 @@ test("backup: an added KEK opens all of it, and a removed one nothing", async ()
   await expect(examineOnly(new Map([...leaked, ...destination.objects]))).rejects.toThrow("no key");
 });
 
-test("backup: a replaced KEK leaves it, and one can renew its own wraps", async () => {
+test("backup: a replaced KEK leaves it, and one can renew its own wrapped keys", async () => {
   const destination = new MemoryObjects();
   const { node } = await withHistory(destination);
   await node.keys.replaceKek(fresh(), a, "test:b");
@@ -106,7 +106,7 @@ test.each(["storage", "log"] as const)("backup: holds a retired %s key", async (
   await test.node.keys.pruneBackup(Number.MAX_SAFE_INTEGER);
   expect(await holders(test, keyId)).toEqual(["old version in the backup"]);
   destination.versions = [];
-  // The old versions of later claims do not have the key.
+  // The old versions of later writer epochs do not have the key.
   await test.node.keys.pruneBackup(Number.MAX_SAFE_INTEGER);
   expect(await holders(test, keyId)).toEqual([]);
   destination.fault = (call) => (call === "folders" ? "down" : null);

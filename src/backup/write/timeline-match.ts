@@ -11,20 +11,20 @@ import type { Replica } from "../../replica/replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { originalOfClone, otherWriter } from "./author.ts";
-import { isUnreadable, type Reader, type ReadRecord, readHead } from "./claims.ts";
+import { isUnreadable, type Reader, type ReadRecord, readHead } from "./writer-epochs.ts";
 
-export type Standing =
+export type TimelineMatch =
   | { readonly kind: "continue"; readonly head: ReadRecord }
   /** @param timeline - Null: the row names none yet. */
   | { readonly kind: "begin"; readonly timeline: string | null }
   /** BACKUP_AHEAD or BACKUP_TIMELINE_LOST. Only a new timeline is possible. */
   | { readonly kind: "apart"; readonly reason: StrongroomError };
 
-const ahead = (detail: string): Standing => {
+const ahead = (detail: string): TimelineMatch => {
   return { kind: "apart", reason: new StrongroomError("BACKUP_AHEAD", detail) };
 };
 
-export const lost = (detail: string): Standing => {
+export const lost = (detail: string): TimelineMatch => {
   return { kind: "apart", reason: new StrongroomError("BACKUP_TIMELINE_LOST", detail) };
 };
 
@@ -52,28 +52,29 @@ async function digestAt({ machine, control, log }: Replica, index: number) {
   return null;
 }
 
-async function compare(replica: Replica, head: ReadRecord): Promise<Standing> {
+async function compare(replica: Replica, head: ReadRecord): Promise<TimelineMatch> {
   const { header, content } = head;
   const row = readTimelineRow(replica);
-  const claim = typeof row === "string" ? 0 : row.claim;
+  const writerEpoch = typeof row === "string" ? 0 : row.writerEpoch;
   const name = `timeline ${header.timeline}`;
-  const { lastIndex, usedClaim, logDigest } = content;
+  const { lastIndex, usedWriterEpoch, logDigest } = content;
   if (!equalBytes(header.database, replica.place.cluster))
     return ahead(`${name} belongs to another database`);
   if (lastIndex > replica.log.last)
     return ahead(`${name} has entry ${lastIndex}, and the log ends at ${replica.log.last}`);
-  if (usedClaim > claim) return ahead(`another copy of the data has continued ${name}`);
+  if (usedWriterEpoch > writerEpoch) return ahead(`another copy of the data has continued ${name}`);
   const digest = await digestAt(replica, lastIndex);
   if (digest !== null && !equalBytes(digest, logDigest))
     return ahead(`${name} has other entries up to ${lastIndex}`);
-  if (header.claim < claim) return lost(`${name} ends before its record ${claim}`);
+  if (header.writerEpoch < writerEpoch)
+    return lost(`${name} ends before its record ${writerEpoch}`);
   return { kind: "continue", head };
 }
 
 /** @throws DESTINATION_*, KEK_*; LOG_CLOSED. */
-export async function standingOf(replica: Replica, reader: Reader, group: number) {
+export async function matchTimeline(replica: Replica, reader: Reader, group: number) {
   const row = readTimelineRow(replica);
-  if (row === "new") return { kind: "begin", timeline: null } satisfies Standing;
+  if (row === "new") return { kind: "begin", timeline: null } satisfies TimelineMatch;
   let head: ReadRecord | null = null;
   try {
     if (row !== "none") head = await readHead(reader, { group, timeline: row.timeline });
@@ -91,10 +92,10 @@ export async function standingOf(replica: Replica, reader: Reader, group: number
   const original = head === null ? null : await originalOfClone(replica, reader, head);
   if (original !== null) return ahead(original);
   if (head !== null) return compare(replica, head);
-  if (row !== "none" && row.claim === 0)
-    return { kind: "begin", timeline: row.timeline } satisfies Standing;
+  if (row !== "none" && row.writerEpoch === 0)
+    return { kind: "begin", timeline: row.timeline } satisfies TimelineMatch;
   const others = await otherTimelines(reader, group);
   if (others !== null) return ahead(others);
   if (row !== "none") return lost(`${reader.objects.url} has no timeline ${row.timeline}`);
-  return { kind: "begin", timeline: null } satisfies Standing;
+  return { kind: "begin", timeline: null } satisfies TimelineMatch;
 }

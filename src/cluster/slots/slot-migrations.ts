@@ -1,5 +1,5 @@
 /**
- * The moves of slots from and to this node's group. While the node leads, it ends moves that an
+ * The slot migrations from and to this node's group. While the node leads, it ends moves that an
  * earlier leader has begun, and deletes the keys of slots that the group has given away.
  * @module
  */
@@ -24,13 +24,13 @@ const pauseMs = 1;
 export interface GroupCalls {
   /** Number of this group. */
   readonly own: number;
-  /** Sends a request to the leader of a group, whose `SlotMoves` answers it. */
+  /** Sends a request to the leader of a group, whose `SlotMigrations` answers it. */
   call(group: number, request: Buffer): Promise<Buffer>;
   /** Resolves when this node knows that the target of the move owns the slots. */
   isKnown(move: OutgoingMove): Promise<void>;
 }
 
-export class SlotMoves {
+export class SlotMigrations {
   /** Resolves at the end of the present move. */
   running: Promise<void> = Promise.resolve();
   private readonly replica: Replica;
@@ -49,7 +49,7 @@ export class SlotMoves {
     const monotonicMs = (): number => clock.monotonicMs();
     this.replica = replica;
     this.own = new OwnSide(replica);
-    this.source = { engine, databases, monotonicMs, needLeader: () => this.own.needLeader() };
+    this.source = { engine, databases, monotonicMs, requireLeader: () => this.own.requireLeader() };
     this.deps = {
       source: groups.own,
       own: this.own,

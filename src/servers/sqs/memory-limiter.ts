@@ -13,7 +13,7 @@ interface Share {
   readonly waiting: Set<{ readonly bytes: number; run(): void }>;
 }
 
-export class Room {
+export class MemoryLimiter {
   private left: number;
   private readonly shareBytes: number;
   private readonly shares = new Map<string, Share>();

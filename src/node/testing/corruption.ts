@@ -1,5 +1,5 @@
 /**
- * Damages records in the store of a stopped node.
+ * Corrupts records in the store of a stopped node.
  * @module
  */
 import { kindPut } from "../../formats/codec/record.ts";
@@ -12,9 +12,9 @@ import { openTestNode, type TestNode } from "./harness.ts";
 const largeBytes = 3000;
 
 /**
- * Damages records. A second call repairs them.
- * @param bytesMin - Damage only larger records; by default only those of large values.
- * @param every - Of these, damage one in `every`.
+ * Corrupts records. A second call repairs them.
+ * @param bytesMin - Corruption only larger records; by default only those of large values.
+ * @param every - Of these, corruption one in `every`.
  */
 export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): void {
   let found = 0;
@@ -29,8 +29,8 @@ export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): vo
   }
 }
 
-/** A disk on which the record of the key "bad" is damaged. */
-export async function damagedDisk(
+/** A disk on which the record of the key "bad" is corrupted. */
+export async function corruptedDisk(
   options: Partial<NodeOptions> = {},
   fill: (node: TestNode) => Promise<unknown> = () => Promise.resolve(),
 ): Promise<MemoryDisk> {

@@ -12,16 +12,16 @@ import { entryHeaderIn, logDigestOf } from "../../formats/codec/log-entry.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
-import { areStrangers, claimedDocument, peerKeyIdOf } from "../document.ts";
+import { areUnrelated, claimedDocument, peerKeyIdOf } from "../document.ts";
 
 /**
  * `continues`: the log has the node's last entry, or begins with its successor. `behind`: the log
  * begins later. `ahead`: it ends earlier, or is empty. `fork`: it has another entry there.
  */
-export type Standing = "continues" | "behind" | "ahead" | "fork";
+export type LogMatch = "continues" | "behind" | "ahead" | "fork";
 
 /** Waits while etcd does not answer. @throws LOG_CLOSED. */
-export async function standingOf({ log, machine, control }: Replica): Promise<Standing> {
+export async function matchLog({ log, machine, control }: Replica): Promise<LogMatch> {
   const { appliedIndex } = machine;
   if (log.last < Math.max(1, appliedIndex)) return "ahead";
   if (log.first > appliedIndex + 1) return "behind";
@@ -56,7 +56,7 @@ export function lineageOf(
   const claimed = claimedDocument(document, cluster.root.place);
   if (claimed === null) return "same";
   if (!claimed.cluster.equals(own.cluster)) return "foreign";
-  if (areStrangers(claimed, own)) return "copy";
+  if (areUnrelated(claimed, own)) return "copy";
   return claimed.generation > own.generation ? "recovered" : "same";
 }
 

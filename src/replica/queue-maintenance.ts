@@ -30,7 +30,7 @@ const stepMessagesMax = 100;
 /** Messages per second of a task without a limit. */
 const rateDefault = 5000;
 
-export interface UpkeepDeps {
+export interface MaintenanceDeps {
   readonly node: Pick<NodeContext, "scheduler" | "random" | "observers">;
   readonly engine: CommandEngine;
   /** True while the group has queues, and the proposals of this node reach the log. */
@@ -39,17 +39,17 @@ export interface UpkeepDeps {
 
 const noTotals: QueueTotals = { queues: 0, visible: 0, inFlight: 0, delayed: 0, oldestAgeMs: 0 };
 
-/** Refused writes and damaged records concern one queue. The next round tries again. */
+/** Refused writes and corrupted records concern one queue. The next round tries again. */
 function skipRefusal(error: unknown): void {
   if (!(error instanceof CommandError || error instanceof StrongroomError)) throw error;
 }
 
-export class QueueUpkeep {
+export class QueueMaintenance {
   private last = noTotals;
-  private readonly deps: UpkeepDeps;
+  private readonly deps: MaintenanceDeps;
   private isRunning = false;
 
-  constructor(deps: UpkeepDeps) {
+  constructor(deps: MaintenanceDeps) {
     this.deps = deps;
   }
 

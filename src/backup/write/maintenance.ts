@@ -1,6 +1,6 @@
 /**
- * The work on the old objects of a timeline: pruning, and the wraps of backup keys. One piece runs
- * at a time, so that no wrap is added to a claim that is being deleted.
+ * The work on the old objects of a timeline: pruning, and the wrapped copies of backup keys. One
+ * piece runs at a time, so that no wrapped key is added to a writer epoch that is being deleted.
  * @module
  */
 import { TurnQueue } from "../../base/turn-queue.ts";
@@ -10,21 +10,21 @@ import type { Task } from "./context.ts";
 import { Pruning } from "./prune.ts";
 import { keptFrom } from "./retention.ts";
 import type { Timeline } from "./timeline.ts";
-import { changeWraps, keksOfKeyring, needOthersOpen, wasRemoved } from "./wraps.ts";
+import { changeWrappedKeys, keksOfKeyring, requireOthersOpen, wasRemoved } from "./wrapped-keys.ts";
 
 /** The pause after a failure. It doubles. */
 const pauseMs = { first: 500, max: 300_000 } as const;
 /** An operator waits this long for the objects that no key opens any more. */
 const restMsMax = 15_000;
 
-export class Upkeep {
+export class Maintenance {
   private readonly task: Task;
   private readonly timeline: Timeline;
   private readonly keyTurns = new TurnQueue();
   private readonly restTurns = new TurnQueue();
-  /** Everything before this claim is deleted. */
+  /** Everything before this writer epoch is deleted. */
   private prunedTo = 0;
-  private wrapsAreDue = true;
+  private wrappedKeysAreDue = true;
   private busy = false;
   private retryAtMs = 0;
   private pauseMs: number = pauseMs.first;
@@ -35,32 +35,33 @@ export class Upkeep {
     this.timeline = timeline;
   }
 
-  /** Compares the wraps with the keyring soon. */
-  checkWraps(): void {
-    this.wrapsAreDue = true;
+  /** Compares the wrapped keys with the keyring soon. */
+  checkWrappedKeys(): void {
+    this.wrappedKeysAreDue = true;
   }
 
   /** Call it a few times per second. */
   tick(): void {
     const { task } = this;
-    const { problems } = task.writing;
-    const mayPrune = (this.timeline.bases[0]?.claim ?? 0) > this.prunedTo;
-    if (this.busy || task.monotonicMs < this.retryAtMs || !(mayPrune || this.wrapsAreDue)) return;
+    const { problems } = task.context;
+    const mayPrune = (this.timeline.bases[0]?.writerEpoch ?? 0) > this.prunedTo;
+    if (this.busy || task.monotonicMs < this.retryAtMs || !(mayPrune || this.wrappedKeysAreDue))
+      return;
     this.busy = true;
     const work = async (): Promise<void> => {
       if (mayPrune) await (await this.startPruning())?.rest;
-      if (this.wrapsAreDue) await this.followKeyring();
+      if (this.wrappedKeysAreDue) await this.followKeyring();
     };
     work()
       .then(
         () => {
           this.pauseMs = pauseMs.first;
-          problems.succeeded("upkeep");
+          problems.succeeded("maintenance");
         },
         (error: Error) => {
           this.retryAtMs = task.monotonicMs + this.pauseMs;
           this.pauseMs = Math.min(2 * this.pauseMs, pauseMs.max);
-          if (!task.signal.aborted) problems.failed("upkeep", error);
+          if (!task.signal.aborted) problems.failed("maintenance", error);
         },
       )
       .finally(() => {
@@ -76,15 +77,15 @@ export class Upkeep {
     await this.keyTurns.run(() => pruning.deleteKeys());
     const rest = this.restTurns.run(async () => {
       // A later pruning may have deleted the record of this base.
-      if (oldest.claim > this.prunedTo) await pruning.deleteRest();
-      this.prunedTo = Math.max(this.prunedTo, oldest.claim);
+      if (oldest.writerEpoch > this.prunedTo) await pruning.deleteRest();
+      this.prunedTo = Math.max(this.prunedTo, oldest.writerEpoch);
     });
     return { rest };
   }
 
   /** Deletes what the newest base does not list. */
   async prune(): Promise<Pruned> {
-    const { scheduler } = this.task.writing.replica.node;
+    const { scheduler } = this.task.context.replica.node;
     const rest = (await this.startPruning())?.rest.then(() => true) ?? true;
     const isComplete = await Promise.race([rest, scheduler.delay(restMsMax).then(() => false)]);
     const { bases } = this.timeline;
@@ -98,14 +99,14 @@ export class Upkeep {
   shed(beforeMs: number, basesMin: number): void {
     const { timeline } = this;
     const [oldest] = keptFrom(timeline, beforeMs, basesMin).bases;
-    timeline.floor = Math.max(timeline.floor, oldest?.claim ?? 0);
+    timeline.floor = Math.max(timeline.floor, oldest?.writerEpoch ?? 0);
   }
 
   /** @param renewed - The id of a KEK whose present wraps are replaced. */
   async followKeyring(renewed?: string): Promise<void> {
     const { task, timeline } = this;
-    const { control, node } = task.writing.replica;
-    this.wrapsAreDue = false;
+    const { control, node } = task.context.replica;
+    this.wrappedKeysAreDue = false;
     try {
       await this.keyTurns.run(() => {
         const removed = new Map<string, boolean>();
@@ -115,10 +116,10 @@ export class Upkeep {
         };
         const keks = keksOfKeyring(control, node.kekSet.keks);
         const change = { keks, goes, verifies: false };
-        return changeWraps(task.reader, node.random, timeline.place, change);
+        return changeWrappedKeys(task.reader, node.random, timeline.place, change);
       });
     } catch (error) {
-      this.wrapsAreDue = true;
+      this.wrappedKeysAreDue = true;
       throw error;
     }
   }
@@ -126,13 +127,13 @@ export class Upkeep {
   /** `GroupBackup.prepareRemoval`. */
   prepareRemoval(kekId: string, keks: readonly Kek[]): Promise<void> {
     const { task, timeline } = this;
-    const { random } = task.writing.replica.node;
+    const { random } = task.context.replica.node;
     const reader = { ...task.reader, keks: [...new Set([...task.reader.keks, ...keks])] };
     return this.keyTurns.run(async () => {
       const stay = keks.map(({ id }) => id);
-      await needOthersOpen(reader, timeline.place, kekId, stay);
+      await requireOthersOpen(reader, timeline.place, kekId, stay);
       const change = { keks, goes: () => false, verifies: true };
-      await changeWraps(reader, random, timeline.place, change);
+      await changeWrappedKeys(reader, random, timeline.place, change);
     });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Reads the head of a timeline, and the claims with their backup keys. A writer never encrypts
- * under a key that it has read here: the destination could offer an old one, or its own.
+ * Reads the head of a timeline, and the writer epochs with their backup keys. A writer never
+ * encrypts under a key that it has read here: the destination could offer an old one, or its own.
  * Unlike `TimelineReader`, it repeats no call, keeps no key, and stops at the first KEK that works.
  * @module
  */
@@ -9,11 +9,11 @@ import type { Kek } from "../../control/deks.ts";
 import { type Author, type Content, zeroDataKeys } from "../../formats/backup/content.ts";
 import { backupKeyBinding, decodeKeyObject, type KeyObject } from "../../formats/backup/key.ts";
 import {
-  claimPrefix,
   parseObjectName,
   recordName,
   type TimelineName,
   timelinePrefix,
+  writerEpochPrefix,
 } from "../../formats/backup/names.ts";
 import {
   openRecord,
@@ -36,7 +36,7 @@ export type StoredKey = KeyObject & { readonly name: string };
 export interface ReadRecord {
   readonly header: RecordHeader;
   readonly digest: Buffer;
-  /** The data keys of a claim are zeroed. */
+  /** The data keys of a writer epoch are zeroed. */
   readonly content: Content;
 }
 
@@ -54,30 +54,32 @@ export async function forAll<T>(items: Iterable<T>, work: (item: T) => Promise<v
   for (const one of ended) if (one.status === "rejected") throw one.reason;
 }
 
-/** The key objects of a timeline, or of one claim. Damaged ones are left out. */
-export async function keysOf(reader: Reader, place: TimelineName, claim?: number) {
+/** The key objects of a timeline, or of one writer epoch. Corrupted ones are left out. */
+export async function keysOf(reader: Reader, place: TimelineName, writerEpoch?: number) {
   const { objects, signal } = reader;
   const prefix =
-    claim === undefined ? timelinePrefix(place, "keys") : claimPrefix(place, "keys", claim);
-  const byClaim = new Map<number, StoredKey[]>();
+    writerEpoch === undefined
+      ? timelinePrefix(place, "keys")
+      : writerEpochPrefix(place, "keys", writerEpoch);
+  const byWriterEpoch = new Map<number, StoredKey[]>();
   await forAll(await objects.list(prefix, { signal }), async ({ name }) => {
     const bytes = parseObjectName(name) === null ? null : await objects.get(name, { signal });
     if (bytes === null) return;
     try {
       const key = { ...decodeKeyObject(bytes, name), name };
-      byClaim.set(key.claim, [...(byClaim.get(key.claim) ?? []), key]);
+      byWriterEpoch.set(key.writerEpoch, [...(byWriterEpoch.get(key.writerEpoch) ?? []), key]);
     } catch (error) {
       if (!isStrongroomError(error, "BACKUP_OBJECT_DAMAGED")) throw error;
     }
   });
-  return byClaim;
+  return byWriterEpoch;
 }
 
-/** @returns null if the KEK did not make this wrap. @throws the other errors of the KEK. */
+/** @returns null if the KEK did not make this wrapped key. @throws the other errors of the KEK. */
 export async function unwrapWith(kek: Kek, key: KeyObject): Promise<Buffer | null> {
   if (kek.id !== key.wrap.kekId) return null;
   try {
-    return await kek.unwrap(key.wrap.bytes, backupKeyBinding(key.database, key.claim));
+    return await kek.unwrap(key.wrap.bytes, backupKeyBinding(key.database, key.writerEpoch));
   } catch (error) {
     if (!isStrongroomError(error, "KEK_WRONG")) throw error;
     return null;
@@ -141,7 +143,7 @@ export async function readRecord(
   if (sealed === null)
     throw new StrongroomError("BACKUP_OBJECT_MISSING", recordName(place, number));
   const { header, bytes } = sealed;
-  const keys = (await keysOf(reader, place, header.claim)).get(header.claim) ?? [];
+  const keys = (await keysOf(reader, place, header.writerEpoch)).get(header.writerEpoch) ?? [];
   const content = await withKey(reader, sealed, keys, (opened) => opened);
   return { header, digest: recordDigest(reader.primitives, bytes), content };
 }
@@ -155,27 +157,27 @@ export async function readHead(reader: Reader, place: TimelineName): Promise<Rea
 /** The node that has written a record. @throws as `readRecord`. */
 export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Author> {
   const { header } = record;
-  const isClaim = header.claim === header.number;
-  const { content } = isClaim ? record : await readRecord(reader, header, header.claim);
-  if (content.kind === "claim") return content.author;
-  throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(header, header.claim));
+  const isWriterEpoch = header.writerEpoch === header.number;
+  const { content } = isWriterEpoch ? record : await readRecord(reader, header, header.writerEpoch);
+  if (content.kind === "writer-epoch") return content.author;
+  throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(header, header.writerEpoch));
 }
 
 /**
- * Opens the claim to which these key objects belong.
+ * Opens the writer epoch to which these key objects belong.
  * @param use - Gets the ids of its data keys, and its backup key until it ends.
- * @returns null if there is no such claim: its writer has failed, or is still at work.
+ * @returns null if there is no such writer epoch: its writer has failed, or is still at work.
  * @throws as `readRecord`.
  */
-export async function withClaim<T>(
+export async function withWriterEpoch<T>(
   reader: Reader,
   keys: readonly StoredKey[],
   use: (keyIds: readonly number[], key: Buffer) => T | Promise<T>,
 ): Promise<T | null> {
   const [place] = keys;
-  const sealed = await fetchRecord(reader, place, place.claim);
-  if (sealed === null || sealed.header.claim !== place.claim) return null;
+  const sealed = await fetchRecord(reader, place, place.writerEpoch);
+  if (sealed === null || sealed.header.writerEpoch !== place.writerEpoch) return null;
   return withKey(reader, sealed, keys, (content, key) =>
-    use(content.kind === "claim" ? content.keys.map(({ keyId }) => keyId) : [], key),
+    use(content.kind === "writer-epoch" ? content.keys.map(({ keyId }) => keyId) : [], key),
   );
 }

@@ -17,15 +17,15 @@ import { findCallable } from "../../state/machine/callable.ts";
 import type { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 
 /** A loop that waits for its own changes does not end here. */
-const rehearsalFuel = 20_000_000;
+const dryRunFuel = 20_000_000;
 
 /** Loads the records for one command. @throws StrongroomError if one cannot be read. */
 export type LoadKeys = (spec: CommandSpec, parsed: unknown, database: number, args: Args) => void;
 
-export class RehearsedCommands implements InnerCommands {
+export class DryRunCommands implements InnerCommands {
   readonly scripts: ScriptRuntime;
   readonly isRead = false;
-  readonly fuelMax = rehearsalFuel;
+  readonly fuelMax = dryRunFuel;
   readonly find: InnerCommands["find"] = findCallable;
   readonly permissions: ScriptPermissions;
   private readonly keyspace: Keyspace;

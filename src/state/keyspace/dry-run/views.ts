@@ -27,7 +27,7 @@ import type { StoredSortedSet } from "../types/sorted-set.ts";
 import type { StoredStream } from "../types/stream.ts";
 import type { StoredString } from "../types/string.ts";
 import type { CollectionView } from "../types/view.ts";
-import type { RehearsedChanges } from "./changes.ts";
+import type { DryRunChanges } from "./changes.ts";
 import type { Pending } from "./renamed.ts";
 
 /** Most elements that are loaded for pending writes. */
@@ -53,21 +53,21 @@ function loadRemoved(view: Loadable, from: number, count: number, aheadWanted: n
   if (view.load(farthest, 1)) view.load(first, ahead);
 }
 
-/** The key of a view, and the state of the rehearsal. */
-export interface RehearsedKey {
+/** The key of a view, and the state of the dry run. */
+export interface DryRunKey {
   readonly name: string;
   readonly budget: Budget;
   readonly pending: Pending;
-  readonly changes: RehearsedChanges;
+  readonly changes: DryRunChanges;
   /** Counts the record of the key, once in a request. */
   rewrite(): void;
 }
 
-class RehearsedView<View extends CollectionView> {
+class DryRunView<View extends CollectionView> {
   protected readonly view: View;
-  protected readonly key: RehearsedKey;
+  protected readonly key: DryRunKey;
 
-  constructor(view: View, key: RehearsedKey) {
+  constructor(view: View, key: DryRunKey) {
     this.view = view;
     this.key = key;
   }
@@ -75,11 +75,11 @@ class RehearsedView<View extends CollectionView> {
   get length(): number {
     return this.view.length;
   }
-  needChanges(count: number): void {
-    this.view.needChanges(count);
+  requireChangeBudget(count: number): void {
+    this.view.requireChangeBudget(count);
   }
-  needRemoval(count: number): void {
-    this.view.needRemoval(count);
+  requireRemovalBudget(count: number): void {
+    this.view.requireRemovalBudget(count);
   }
   /** `reserve` has counted the elements, and a new value needs no pages. */
   fill(): void {}
@@ -120,13 +120,13 @@ class RehearsedView<View extends CollectionView> {
   }
 }
 
-export class RehearsedString implements StringView {
+export class DryRunString implements StringView {
   private readonly view: StoredString;
-  private readonly key: RehearsedKey;
+  private readonly key: DryRunKey;
   private readonly writeShort: (length: number) => void;
 
   /** @param writeShort - Counts a string without chunks. */
-  constructor(view: StoredString, key: RehearsedKey, writeShort: (length: number) => void) {
+  constructor(view: StoredString, key: DryRunKey, writeShort: (length: number) => void) {
     this.view = view;
     this.key = key;
     this.writeShort = writeShort;
@@ -144,8 +144,8 @@ export class RehearsedString implements StringView {
   visit(from: number, to: number, visitor: PieceVisitor): void {
     this.view.visit(from, to, visitor);
   }
-  needWrites(count: number, end: number): void {
-    this.view.needWrites(count, end);
+  requireWriteBudget(count: number, end: number): void {
+    this.view.requireWriteBudget(count, end);
   }
   write(offset: number, bytes: Uint8Array): void {
     const { name, budget, changes } = this.key;
@@ -167,7 +167,7 @@ export class RehearsedString implements StringView {
   }
 }
 
-export class RehearsedHash extends RehearsedView<StoredHash> implements HashView {
+export class DryRunHash extends DryRunView<StoredHash> implements HashView {
   get(field: Uint8Array): Buffer | null {
     return this.view.get(field);
   }
@@ -208,7 +208,7 @@ export class RehearsedHash extends RehearsedView<StoredHash> implements HashView
   }
 }
 
-export class RehearsedSet extends RehearsedView<StoredSet> implements SetView {
+export class DryRunSet extends DryRunView<StoredSet> implements SetView {
   has(member: Uint8Array): boolean {
     return this.view.has(member);
   }
@@ -227,7 +227,7 @@ export class RehearsedSet extends RehearsedView<StoredSet> implements SetView {
   }
 }
 
-export class RehearsedList extends RehearsedView<StoredList> implements ListView {
+export class DryRunList extends DryRunView<StoredList> implements ListView {
   get(index: number): Buffer | null {
     return this.view.get(index);
   }
@@ -253,7 +253,7 @@ export class RehearsedList extends RehearsedView<StoredList> implements ListView
   }
 }
 
-export class RehearsedSortedSet extends RehearsedView<StoredSortedSet> implements SortedSetView {
+export class DryRunSortedSet extends DryRunView<StoredSortedSet> implements SortedSetView {
   score(member: Uint8Array): number {
     return this.view.score(member);
   }
@@ -291,7 +291,7 @@ export class RehearsedSortedSet extends RehearsedView<StoredSortedSet> implement
   }
 }
 
-export class RehearsedStream extends RehearsedView<StoredStream> implements StreamView {
+export class DryRunStream extends DryRunView<StoredStream> implements StreamView {
   loadAhead(load: (taken: number) => number, part = ""): void {
     if (this.view.isResident) return;
     const { takings } = this.key.changes;

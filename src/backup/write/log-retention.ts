@@ -1,7 +1,8 @@
 /**
  * Keeps the entries in the log that the backup still needs. Hazard: a destination that is down
- * would fill the disk or etcd, and stop the writes. So the hold ends at its limit, and when space
- * runs short. The backup has a gap only if the log then deletes an entry that the shipper lacks.
+ * would fill the disk or etcd, and stop the writes. So log retention ends at its limit, and when
+ * space runs short. The backup has a gap only if the log then deletes an entry that the shipper
+ * lacks.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -9,7 +10,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Capture } from "./capture.ts";
 
-const holdBytesDefault = 2 ** 30;
+const retentionBytesDefault = 2 ** 30;
 /** A backup that is not farther behind works: the copies in memory have what it needs. */
 const workingLagMsMax = 2000;
 /** From a quarter on, etcd's leader leaves slow nodes behind. */
@@ -23,13 +24,13 @@ export interface Mark {
   readonly loggedBytes: number;
 }
 
-export class LogHold {
+export class LogRetention {
   readonly bytesMax: number;
   private readonly replica: Replica;
   private readonly capture: Capture;
   /** Everything before this moment is at the destination. */
   private shippedTo: Mark;
-  /** The reason why the hold has ended; null while it lasts. */
+  /** The reason why log retention has ended; null while it lasts. */
   private dropped: string | null = null;
   private isReported = false;
   /** The log may delete the entries up to this one, whatever the backup needs. */
@@ -40,7 +41,7 @@ export class LogHold {
     const { node, cluster, log } = replica;
     this.replica = replica;
     this.capture = capture;
-    this.bytesMax = node.options.backupHold ?? holdBytesDefault;
+    this.bytesMax = node.options.backupHold ?? retentionBytesDefault;
     const { atMs, loggedBytes } = this.mark();
     // The whole log may be from the time when the destination was down.
     this.shippedTo = { atMs, loggedBytes: loggedBytes - (cluster === null ? log.bytes : 0) };
@@ -86,7 +87,7 @@ export class LogHold {
     return this.lagMs <= workingLagMsMax;
   }
 
-  /** The reason to end the hold; null if there is none. */
+  /** The reason to end log retention; null if there is none. */
   private excess(): string | null {
     const { cluster } = this.replica;
     if (this.bytes > this.bytesMax && !this.works) return "the log has outgrown --backup-hold";

@@ -1,6 +1,6 @@
-// Goal: a start with damaged files either fails with a coded error and changes nothing, or finds
+// Goal: a start with corrupted files either fails with a coded error and changes nothing, or finds
 // every entry. Only after a kill may the last entries be missing.
-// Method: specific damage with a known outcome, then every kind of damage at random places.
+// Method: specific corruption with a known outcome, then every kind of corruption at random places.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";
@@ -79,7 +79,7 @@ function changed(files: Files, change: (copy: Map<string, Buffer>) => void): Fil
   return new Map([...copy].sort());
 }
 
-test("without damage all entries are found, and opening changes nothing", () => {
+test("without corruption all entries are found, and opening changes nothing", () => {
   expect([start(older), start(stopped), start(killed)]).toEqual([8, 16, 24]);
   expect(logs(stopped).length).toBeGreaterThan(2);
 });
@@ -166,7 +166,8 @@ const faults: Record<string, Fault> = {
     return bytes.fill(0, from, Math.min(from + 4096, bytes.length));
   },
   swap: (bytes, at, other) => {
-    const [one, two] = [at - (at % 4096), ((other * 4096) % bytes.length) & ~4095];
+    const one = at - (at % 4096);
+    const two = ((other * 4096) % bytes.length) & ~4095;
     const kept = Buffer.from(bytes.subarray(one, one + 4096));
     bytes.copy(bytes, one, two, two + 4096);
     kept.copy(bytes, two);
@@ -174,7 +175,7 @@ const faults: Record<string, Fault> = {
   },
 };
 
-test("random damage to any file: refused, or all entries are found", () => {
+test("random corruption of any file: refused, or all entries are found", () => {
   const place = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
   const property = fc.property(
     fc.constantFrom(...Object.keys(faults)),
@@ -182,12 +183,12 @@ test("random damage to any file: refused, or all entries are found", () => {
     place,
     fc.integer({ min: 1, max: 6000 }),
     (kind, name, where, other) => {
-      const damaged = changed(stopped, (copy) => {
+      const corrupted = changed(stopped, (copy) => {
         const bytes = copy.get(name)!;
         const end = bytes.length - [...bytes].reverse().findIndex((byte) => byte !== 0);
         copy.set(name, faults[kind]!(bytes, Math.floor(where * end), other));
       });
-      const found = start(damaged);
+      const found = start(corrupted);
       if (found !== 16) expect(found).toMatch(/^(LOG|FILE|FORMAT)_/);
     },
   );

@@ -1,6 +1,6 @@
 /**
  * Databases on which a write runs without changing anything. It loads all records and pages that
- * the write needs. A write in the log must be applied, so a damaged page must refuse it before.
+ * the write needs. A write in the log must be applied, so a corrupted page must refuse it before.
  * It also charges the budget as the write will, so that a request is refused whole, not in part.
  * @module
  */
@@ -35,16 +35,16 @@ import type { StoredSortedSet } from "../types/sorted-set.ts";
 import type { StoredStream } from "../types/stream.ts";
 import type { StoredString } from "../types/string.ts";
 import { asBuffer, type CollectionView } from "../types/view.ts";
-import { RehearsedChanges } from "./changes.ts";
+import { DryRunChanges } from "./changes.ts";
 import { nameOf, type Pending, RenamedKeys } from "./renamed.ts";
 import {
-  RehearsedHash,
-  type RehearsedKey,
-  RehearsedList,
-  RehearsedSet,
-  RehearsedSortedSet,
-  RehearsedStream,
-  RehearsedString,
+  DryRunHash,
+  type DryRunKey,
+  DryRunList,
+  DryRunSet,
+  DryRunSortedSet,
+  DryRunStream,
+  DryRunString,
 } from "./views.ts";
 
 const ignored = (): boolean => true;
@@ -53,7 +53,7 @@ const ignored = (): boolean => true;
 const noKey = Buffer.alloc(0);
 
 /** Ends a command whose estimate is complete. */
-const rehearsed = new CommandError("ERR the rehearsal has ended");
+const dryRunEnded = new CommandError("ERR the dry run has ended");
 
 const viewNames = {
   hash: "hash",
@@ -75,18 +75,18 @@ interface RealKeyspace extends Keyspace {
   database(number: number): RealDatabase;
 }
 
-class RehearsalDatabase implements Database {
+class DryRunDatabase implements Database {
   readonly number: number;
   private readonly real: RealDatabase;
   private readonly internal: Database;
   private readonly pending: Pending;
   private readonly renamed: RenamedKeys;
-  private readonly changes: RehearsedChanges;
+  private readonly changes: DryRunChanges;
 
   constructor(
     real: RealDatabase,
     pending: Pending,
-    { renamed, changes, real: all }: RehearsalKeyspace,
+    { renamed, changes, real: all }: DryRunKeyspace,
   ) {
     this.internal = all.internal;
     this.changes = changes;
@@ -141,35 +141,35 @@ class RehearsalDatabase implements Database {
   }
   string(key: Uint8Array): StringView {
     const view = this.open("string", key) as StoredString;
-    return new RehearsedString(view, this.keyOf(key), (length) => this.writeString(key, length));
+    return new DryRunString(view, this.keyOf(key), (length) => this.writeString(key, length));
   }
   hash(key: Uint8Array): HashView {
     const view = this.open("hash", key) as StoredHash;
-    return new RehearsedHash(view, this.keyOf(key));
+    return new DryRunHash(view, this.keyOf(key));
   }
   set(key: Uint8Array): SetView {
     const view = this.open("set", key) as StoredSet;
-    return new RehearsedSet(view, this.keyOf(key));
+    return new DryRunSet(view, this.keyOf(key));
   }
   list(key: Uint8Array): ListView {
     const view = this.open("list", key) as StoredList;
-    return new RehearsedList(view, this.keyOf(key));
+    return new DryRunList(view, this.keyOf(key));
   }
   sortedSet(key: Uint8Array): SortedSetView {
     const view = this.open("sortedSet", key) as StoredSortedSet;
-    return new RehearsedSortedSet(view, this.keyOf(key));
+    return new DryRunSortedSet(view, this.keyOf(key));
   }
   stream(key: Uint8Array): StreamView {
     const view = this.open("stream", key) as StoredStream;
-    return new RehearsedStream(view, this.keyOf(key));
+    return new DryRunStream(view, this.keyOf(key));
   }
 
-  /** A key that the command has replaced is empty. Its present value may even be damaged. */
+  /** A key that the command has replaced is empty. Its present value may even be corrupted. */
   private open(type: (typeof viewNames)[keyof typeof viewNames], key: Uint8Array): unknown {
     return this.changes.replaces ? this.internal[type](noKey) : this.real[type](this.named(key));
   }
 
-  private keyOf(key: Uint8Array): RehearsedKey {
+  private keyOf(key: Uint8Array): DryRunKey {
     const { budget, pending, changes } = this;
     const name = nameOf(this.number, key);
     let isCounted = false;
@@ -214,7 +214,7 @@ class RehearsalDatabase implements Database {
     this.store(key, read !== null && read.bytes > size.bytes ? read : size);
     this.changes.replaces = true;
     // The rest of the command needs no record. Only a script needs its reply.
-    if (!this.changes.isScripted) throw rehearsed;
+    if (!this.changes.isScripted) throw dryRunEnded;
   }
 
   /** Needs no record that the key's preload has not loaded. */
@@ -278,9 +278,9 @@ class RehearsalDatabase implements Database {
     // Only a short string has no units.
     const isShort = type === null || (type === "string" && pagesBytes === 0);
     if (!isShort || (carried?.units ?? 0) > 0) size.units = size.bytes * price.examinedByte;
-    (target as RehearsalDatabase).store(to, size);
+    (target as DryRunDatabase).store(to, size);
     if (elements === null || carried?.isReplaced === true) return true;
-    (target as RehearsalDatabase).real.loadTimed(real, from, to);
+    (target as DryRunDatabase).real.loadTimed(real, from, to);
     elements.visit(0, elements.length, ignored);
     if (type === "hash") (elements as StoredHash).loadTimes();
     if ("score" in elements) elements.scan(0n, elements.length, ignored);
@@ -288,23 +288,23 @@ class RehearsalDatabase implements Database {
   }
 }
 
-export class RehearsalKeyspace implements Keyspace {
+export class DryRunKeyspace implements Keyspace {
   counting = false;
   readonly accesses = { noting: false };
   readonly real: Keyspace;
   private readonly databases: readonly Database[];
   readonly internal: Database;
   readonly renamed: RenamedKeys;
-  readonly changes: RehearsedChanges;
+  readonly changes: DryRunChanges;
 
   constructor(real: RealKeyspace, pending: Pending) {
     this.real = real;
     this.renamed = new RenamedKeys(pending);
-    this.changes = new RehearsedChanges(pending);
-    this.internal = new RehearsalDatabase(real.internal, pending, this);
+    this.changes = new DryRunChanges(pending);
+    this.internal = new DryRunDatabase(real.internal, pending, this);
     this.databases = Array.from(
       { length: databasesMax },
-      (_, number) => new RehearsalDatabase(real.database(number), pending, this),
+      (_, number) => new DryRunDatabase(real.database(number), pending, this),
     );
   }
 

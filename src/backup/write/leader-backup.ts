@@ -1,5 +1,5 @@
 /**
- * Writes the backup during one leadership. A session reads the head, claims, and then ships
+ * Writes the backup during one leadership. A session reads the head, writer epochs, and then ships
  * entries and takes bases. It ends at a conflict or after a long failure, and the next one begins.
  * @module
  */
@@ -15,16 +15,19 @@ import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
-import { isUnreadable, type ReadRecord, readRecord } from "./claims.ts";
-import { Task, type Writing } from "./context.ts";
-import { LogHold } from "./hold.ts";
+import { type BackupContext, Task } from "./context.ts";
+import { LogRetention } from "./log-retention.ts";
+import { Maintenance } from "./maintenance.ts";
 import { Shipper } from "./shipper.ts";
-import { lost, type Standing, standingOf } from "./standing.ts";
 import { probe } from "./start.ts";
 import { Timeline } from "./timeline.ts";
-import { Upkeep } from "./upkeep.ts";
+import { lost, matchTimeline, type TimelineMatch } from "./timeline-match.ts";
+import { isUnreadable, type ReadRecord, readRecord } from "./writer-epochs.ts";
 
-/** The pause between two sessions. Two clones must not take the claim from each other for ever. */
+/**
+ * The pause between two sessions. Two clones must not take the writer epoch from each other for
+ * ever.
+ */
 const pauseMs = { first: 100, max: 2000 } as const;
 /** A destination that loses everything must not get a full copy of the store each time. */
 const newTimelineMsMin = 3_600_000;
@@ -35,50 +38,53 @@ const checksPerNote = 60;
 const entryBytesGuess = 256;
 
 /** The parts of a session that has claimed. */
-export interface Session {
+export interface UploadAttempt {
   readonly chain: Chain;
   readonly shipper: Shipper;
 }
 
-export class Term {
+export class LeaderBackup {
   readonly task: Task;
-  readonly hold: LogHold;
+  readonly logRetention: LogRetention;
   readonly bases: Bases;
   /** Null until the head is known. */
-  known: { readonly timeline: Timeline; readonly upkeep: Upkeep; readonly task: Task } | null =
-    null;
-  session: Session | null = null;
+  known: {
+    readonly timeline: Timeline;
+    readonly maintenance: Maintenance;
+    readonly task: Task;
+  } | null = null;
+  upload: UploadAttempt | null = null;
   readonly beganMs: number;
   readonly ended: Promise<void>;
-  private readonly writing: Writing;
+  private readonly context: BackupContext;
 
-  constructor(writing: Writing, settings: Pick<GroupBackup, "keepMs" | "erasures">) {
-    this.writing = writing;
-    this.task = new Task(writing);
+  constructor(context: BackupContext, settings: Pick<GroupBackup, "keepMs" | "erasures">) {
+    this.context = context;
+    this.task = new Task(context);
     this.beganMs = this.task.monotonicMs;
-    this.hold = new LogHold(writing.replica, writing.capture);
-    this.bases = new Bases(writing, this.hold, settings);
+    this.logRetention = new LogRetention(context.replica, context.capture);
+    this.bases = new Bases(context, this.logRetention, settings);
     this.ended = this.run().catch(() => {});
   }
 
   private async run(): Promise<void> {
-    const { problems, replica } = this.writing;
+    const { problems, replica } = this.context;
     for (let ms: number = pauseMs.first; ; ms = Math.min(2 * ms, pauseMs.max)) {
-      const task = new Task(this.writing, this.task);
-      await this.runSession(task).catch((error: Error) => task.abort(error));
-      if (this.session !== null) ms = pauseMs.first;
-      this.session = null;
+      const task = new Task(this.context, this.task);
+      await this.attemptUpload(task).catch((error: Error) => task.abort(error));
+      if (this.upload !== null) ms = pauseMs.first;
+      this.upload = null;
       this.task.signal.throwIfAborted();
       problems.failed("entries", task.signal.reason);
       await this.task.pause(ms * (1 + replica.node.random.bytes(1)[0] / 256));
     }
   }
 
-  private async runSession(task: Task): Promise<void> {
-    const { replica, objects, destination } = this.writing;
+  private async attemptUpload(task: Task): Promise<void> {
+    const { replica, objects, destination } = this.context;
     const { node } = replica;
     const timeline = await this.findTimeline(task);
-    // Without its row a claim is useless, and each attempt would leave one.
+    // Without its row a writer epoch is useless, and each attempt would leave one.
     const refusal = replica.proposer.refusing ?? replica.guard.refusal;
     if (refusal !== null) throw refusal;
     if (!destination.isChecked) {
@@ -88,13 +94,13 @@ export class Term {
       destination.isChecked = true;
     }
     const chain = new Chain(task, timeline);
-    const shipper = new Shipper(chain, this.hold);
-    chain.onMissingWrap = () => this.known?.upkeep.checkWraps();
+    const shipper = new Shipper(chain, this.logRetention);
+    chain.onMissingWrap = () => this.known?.maintenance.checkWrappedKeys();
     shipper.onGap = () => this.bases.restart();
     try {
       if (timeline.progress === null) await shipper.skip();
-      else await chain.newClaim("needed");
-      this.session = { chain, shipper };
+      else await chain.newWriterEpoch("needed");
+      this.upload = { chain, shipper };
       const taken = (): void => this.note("base");
       const loops = [shipper.run(), this.bases.run(chain, shipper, taken), this.watch(chain)];
       await Promise.all(loops.map((loop) => loop.catch((error) => task.abort(error))));
@@ -110,22 +116,23 @@ export class Term {
     const { place, head, progress } = timeline;
     const at = { index: progress?.lastIndex ?? 0, timeMs: progress?.timeMs ?? 0 };
     const detail = { group: place.group, timeline: place.timeline, head, ...at };
-    this.writing.replica.node.audit.note({ event: "backup", what, detail });
+    this.context.replica.node.audit.note({ event: "backup", what, detail });
   }
 
   /** An emptied destination accepts further records, but they restore nothing. */
   private async watch({ task, timeline }: Chain): Promise<void> {
-    const { objects } = this.writing;
-    const newestClaim = (): number => timeline.bases.at(-1)?.claim ?? 1;
+    const { objects } = this.context;
+    const newestWriterEpoch = (): number => timeline.bases.at(-1)?.writerEpoch ?? 1;
     for (let checks = 1; ; checks++) {
       await task.pause(checkMs);
       if (checks % checksPerNote === 0) this.note("head");
-      const name = recordName(timeline.place, newestClaim());
+      const name = recordName(timeline.place, newestWriterEpoch());
       // The uploads report a destination that fails.
-      const floor = await this.firstClaim(task, timeline.place).catch(() => 0);
+      const floor = await this.firstWriterEpoch(task, timeline.place).catch(() => 0);
       const found = await objects.get(name, task).catch(() => true);
-      const isGone = found === null && name === recordName(timeline.place, newestClaim());
-      if (isGone || floor > newestClaim()) throw new StrongroomError("BACKUP_OBJECT_MISSING", name);
+      const isGone = found === null && name === recordName(timeline.place, newestWriterEpoch());
+      if (isGone || floor > newestWriterEpoch())
+        throw new StrongroomError("BACKUP_OBJECT_MISSING", name);
       this.noteFloor(timeline, floor);
     }
   }
@@ -133,30 +140,34 @@ export class Term {
   /** Gives up the bases whose keys are deleted, so that the next base does not list them. */
   private noteFloor(timeline: Timeline, floor: number): void {
     const [oldest] = timeline.bases;
-    if (oldest === undefined || floor <= oldest.claim) return;
+    if (oldest === undefined || floor <= oldest.writerEpoch) return;
     timeline.floor = floor;
-    const error = new StrongroomError("BACKUP_OBJECT_MISSING", `the key of claim ${oldest.claim}`);
-    this.writing.replica.node.alarm("backup-damaged", error, error.explain());
+    const error = new StrongroomError(
+      "BACKUP_OBJECT_MISSING",
+      `the key of writer epoch ${oldest.writerEpoch}`,
+    );
+    this.context.replica.node.alarm("backup-damaged", error, error.explain());
   }
 
   /** @throws BACKUP_AHEAD or BACKUP_TIMELINE_LOST if it is too early for another timeline. */
   private async findTimeline(task: Task): Promise<Timeline> {
-    const { replica, group, destination } = this.writing;
+    const { replica, group, destination } = this.context;
     const { node, place } = replica;
-    let standing: Standing = await task.awaiting(standingOf(replica, task.reader, group));
-    if (standing.kind === "continue")
+    let match: TimelineMatch = await task.awaiting(matchTimeline(replica, task.reader, group));
+    if (match.kind === "continue")
       try {
-        return await this.resume(task, standing.head);
+        return await this.resume(task, match.head);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
-        standing = lost(error.message);
+        match = lost(error.message);
       }
-    const reason = standing.kind === "apart" ? standing.reason : null;
+    const reason = match.kind === "apart" ? match.reason : null;
     if (reason !== null && task.monotonicMs - destination.leftMs < newTimelineMsMin) throw reason;
-    const named = standing.kind === "begin" ? standing.timeline : null;
+    const named = match.kind === "begin" ? match.timeline : null;
     const id = named ?? node.random.bytes(timelineBytes).toString("hex");
     // After a crash, the node must know that the timeline at the destination is its own.
-    if (named === null) await noteInRow(task, { timeline: id, claim: 0 }, [], this.branching());
+    if (named === null)
+      await noteInRow(task, { timeline: id, writerEpoch: 0 }, [], this.branching());
     const timeline = this.use(new Timeline({ database: place.cluster, group, timeline: id }));
     this.note("timeline");
     if (reason === null) return timeline;
@@ -168,7 +179,7 @@ export class Term {
 
   /** The origin of a timeline that replaces the group's present one, if it has one. */
   private branching(): Origin | undefined {
-    const { replica } = this.writing;
+    const { replica } = this.context;
     const row = readTimelineRow(replica);
     if (typeof row === "string") return undefined;
     const { timeMs } = this.task;
@@ -176,10 +187,10 @@ export class Term {
   }
 
   private use(timeline: Timeline): Timeline {
-    const task = new Task(this.writing, this.task);
+    const task = new Task(this.context, this.task);
     this.known?.task.abort(new StrongroomError("BACKUP_TIMELINE_LOST"));
-    this.known = { timeline, upkeep: new Upkeep(task, timeline), task };
-    this.writing.destination.timelines++;
+    this.known = { timeline, maintenance: new Maintenance(task, timeline), task };
+    this.context.destination.timelines++;
     return timeline;
   }
 
@@ -187,10 +198,13 @@ export class Term {
   private async resume(task: Task, { header, digest, content }: ReadRecord): Promise<Timeline> {
     const { database, group, timeline: id, number } = header;
     const base = content.base === 0 ? null : await this.readBase(task, header, content.base);
-    const floor = await this.firstClaim(task, header);
+    const floor = await this.firstWriterEpoch(task, header);
     const newest = base?.bases.at(-1);
-    if (newest !== undefined && newest.claim < floor)
-      throw new StrongroomError("BACKUP_OBJECT_MISSING", `the key of claim ${newest.claim}`);
+    if (newest !== undefined && newest.writerEpoch < floor)
+      throw new StrongroomError(
+        "BACKUP_OBJECT_MISSING",
+        `the key of writer epoch ${newest.writerEpoch}`,
+      );
     task.signal.throwIfAborted();
     const before = this.known?.timeline;
     // Another leader may have pruned the segments that only this node knows.
@@ -209,21 +223,21 @@ export class Term {
     const newest = content.kind === "base" ? content.bases.at(-1) : undefined;
     if (content.kind !== "base" || newest === undefined)
       throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(place, number));
-    await readRecord(task.reader, place, newest.claim);
+    await readRecord(task.reader, place, newest.writerEpoch);
     return content;
   }
 
-  /** The oldest claim that still has a key. */
-  private async firstClaim(task: Task, place: Timeline["place"]): Promise<number> {
+  /** The oldest writer epoch that still has a key. */
+  private async firstWriterEpoch(task: Task, place: Timeline["place"]): Promise<number> {
     const options = { signal: task.signal, limit: 1 };
-    const [first] = await this.writing.objects.list(timelinePrefix(place, "keys"), options);
+    const [first] = await this.context.objects.list(timelinePrefix(place, "keys"), options);
     const parsed = parseObjectName(first?.name ?? "");
-    return parsed?.kind === "keys" ? parsed.claim : 0;
+    return parsed?.kind === "keys" ? parsed.writerEpoch : 0;
   }
 
   /** True if the destination has refused the last upload for lack of space. */
   get isFull(): boolean {
-    const error = this.writing.problems.lasting(0, ["entries", "base"]);
+    const error = this.context.problems.lasting(0, ["entries", "base"]);
     return isStrongroomError(error, "DESTINATION_FULL");
   }
 }

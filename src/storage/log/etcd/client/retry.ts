@@ -12,18 +12,18 @@ import type { TransactionResult } from "./responses.ts";
 
 const timeoutMs = 2000;
 const retryMs = 100;
-const patienceMs = 15_000;
+const retryDeadlineMs = 15_000;
 
 /**
  * Tries once to free the space of a full etcd: this may be a start, and no other node may run.
  * @throws LOG_UNREACHABLE or LOG_ETCD_FULL after 15 s; LOG_ACCESS_DENIED.
  */
-export async function transactPatiently(
+export async function transactWithRetries(
   channel: EtcdChannel,
   { clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler },
   transaction: EtcdTransaction,
 ): Promise<TransactionResult> {
-  const endMs = clock.monotonicMs() + patienceMs;
+  const endMs = clock.monotonicMs() + retryDeadlineMs;
   for (let hasReclaimed = false; ; ) {
     try {
       return await channel.transact(transaction, timeoutMs);
