@@ -22,8 +22,11 @@ export interface Random {
 export interface Scheduler {
   /** Resolves after other pending work of the event loop has run. */
   yieldNow(): Promise<void>;
-  /** Resolves after about `ms` milliseconds. Does not keep the process alive. */
-  delay(ms: number): Promise<void>;
+  /**
+   * Resolves after about `ms` milliseconds. Does not keep the process alive.
+   * @param signal - Aborting it cancels the timer, and the promise rejects with its reason.
+   */
+  delay(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
 /** A byte in a file. `fd` is -1 if there is no file. */

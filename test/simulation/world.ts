@@ -4,9 +4,11 @@
  * to an actor. The events of a killed actor never run, and those of a paused one wait.
  * @module
  */
+
 import { createCipheriv } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { Clock, Random, Scheduler } from "../../src/base/ports.ts";
+import { abortable } from "../../src/base/timeout.ts";
 import { chooser } from "../../src/platform/testing/chooser.ts";
 
 /** A broken promise of the product. */
@@ -130,8 +132,13 @@ export class World {
     return this.enqueue(new Event(actor, run), ms);
   }
 
-  sleep(ms: number, actor = this.outside): Promise<void> {
-    return new Promise((resolve) => this.after(ms, resolve, actor));
+  sleep(ms: number, actor = this.outside, signal?: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.after(ms, resolve, actor);
+    if (signal === undefined) return promise;
+    return abortable(promise, signal).finally(() => {
+      timer.cancelled = true;
+    });
   }
 
   /** @returns false if the condition does not hold within `ms`. */
@@ -174,7 +181,7 @@ export class World {
     const nowMs = (): number => Math.floor(this.wallMs + skewMs());
     const scheduler: Scheduler = {
       yieldNow: () => this.sleep(immediateMs, actor),
-      delay: (ms) => this.sleep(Math.max(1, ms), actor),
+      delay: (ms, signal) => this.sleep(Math.max(1, ms), actor, signal),
     };
     const clock = { nowMs, monotonicMs, sinceBootMs: monotonicMs };
     return { clock, scheduler, random: this.random };

@@ -2,18 +2,27 @@
  * The Scheduler port on Node.
  * @module
  */
-import { setImmediate as immediate, setTimeout as timeout } from "node:timers/promises";
+import { setImmediate as immediate } from "node:timers/promises";
 import type { Scheduler } from "../../base/ports.ts";
+import { abortable } from "../../base/timeout.ts";
+
+function delay(ms: number, signal: AbortSignal | undefined, keepsAlive: boolean): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const timer = setTimeout(resolve, ms);
+  if (!keepsAlive) timer.unref();
+  if (signal === undefined) return promise;
+  return abortable(promise, signal).finally(() => clearTimeout(timer));
+}
 
 export const systemScheduler: Scheduler = {
   yieldNow: () => immediate(),
-  delay: (ms) => timeout(ms, undefined, { ref: false }),
+  delay: (ms, signal) => delay(ms, signal, false),
 };
 
 /** The same, but a pending delay keeps the process alive. */
 export const keepAliveScheduler: Scheduler = {
   yieldNow: () => immediate(),
-  delay: (ms) => timeout(ms),
+  delay: (ms, signal) => delay(ms, signal, true),
 };
 
 /**
