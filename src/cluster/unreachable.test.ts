@@ -38,7 +38,7 @@ test("unreachable: a write without an outcome ends its client; the node can stop
   for (let n = 0; n < 8; n++) {
     await pause(10);
     const late = () => new Error("unknown outcome");
-    const result = call(node.engine, set as CommandSpec, 0, Args.of("k", "w"), late);
+    const result = call(node.engine, set as CommandSpec, 0, Args.of("k", "w"), { late });
     later.push(result.then(errorIn, (error: Error) => error.message));
   }
   await pause(220);

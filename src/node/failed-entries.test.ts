@@ -11,7 +11,7 @@ import { systemClock } from "../platform/process/clock.ts";
 import { throwBug } from "../platform/testing/bug.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
-import { callTransaction, replyOf } from "../replica/api/call.ts";
+import { call, callTransaction } from "../replica/api/call.ts";
 import type { Reply } from "../resp/reply.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
@@ -31,7 +31,7 @@ const close = ({ node }: TestNode): Promise<void> => node.close().catch(() => {}
 function runAs(userName: string, { node }: TestNode, name: string, ...words: string[]) {
   const spec = commandNamed(name) as CommandSpec;
   const args = Args.of(...words);
-  return replyOf((client) => node.engine.write({ ...client, userName }, spec, 0, args));
+  return call(node.engine, spec, 0, args, { userName });
 }
 
 /** Runs `work`, and returns the disk as it is if the process is killed inside the poison. */
@@ -296,9 +296,7 @@ test("a second drop within an hour blocks the command for its user, ever longer"
     local: null,
   };
   const { engine } = node.node;
-  const transaction = replyOf((client) =>
-    engine.exec({ ...client, userName: "app" }, [queued], []),
-  );
+  const transaction = callTransaction(engine, [queued], [], { userName: "app" });
   expect(String(await transaction)).toMatch(/EXECABORT .*\[COMMAND_BLOCKED\]/);
   expect(await harmless("default")).toBe("0");
   expect(await runAs("app", node, "incr", "n")).toBe(1);

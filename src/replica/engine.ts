@@ -545,9 +545,23 @@ export class GroupEngine implements Engine {
     this.updateLimit();
     this.trim();
     this.deps.memory.step();
+    const { observers } = this;
+    if (observers.deferred.length > 0 && !this.mustDefer(true)) observers.resumeDeferred();
     if (!this.awaited || this.overloaded()) return;
     this.awaited = false;
-    for (const observer of this.deps.observers.all) observer.ready?.();
+    for (const observer of observers.all) observer.ready?.();
+  }
+
+  defersWrite(resume: () => void, ignoresHolds: boolean): boolean {
+    const defers = this.mustDefer(ignoresHolds);
+    if (defers) this.observers.deferred.push(resume);
+    return defers;
+  }
+
+  /** A write that will be refused anyway does not wait. */
+  private mustDefer(ignoresHolds: boolean): boolean {
+    if (this.deps.proposer.refusing !== null) return false;
+    return this.overloaded() || (!ignoresHolds && this.observers.isHeld);
   }
 
   get busy(): boolean {

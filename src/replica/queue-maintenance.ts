@@ -5,6 +5,9 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
+import type { Value } from "../resp/values.ts";
+import type { Args } from "../state/commands/args.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
 import { Catalog, type ListedQueue, type MoveTask } from "../state/commands/queues/catalog.ts";
 import { expireMessages } from "../state/commands/queues/expire.ts";
 import { idBytes } from "../state/commands/queues/message.ts";
@@ -12,9 +15,9 @@ import { Queue } from "../state/commands/queues/queue.ts";
 import { stepMove } from "../state/commands/queues/step-move.ts";
 import type { Database } from "../state/keyspace/api.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
+import { call, readInternalLocally, unlessError } from "./api/call.ts";
 import type { CommandEngine } from "./api/engine-api.ts";
 import type { QueueTotals } from "./api/queue-api.ts";
-import { QueueStore, readOwn } from "./api/queue-store.ts";
 import type { NodeContext } from "./node-context.ts";
 
 /** The pause after a visit of all queues, and after each page of them. */
@@ -62,7 +65,6 @@ export class QueueMaintenance {
   tick(): void {
     if (this.isRunning || !this.deps.isActive()) return;
     this.isRunning = true;
-    const store = new QueueStore(this.deps.engine);
     let isOver = false;
     const repeat = async (pauseMs: number, round: () => Promise<unknown>): Promise<void> => {
       while (!isOver && this.deps.isActive()) {
@@ -75,13 +77,12 @@ export class QueueMaintenance {
       const sinceMs = movedMs;
       // A task has its start in this time. The system clock may be up to an hour behind it.
       movedMs = await this.read((db) => db.nowMs);
-      await this.moveAll(store, Math.max(sinceMs, movedMs - 1000), movedMs);
+      await this.moveAll(Math.max(sinceMs, movedMs - 1000), movedMs);
     });
     // Either loop may be the only one that sees a short loss of the leadership.
-    const loops = [moving, repeat(roundMs, () => this.visitAll(store, expiresMax, skipRefusal))];
+    const loops = [moving, repeat(roundMs, () => this.visitAll(expiresMax, skipRefusal))];
     void Promise.race(loops).then(() => {
       isOver = true;
-      store.close();
       this.isRunning = false;
     });
   }
@@ -89,25 +90,29 @@ export class QueueMaintenance {
   /** Deletes all messages that are too old by now. @returns false if that was not possible. */
   async deleteExpired(): Promise<boolean> {
     if (!this.deps.isActive()) return true;
-    using store = new QueueStore(this.deps.engine);
     let isComplete = true;
     const failed = (error: unknown): void => {
       skipRefusal(error);
       isComplete = false;
     };
-    await this.visitAll(store, Number.POSITIVE_INFINITY, failed).catch(failed);
+    await this.visitAll(Number.POSITIVE_INFINITY, failed).catch(failed);
     return isComplete;
   }
 
   private read<Result>(read: (db: Database) => Result): Promise<Result> {
-    return readOwn(() => this.deps.engine, read);
+    return readInternalLocally(this.deps.engine, read);
   }
 
-  private async visitAll(store: QueueStore, writesMax: number, failed: (error: unknown) => void) {
+  private write(spec: CommandSpec, args: Args): Promise<Value> {
+    const late = (): Error => new StrongroomError("QUEUE_OUTCOME_UNKNOWN");
+    return call(this.deps.engine, spec, 0, args, { late }).then(unlessError);
+  }
+
+  private async visitAll(writesMax: number, failed: (error: unknown) => void) {
     const totals = { ...noTotals };
     for (let after = ""; ; await this.deps.node.scheduler.delay(pageMs)) {
       const page = await this.read((db) => new Catalog(db).list(after, pageQueues));
-      for (const queue of page) await this.visit(store, queue, writesMax, totals).catch(failed);
+      for (const queue of page) await this.visit(queue, writesMax, totals).catch(failed);
       if (page.length < pageQueues) break;
       after = page[pageQueues - 1].name;
     }
@@ -115,7 +120,6 @@ export class QueueMaintenance {
   }
 
   private async visit(
-    store: QueueStore,
     { name }: ListedQueue,
     writesMax: number,
     totals: { -readonly [Name in keyof QueueTotals]: number },
@@ -129,7 +133,7 @@ export class QueueMaintenance {
         return { retentionMs, isDue: queue.hasExpired(retentionMs), counts: queue.counts, ageMs };
       });
       if (isDue && writes < writesMax) {
-        await store.write(expireMessages.spec, expireMessages.args(name, { retentionMs }));
+        await this.write(expireMessages.spec, expireMessages.args(name, { retentionMs }));
         this.changed(name);
         continue;
       }
@@ -147,16 +151,16 @@ export class QueueMaintenance {
   }
 
   /** Moves the messages that each task may move in the time between two ticks. */
-  private async moveAll(store: QueueStore, fromMs: number, toMs: number): Promise<void> {
+  private async moveAll(fromMs: number, toMs: number): Promise<void> {
     for (let after = ""; ; ) {
       const names = await this.read((db) => new Catalog(db).running(after, pageQueues));
-      await Promise.all(names.map((one) => this.move(store, one, fromMs, toMs).catch(skipRefusal)));
+      await Promise.all(names.map((one) => this.move(one, fromMs, toMs).catch(skipRefusal)));
       if (names.length < pageQueues) return;
       after = names[pageQueues - 1];
     }
   }
 
-  private async move(store: QueueStore, name: string, fromMs: number, toMs: number): Promise<void> {
+  private async move(name: string, fromMs: number, toMs: number): Promise<void> {
     // A task waits while the first message of each FIFO group is in flight. A step would end it.
     const newest = () =>
       this.read((db) => {
@@ -179,7 +183,7 @@ export class QueueMaintenance {
       const entries = Array.from({ length }, (_, n) => ({
         id: ids.toString("hex", n * idBytes, (n + 1) * idBytes),
       }));
-      const filled = await store.write(stepMove.spec, stepMove.args(name, {}, entries));
+      const filled = await this.write(stepMove.spec, stepMove.args(name, {}, entries));
       for (const destination of filled as Buffer[]) this.changed(destination.toString("latin1"));
       task = await newest();
     }

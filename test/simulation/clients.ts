@@ -4,8 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../src/base/errors.ts";
-import { call, replyOf } from "../../src/replica/api/call.ts";
-import type { Client } from "../../src/replica/api/engine-api.ts";
+import { call } from "../../src/replica/api/call.ts";
 import { ReplyError, type Value } from "../../src/resp/values.ts";
 import { Args } from "../../src/state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../src/state/commands/command.ts";
@@ -44,11 +43,9 @@ export class Clients {
       const spec = commandNamed(name) as CommandSpec;
       if (isWrite(spec) && node.engine.busy) return new ReplyError("the server holds writes back");
       const late = (): Error => new NoAnswer();
-      if (!isWrite(spec)) return call(node.engine, spec, 0, Args.of(...args), late);
       // There is no such ACL user, so that poison blocks no command.
-      const write = (client: Client): void =>
-        node.engine.write({ ...client, userName: "nobody" }, spec, 0, Args.of(...args));
-      return replyOf(write, late);
+      const options = { late, userName: "nobody", ignoresHolds: true };
+      return call(node.engine, spec, 0, Args.of(...args), options);
     };
     try {
       return await this.group.cluster.world.ask(process, run, replyTimeoutMs);

@@ -4,18 +4,15 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import { call, errorIn } from "../../replica/api/call.ts";
+import { call, errorIn, readInternalLocally } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
-import { look } from "../../state/commands/look.ts";
 import { rowsChanged } from "../../state/commands/server/change-rows.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import { movedKeys, movedKeysArgs } from "../../state/commands/server/moved-keys.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
-import { discardReply } from "../../state/machine/discard.ts";
 
 /** Each call throws NODE_NOT_LEADER or PEER_UNREACHABLE if the group's leader does not answer. */
 export interface GroupSide {
@@ -27,8 +24,6 @@ export interface GroupSide {
   /** As `change`, and writes keys in the same step. */
   write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean>;
 }
-
-const pollMs = 2;
 
 export class OwnSide implements GroupSide {
   private readonly replica: Replica;
@@ -70,34 +65,25 @@ export class OwnSide implements GroupSide {
 
   async nowMs(): Promise<number> {
     this.requireLeader();
-    let nowMs = 0;
-    const read = look(({ db }) => {
-      nowMs = db.nowMs;
-    });
-    this.replica.engine.read(read, 0, new Args(), discardReply);
-    return nowMs;
+    return readInternalLocally(this.replica.engine, (db) => db.nowMs);
   }
 
   /** Like a client, it waits while the group has too much data that is not flushed. */
   async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
-    const { engine, node } = this.replica;
-    this.requireLeader();
-    while (engine.busy) {
-      await node.scheduler.delay(pollMs);
+    const { replica } = this;
+    const check = (): void => {
       this.requireLeader();
-    }
-    const { writeRefusal } = this.replica;
-    if (writeRefusal !== null && keys.some(({ payload }) => payload.length > 0)) throw writeRefusal;
-    const refusal = await this.submit(movedKeysArgs(row, keys));
+      const { writeRefusal } = replica;
+      if (writeRefusal !== null && keys.some(({ payload }) => payload.length > 0))
+        throw writeRefusal;
+    };
+    const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not respond");
+    const args = movedKeysArgs(row, keys);
+    // Two groups that migrate slots to each other both hold their clients.
+    const options = { check, late, ignoresHolds: true };
+    const refusal = errorIn(await call(replica.engine, movedKeys as CommandSpec, 0, args, options));
     if (refusal === null) return true;
     if (refusal === rowsChanged) return false;
     throw new StrongroomError("SLOTS_MOVE_FAILED", refusal);
-  }
-
-  /** Resolves when the write is applied, with its error reply or null. */
-  private async submit(args: Args): Promise<string | null> {
-    const { engine } = this.replica;
-    const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not answer");
-    return errorIn(await call(engine, movedKeys as CommandSpec, 0, args, late));
   }
 }

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { readOwn } from "../../replica/api/queue-store.ts";
+import { readInternalLocally } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ErasureRow, SearchRow } from "../../replica/shared/erasure-rows.ts";
 import { queueKeyName } from "../../state/acl/queue-actions.ts";
@@ -133,7 +133,7 @@ async function dropQueues(replica: Replica, matcher: PrefixMatcher, before: Sear
   for (let after = ""; replica.hasQueues; await replica.node.scheduler.delay(pauseMs)) {
     requireLeader(replica);
     const read = (db: Database) => new Catalog(db).list(after, stepKeysMax);
-    const page = await readOwn(() => replica.engine, read);
+    const page = await readInternalLocally(replica.engine, read);
     if (page.length === 0) break;
     for (const { name } of page) {
       after = name;

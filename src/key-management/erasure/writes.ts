@@ -13,8 +13,6 @@ import { CommandError } from "../../state/keyspace/errors.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import { requireLeader } from "./peers.ts";
 
-const pollMs = 2;
-
 function refusalOf(replica: Replica, reply: string): StrongroomError {
   return replica.following ?? parseError(reply) ?? new StrongroomError("ERASE_BLOCKED", reply);
 }
@@ -35,10 +33,8 @@ export async function write<Parsed>(
   spec: CommandSpec<Parsed>,
   args: Args,
 ): Promise<boolean> {
-  const { engine, node } = replica;
-  for (requireLeader(replica); engine.busy; requireLeader(replica))
-    await node.scheduler.delay(pollMs);
-  const refusal = errorIn(await call(engine, spec as CommandSpec, 0, args));
+  const options = { check: () => requireLeader(replica), ignoresHolds: true };
+  const refusal = errorIn(await call(replica.engine, spec as CommandSpec, 0, args, options));
   if (refusal !== null && refusal !== rowsChanged && refusal !== noQueue)
     throw refusalOf(replica, refusal);
   return refusal === null;

@@ -381,6 +381,12 @@ export interface CommandEngine {
   /** Backpressure: clients submit no further writes until `ready`. Check it after each write. */
   readonly busy: boolean;
   /**
+   * Backpressure for `call`. If it returns true, the write must wait because the engine is busy or
+   * clients are held, and `resume` is called once when it is worth asking again. Writes resume in
+   * the order in which they were deferred.
+   */
+  defersWrite(resume: () => void, ignoresHolds: boolean): boolean;
+  /**
    * True if commands have worked for long since the event loop last turned. A client with more
    * commands then waits for `nextTurn`, so that others are served in between.
    */

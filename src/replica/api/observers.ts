@@ -30,6 +30,9 @@ export class Observers {
   all: readonly EngineObserver[] = [];
   /** Belongs to the present engine, which collects only the key events that somebody wants. */
   onChange: () => void = () => {};
+  /** The functions that resume deferred writes, oldest first. See `CommandEngine.defersWrite`. */
+  readonly deferred: (() => void)[] = [];
+  private readonly holds = new Set<object>();
 
   constructor(alarm: Alarm = () => {}) {
     this.alarm = alarm;
@@ -73,8 +76,20 @@ export class Observers {
   /** Lets the clients of all front ends wait. @returns the function that ends the wait. */
   hold(commands: "writes" | "all" = "all"): () => void {
     const releases = this.all.map((observer) => observer.hold?.(commands));
+    this.holds.add(releases);
     return () => {
       for (const release of releases) release?.();
+      this.holds.delete(releases);
+      this.resumeDeferred();
     };
+  }
+
+  get isHeld(): boolean {
+    return this.holds.size > 0;
+  }
+
+  /** A write that still has to wait is deferred again, and keeps its order. */
+  resumeDeferred(): void {
+    for (const resume of this.deferred.splice(0)) resume();
   }
 }

@@ -2,12 +2,13 @@
  * Proposes a write that no client sent, such as that of CONFIG SET.
  * @module
  */
+import { ValueReply } from "../../resp/values.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { rowsChanged } from "../../state/commands/server/change-rows.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
-import { errorIn, replyOf } from "../api/call.ts";
+import { errorIn, submit } from "../api/call.ts";
 import type { Proposer } from "./proposer.ts";
 
 /** Resolves when the write is durable and applied, with its error reply or null. */
@@ -17,7 +18,9 @@ export async function writeOwn(
   args: Args,
 ): Promise<string | null> {
   proposer.syncs();
-  return errorIn(await replyOf((client) => proposer.write(client, code, 0, args)));
+  const reply = new ValueReply(false);
+  await submit(reply, (client) => proposer.write(client, code, 0, args));
+  return errorIn(reply.take());
 }
 
 /**

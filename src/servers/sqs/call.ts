@@ -2,8 +2,11 @@
  * One call of an action: the caller with their permissions, and the parts that all actions use.
  * @module
  */
+
+import { StrongroomError } from "../../base/errors.ts";
+import { call, readInternal, unlessError } from "../../replica/api/call.ts";
+import type { CommandEngine } from "../../replica/api/engine-api.ts";
 import type { QueueCounters } from "../../replica/api/queue-api.ts";
-import type { QueueStore } from "../../replica/api/queue-store.ts";
 import type { Value } from "../../resp/values.ts";
 import { CommandAccess } from "../../state/acl/access.ts";
 import {
@@ -31,8 +34,13 @@ import type { Result } from "./protocol/protocols.ts";
 import { type Input, type Members, type Shape, structure } from "./protocol/shapes.ts";
 import { parseSettings, type Settings, settingsOf } from "./settings.ts";
 
+const outcomeUnknown = (): Error => new StrongroomError("QUEUE_OUTCOME_UNKNOWN");
+
 export interface Parts {
-  readonly store: QueueStore;
+  /** The current engine. A node replaces it when it installs a snapshot. */
+  readonly engine: () => CommandEngine;
+  /** @throws NODE_STOPPING once the service has closed. */
+  readonly requireOpen: () => void;
   readonly polling: Polling;
   readonly host: SqsHost;
   readonly ids: Ids;
@@ -95,9 +103,15 @@ export class Call {
     this.exchange = exchange;
   }
 
-  /** `QueueStore.write` in the name of the caller. */
+  /**
+   * Runs a write in the name of the caller, and resolves when it is durable and applied.
+   * @throws CommandError for an error reply; QUEUE_OUTCOME_UNKNOWN; NODE_STOPPING.
+   */
   write(spec: CommandSpec, args: Args): Promise<Value> {
-    return this.parts.store.write(spec, args, this.caller.user()?.name);
+    const { engine, requireOpen } = this.parts;
+    const userName = this.caller.user()?.name;
+    const options = { userName, late: outcomeUnknown, check: requireOpen };
+    return call(engine(), spec, 0, args, options).then(unlessError);
   }
 
   /** @param queue - Null: the action alone counts. */
@@ -132,9 +146,9 @@ export class Call {
     return arnOf(this.place.region, name);
   }
 
-  /** Reads a queue. @param read - See `readOwn`. @throws QueueDoesNotExist. */
+  /** Reads a queue. @param read - See `readInternal`. @throws QueueDoesNotExist. */
   read<Found>(name: string, read: (settings: Settings, queue: Queue, db: Database) => Found) {
-    return this.parts.store.read((db) => {
+    return readInternal(this.parts.engine(), (db) => {
       const queue = new Queue(db, name);
       return read(settingsOf(queue), queue, db);
     });
@@ -146,9 +160,8 @@ export class Call {
    *   runs again if another client has changed the settings meanwhile.
    */
   async put(name: string, edit: (old: Settings | null, db: Database) => Settings | null) {
-    const { store } = this.parts;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const { from, next } = await store.read((db) => {
+      const { from, next } = await readInternal(this.parts.engine(), (db) => {
         const from = Buffer.from(new Queue(db, name).settings);
         return { from, next: edit(parseSettings(from), db) };
       });

@@ -4,7 +4,8 @@
  * only as many continue as the due messages can serve, less the receives in progress.
  * @module
  */
-import type { QueueStore } from "../../replica/api/queue-store.ts";
+import { readInternal } from "../../replica/api/call.ts";
+import type { CommandEngine } from "../../replica/api/engine-api.ts";
 import { Queue } from "../../state/commands/queues/queue.ts";
 import type { SqsHost } from "./host.ts";
 import type { Exchange } from "./protocol/http.ts";
@@ -35,12 +36,12 @@ interface Line {
 export class Polling {
   /** The number of waiting receives. */
   size = 0;
-  private readonly store: QueueStore;
+  private readonly engine: () => CommandEngine;
   private readonly host: SqsHost;
   private readonly lines = new Map<string, Line>();
 
-  constructor(store: QueueStore, host: SqsHost) {
-    this.store = store;
+  constructor(engine: () => CommandEngine, host: SqsHost) {
+    this.engine = engine;
     this.host = host;
   }
 
@@ -110,12 +111,11 @@ export class Polling {
   private async look(name: string, line: Line): Promise<void> {
     do {
       line.looking = "yes";
-      const { available, dueInMs } = await this.store
-        .read((db) => {
-          const queue = Queue.open(db, name);
-          const available = isOverLimit(queue) ? 0 : queue.available;
-          return { available, dueInMs: queue.nextDueMs - db.nowMs };
-        })
+      const { available, dueInMs } = await readInternal(this.engine(), (db) => {
+        const queue = Queue.open(db, name);
+        const available = isOverLimit(queue) ? 0 : queue.available;
+        return { available, dueInMs: queue.nextDueMs - db.nowMs };
+      })
         // Each receive then meets the error itself.
         .catch(() => ({ available: Number.POSITIVE_INFINITY, dueInMs: 0 }));
       for (const waiter of line.waiters) {

@@ -39,6 +39,7 @@ export class FakeEngine implements Engine {
   readonly nextTurn = (): Promise<void> => Promise.resolve();
   readonly noteProgress = (): void => {};
   busy = false;
+  readonly defersWrite = (): boolean => false;
   readonly observers = new Observers();
   readonly databaseCount = 16;
   readonly settings = { names: [], get: () => null, set: () => null };

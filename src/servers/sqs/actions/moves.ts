@@ -3,6 +3,7 @@
  * (`replica/queue-maintenance.ts`).
  * @module
  */
+import { readInternal } from "../../../replica/api/call.ts";
 import { cancelMove } from "../../../state/commands/queues/cancel-move.ts";
 import { Catalog, type MoveTask, tasksMax } from "../../../state/commands/queues/catalog.ts";
 import { isFifoName } from "../../../state/commands/queues/queue.ts";
@@ -32,7 +33,7 @@ function nameIn(arn: string | undefined, parameter: string): string {
 /** The tasks of a queue, the newest first. @throws SqsError. */
 export function tasksOf(call: Call, name: string): Promise<MoveTask[]> {
   call.permit(name);
-  return call.parts.store.read((db) => {
+  return readInternal(call.parts.engine(), (db) => {
     const catalog = new Catalog(db);
     need(catalog, name, "SourceArn");
     return catalog.tasks(name);
@@ -47,13 +48,13 @@ const handleOf = (name: string, id: string): string =>
  * @returns the id of the task, and the number of its messages. @throws SqsError.
  */
 export async function start(call: Call, name: string, destination: string | null, rate?: number) {
-  const { store, ids } = call.parts;
+  const { engine, ids } = call.parts;
   within(rate, "MaxNumberOfMessagesPerSecond", 1, rateMax);
   // The caller could otherwise read messages that are not theirs, in a queue that is.
   for (const one of ["StartMessageMoveTask", "ReceiveMessage", "DeleteMessage"] as const)
     call.permit(name, one);
   if (destination !== null) call.permit(destination, "SendMessage");
-  const sources = await store.read((db) => {
+  const sources = await readInternal(engine(), (db) => {
     const catalog = new Catalog(db);
     need(catalog, name, "SourceArn");
     if (destination !== null) need(catalog, destination, "DestinationArn");

@@ -3,6 +3,7 @@
  * them. A receive that finds nothing is a read.
  * @module
  */
+import { readInternal } from "../../../replica/api/call.ts";
 import { visibilitySecondsMax } from "../../../state/commands/queues/change-visibility.ts";
 import { decodeMessage, type Message } from "../../../state/commands/queues/message.ts";
 import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
@@ -160,7 +161,7 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
   });
   if (exchange.isClosed) return [];
   const read = (some: readonly Message[]) =>
-    parts.store.read((db) => {
+    readInternal(parts.engine(), (db) => {
       const queue = new Queue(db, name);
       return some.map((message) => queue.content(message));
     });

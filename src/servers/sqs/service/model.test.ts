@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { chooser } from "../../../platform/testing/chooser.ts";
 import { runSeed, sized } from "../../../platform/testing/sized.ts";
-import { readOwn } from "../../../replica/api/queue-store.ts";
+import { readInternalLocally } from "../../../replica/api/call.ts";
 import { Queue, sections } from "../../../state/commands/queues/queue.ts";
 import { type Json, redrive, TestQueues } from "../testing/harness.ts";
 
@@ -133,14 +133,11 @@ class Model {
       inFlight,
       later.length - inFlight,
     ]);
-    const sizes = await readOwn(
-      () => this.sqs.test.node.engine,
-      (db) => {
-        const { tree } = new Queue(db, this.name);
-        const start = (section: number): number => tree.countBelow(section, Buffer.alloc(0));
-        return Object.values(sections).map((one) => start(one + 1) - start(one));
-      },
-    );
+    const sizes = await readInternalLocally(this.sqs.test.node.engine, (db) => {
+      const { tree } = new Queue(db, this.name);
+      const start = (section: number): number => tree.countBelow(section, Buffer.alloc(0));
+      return Object.values(sections).map((one) => start(one + 1) - start(one));
+    });
     const groups = new Set(this.messages.map(({ group }) => group)).size;
     const [, contents, states, fresh, received, ...rest] = sizes;
     expect([contents, states, fresh + received]).toEqual([all, all, all]);

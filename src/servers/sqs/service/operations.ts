@@ -3,7 +3,9 @@
  * checks and permissions apply.
  * @module
  */
+
 import { parseError, StrongroomError } from "../../../base/errors.ts";
+import { readInternal } from "../../../replica/api/call.ts";
 import type {
   Asker,
   PeekedMessage,
@@ -101,8 +103,8 @@ async function peek(call: Call, name: string, count: number): Promise<PeekedMess
   );
 }
 
-function accessKeyOperations({ store, host }: Parts) {
-  const { users } = store.engine;
+function accessKeyOperations({ engine, host }: Parts) {
+  const { users } = engine();
   const refused = (error: unknown): never => {
     if (!(error instanceof CommandError)) throw error;
     throw new StrongroomError("ACCESS_KEY_REFUSED", error.message.replace(/^ERR /, ""));
@@ -122,10 +124,10 @@ function accessKeyOperations({ store, host }: Parts) {
       return { ...key, user: owner };
     },
     accessKeys: () =>
-      store.read(() =>
+      readInternal(engine(), () =>
         users.accessKeys.map(({ id, user, createdMs }) => ({ id, user: shown(user), createdMs })),
       ),
-    hasAccessKey: (id: string) => store.read(() => users.accessKey(id) !== null),
+    hasAccessKey: (id: string) => readInternal(engine(), () => users.accessKey(id) !== null),
     deleteAccessKey: (id: string) => users.deleteAccessKey(id).then(() => null, refused),
   };
 }
@@ -139,7 +141,7 @@ export function queueOperations(parts: Parts): QueueOperations {
     run: (call: Call) => Promise<Result>,
   ): Promise<Result> {
     const user = (): User | null => {
-      const found = asker && parts.store.engine.users.resume(asker);
+      const found = asker && parts.engine().users.resume(asker);
       if (asker === null || found !== null) return found;
       throw new SqsError("AccessDeniedException", "Group 0 has no such user or password.");
     };
@@ -167,7 +169,9 @@ export function queueOperations(parts: Parts): QueueOperations {
             if (!isCorruption(error)) throw error;
             throw new StrongroomError("QUEUE_REFUSED", `${name}: ${asSqsError(error)?.message}`);
           };
-          queues.push(...(await parts.store.read((db) => infoOf(call, db, name)).catch(failed)));
+          queues.push(
+            ...(await readInternal(parts.engine(), (db) => infoOf(call, db, name)).catch(failed)),
+          );
         }
         return { queues, next: isCut ? names[listedMax - 1] : "" };
       }),

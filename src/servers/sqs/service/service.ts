@@ -5,9 +5,9 @@
  * @module
  */
 import type { Audit } from "../../../audit/event.ts";
+import { StrongroomError } from "../../../base/errors.ts";
 import type { CommandEngine } from "../../../replica/api/engine-api.ts";
 import type { QueueCounters, QueueOperations } from "../../../replica/api/queue-api.ts";
-import { QueueStore } from "../../../replica/api/queue-store.ts";
 import { queueActions, queueCommandName } from "../../../state/acl/queue-actions.ts";
 import { actions } from "../actions/index.ts";
 import { Call, type Caller, type Parts } from "../call.ts";
@@ -56,15 +56,20 @@ export class SqsService {
     [...actions.keys()].map((name) => [name, { calls: 0, failed: 0 }]),
   );
   private readonly detach: () => void;
+  private isClosed = false;
 
   constructor(options: SqsOptions) {
-    const { engine, host, relay } = options;
-    const store = new QueueStore(engine);
-    const polling = new Polling(store, host);
+    const { host, relay } = options;
+    let current = options.engine;
+    const engine = (): CommandEngine => current;
+    const requireOpen = (): void => {
+      if (this.isClosed) throw new StrongroomError("NODE_STOPPING");
+    };
+    const polling = new Polling(engine, host);
     const counts = { sent: 0, received: 0, deleted: 0, deadLetters: 0 };
     const limiter = new MemoryLimiter(replyBytesMax);
     this.options = options;
-    this.parts = { store, polling, host, ids: new Ids(host.random), limiter, counts };
+    this.parts = { engine, requireOpen, polling, host, ids: new Ids(host.random), limiter, counts };
     this.own = queueOperations(this.parts);
     const routed = Object.entries(this.own).map(([name, run]) => [
       name,
@@ -75,7 +80,10 @@ export class SqsService {
       },
     ]);
     this.operations = Object.fromEntries(routed);
-    this.detach = engine.attach({
+    this.detach = current.attach({
+      replaced: (next) => {
+        current = next;
+      },
       queueChanged: (name) => polling.changed(name),
       userChanged: () => this.signatures.forget(),
     });
@@ -202,7 +210,7 @@ export class SqsService {
   close(): void {
     this.endWaits();
     this.detach();
-    this.parts.store.close();
+    this.isClosed = true;
     this.signatures.forget();
   }
 }

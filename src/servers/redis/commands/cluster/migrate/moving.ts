@@ -145,7 +145,9 @@ export class KeyMover {
   /** @returns false if the key has changed. It was not deleted then. */
   private async delete({ key, token }: Sent): Promise<boolean> {
     const command = { spec: del as CommandSpec, db: this.db, args: Args.of(key), local: null };
-    const result = await callTransaction(this.server.engine, [command], [token]);
+    // After a hold, the key may belong to another group, where it would survive.
+    const options = { ignoresHolds: true };
+    const result = await callTransaction(this.server.engine, [command], [token], options);
     const error = Array.isArray(result) ? result[0] : result;
     if (error instanceof ReplyError) throw new CommandError(error.message);
     return result !== null;
