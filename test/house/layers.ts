@@ -132,7 +132,7 @@ export function mayImportBuiltin(path: string, name: string): boolean {
 
 /** Packages, with the only folders that may import them. */
 const packageFolders: Readonly<Record<string, readonly string[]>> = {
-  "@bufbuild/protobuf": ["proto", "servers/admin"],
+  "@bufbuild/protobuf": ["proto", "servers/admin", "storage/log/etcd/client"],
   "@bufbuild/protobuf/codegenv2": ["proto"],
   "@bufbuild/protobuf/wire": ["servers/admin"],
   "@connectrpc/connect": ["servers/admin"],

@@ -3,8 +3,9 @@
  * https://github.com/etcd-io/etcd/blob/main/api/etcdserverpb/rpc.proto.
  * @module
  */
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { GrpcError, grpcStatus } from "../../../src/platform/net/grpc.ts";
-import { MessageReader, MessageWriter } from "../../../src/storage/log/etcd/client/protobuf.ts";
+import { MessageWriter } from "../../../src/storage/log/etcd/client/protobuf.ts";
 import { method } from "../../../src/storage/log/etcd/client/requests.ts";
 import {
   type Compare,
@@ -33,48 +34,65 @@ const headerOf = ({ revision }: EtcdStore): MessageWriter =>
 /** The id of a member as a varint. Like real ids, it does not fit into a double. */
 const idOf = (member: number): Buffer => Buffer.of(0x81 + member, ...Array(8).fill(0xd5), 1);
 
-function readCompare(message: MessageReader): Compare {
+interface Field {
+  readonly field: number;
+  /** 0 unless the field is an integer. */
+  readonly value: number;
+  /** Empty if the field is an integer. */
+  readonly data: Buffer;
+}
+
+/** The fields of a request, in order. */
+function fieldsOf(message: Buffer): Field[] {
+  const fields: Field[] = [];
+  for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
+    const [field, type] = reader.tag();
+    if (type === WireType.Varint)
+      fields.push({ field, value: Number(reader.uint64()), data: nothing });
+    else fields.push({ field, value: 0, data: reader.bytes() as Buffer });
+  }
+  return fields;
+}
+
+function readCompare(message: Buffer): Compare {
   const compare = { key: "", end: "", result: 0, target: 0, revision: 0, value: nothing };
-  while (message.next()) {
-    if (message.field === 1) compare.result = message.value;
-    else if (message.field === 2) compare.target = message.value;
-    else if (message.field === 3) compare.key = message.data.toString("latin1");
-    else if (message.field === 7) compare.value = message.data;
-    else if (message.field === 64) compare.end = message.data.toString("latin1");
-    else compare.revision = message.value;
+  for (const { field, value, data } of fieldsOf(message)) {
+    if (field === 1) compare.result = value;
+    else if (field === 2) compare.target = value;
+    else if (field === 3) compare.key = data.toString("latin1");
+    else if (field === 7) compare.value = data;
+    else if (field === 64) compare.end = data.toString("latin1");
+    else compare.revision = value;
   }
   return compare;
 }
 
-function readRequest(outer: MessageReader): Request {
-  outer.next();
+function readRequest(message: Buffer): Request {
+  const [outer] = fieldsOf(message);
   const kind = (["get", "put", "delete"] as const)[outer.field - 1];
   const request = { kind, key: "", end: "", value: nothing, limit: 0, keysOnly: false };
-  for (const { message } = outer; message.next(); ) {
-    if (message.field === 1) request.key = message.data.toString("latin1");
-    else if (message.field === 2 && kind === "put") request.value = message.data;
-    else if (message.field === 2) request.end = message.data.toString("latin1");
-    else if (message.field === 3) request.limit = message.value;
-    else if (message.field === 8) request.keysOnly = message.value === 1;
+  for (const { field, value, data } of fieldsOf(outer.data)) {
+    if (field === 1) request.key = data.toString("latin1");
+    else if (field === 2 && kind === "put") request.value = data;
+    else if (field === 2) request.end = data.toString("latin1");
+    else if (field === 3) request.limit = value;
+    else if (field === 8) request.keysOnly = value === 1;
   }
   return request;
 }
 
-function readTransaction(message: MessageReader): Transaction {
+function readTransaction(message: Buffer): Transaction {
   const found: Transaction = { compare: [], success: [], failure: [] };
-  while (message.next()) {
-    if (message.field === 1) found.compare.push(readCompare(message.message));
-    else found[message.field === 2 ? "success" : "failure"].push(readRequest(message.message));
+  for (const { field, data } of fieldsOf(message)) {
+    if (field === 1) found.compare.push(readCompare(data));
+    else found[field === 2 ? "success" : "failure"].push(readRequest(data));
   }
   return found;
 }
 
-function integersOf(request: Buffer): number[] {
-  const integers: number[] = [];
-  for (const message = new MessageReader(request); message.next(); )
-    integers[message.field] = message.value;
-  return integers;
-}
+/** The integer in the first field of a request. */
+const firstIntegerOf = (request: Buffer): number =>
+  fieldsOf(request).find(({ field }) => field === 1)?.value ?? 0;
 
 function writeVersion({ key, value, created, modified }: Version, keysOnly = false): MessageWriter {
   const message = new MessageWriter().data(1, Buffer.from(key, "latin1"));
@@ -93,7 +111,7 @@ function requireSpace({ store, member, quotaBytes }: Answering, { success, failu
 }
 
 function transact(at: Answering, bytes: Buffer): Buffer {
-  const transaction = readTransaction(new MessageReader(bytes));
+  const transaction = readTransaction(bytes);
   requireSpace(at, transaction);
   const { succeeded, found } = at.store.transact(transaction);
   const response = headerOf(at.store).integer(2, Number(succeeded));
@@ -109,7 +127,7 @@ function transact(at: Answering, bytes: Buffer): Buffer {
 
 /** Lists the alarms, or ends that of the member which the request names. */
 function alarm({ store }: Answering, request: Buffer): Buffer {
-  const disarms = integersOf(request)[1] === 2;
+  const disarms = firstIntegerOf(request) === 2;
   const listed = [...store.alarms].filter((member) => !disarms || request.includes(idOf(member)));
   const response = headerOf(store);
   for (const member of listed) {
@@ -128,7 +146,7 @@ export function answer(at: Answering, path: string, request: Buffer): Buffer {
     const status = headerOf(store).integer(3, store.fileBytes).integer(9, store.usedBytes);
     return bytesOf(status.integer(12, at.quotaBytes));
   }
-  if (path === method.compact) store.compact(integersOf(request)[1] ?? 0);
+  if (path === method.compact) store.compact(firstIntegerOf(request));
   else if (path === method.defragment) store.fileBytes = store.usedBytes;
   else throw new GrpcError(unimplemented, `the model has no ${path}`);
   return bytesOf(headerOf(store));
@@ -137,7 +155,7 @@ export function answer(at: Answering, path: string, request: Buffer): Buffer {
 /** Begins a watch. @returns a function that ends it. */
 export function watch(store: EtcdStore, request: Buffer, send: (response: Buffer) => void) {
   // A request for a watch has the fields of a read, with the first revision in place of the limit.
-  const { limit: from, ...range } = readRequest(new MessageReader(request));
+  const { limit: from, ...range } = readRequest(request);
   const report = (changes: readonly Version[]): void => {
     const events = changes.filter(({ key, modified }) => modified >= from && isIn(key, range));
     if (events.length === 0) return;

@@ -6,17 +6,19 @@ import { GrpcConnection, type GrpcError } from "../../../src/platform/net/grpc.t
 import { chooser } from "../../../src/platform/testing/chooser.ts";
 import { runSeed, sized } from "../../../src/platform/testing/sized.ts";
 import { until } from "../../../src/platform/testing/wait.ts";
-import { MessageReader, MessageWriter } from "../../../src/storage/log/etcd/client/protobuf.ts";
+import type { MessageWriter } from "../../../src/storage/log/etcd/client/protobuf.ts";
 import {
   type Comparison,
   type EtcdTransaction,
   encodeCompaction,
+  encodeDisarm,
   encodeTransaction,
   encodeWatch,
   method,
   type Operation,
 } from "../../../src/storage/log/etcd/client/requests.ts";
 import {
+  decodeAlarms,
   decodeStatus,
   decodeTransaction,
   decodeWatch,
@@ -150,12 +152,7 @@ async function fillAndFree(call: Call): Promise<unknown[]> {
   const small = { success: [{ ...put, value: Buffer.of(1) }] };
   const isLarge = async () =>
     decodeStatus(await call(method.status, [])).fileBytes > quotaBytes / 2;
-  const alarms = async (): Promise<Buffer[]> => {
-    const found: Buffer[] = [];
-    for (const list = new MessageReader(await call(method.alarm, [])); list.next(); )
-      if (list.field === 2) found.push(list.data);
-    return found;
-  };
+  const alarms = async () => decodeAlarms(await call(method.alarm, []));
   await until(async () => (await attempt({ success: [put] })) !== "ok");
   const answers: unknown[] = [await attempt(small), (await alarms()).length];
   answers.push(
@@ -167,12 +164,9 @@ async function fillAndFree(call: Call): Promise<unknown[]> {
   answers.push(await isLarge());
   await call(method.defragment, []);
   answers.push(await isLarge(), await attempt(small));
-  const disarm = () => new MessageWriter().integer(1, 2).integer(3, 1).finish();
-  await call(method.alarm, disarm());
+  await call(method.alarm, encodeDisarm(0n).finish());
   answers.push(await attempt(small));
-  // The member's id is the first field of an alarm, and the second one of a request.
-  for (const alarm of await alarms())
-    await call(method.alarm, [...disarm(), Buffer.of(2 << 3), alarm.subarray(1, -2)]);
+  for (const { member } of await alarms()) await call(method.alarm, encodeDisarm(member).finish());
   return [...answers, await attempt(small), (await alarms()).length];
 }
 

@@ -3,7 +3,7 @@
 // Method: vectors that the package go.etcd.io/etcd/api/v3 3.6.6 wrote; then truncations, bit flips.
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../../../base/errors.ts";
-import type { MessageWriter } from "./protobuf.ts";
+import { MessageWriter } from "./protobuf.ts";
 import {
   encodeCompaction,
   encodeDisarm,
@@ -11,7 +11,14 @@ import {
   encodeTransaction,
   encodeWatch,
 } from "./requests.ts";
-import { decodeStatus, decodeToken, decodeTransaction, decodeWatch } from "./responses.ts";
+import {
+  decodeAlarms,
+  decodeMembers,
+  decodeStatus,
+  decodeToken,
+  decodeTransaction,
+  decodeWatch,
+} from "./responses.ts";
 import vectors from "./testdata/messages.json" with { type: "json" };
 
 const key = (text: string): Buffer => Buffer.from(text);
@@ -81,6 +88,43 @@ test("responses: the vectors of etcd's own package", () => {
   const status = { member, fileBytes: 20_480, usedBytes: 16_384, quotaBytes: 2 ** 31 };
   expect(decodeStatus(bytes("status"))).toEqual(status);
   expect(decodeToken(bytes("token"))).toBe("XgQZqGUhNmUYsuZT.9");
+});
+
+const encoded = (message: MessageWriter): Buffer => Buffer.concat(message.finish());
+
+test("responses: keys and values are views of the response, not copies", () => {
+  const response = bytes("watchResponse");
+  const [{ entry }] = decodeWatch(response).events;
+  response.fill("x");
+  expect(entry).toMatchObject({ key: key("xxxxxxxx"), value: key("xxxxx") });
+});
+
+test("responses: member ids keep all 64 bits, and a name may be invalid UTF-8", () => {
+  const listing = (item: MessageWriter) => encoded(new MessageWriter().message(2, item));
+  const alarm = new MessageWriter().wide(1, member).integer(2, 1);
+  expect(decodeAlarms(listing(alarm))).toEqual([{ member, kind: 1 }]);
+  const named = new MessageWriter().wide(1, member).data(2, Buffer.of(0x61, 0xff));
+  expect(decodeMembers(listing(named))).toEqual([{ id: member, name: "a\ufffd" }]);
+});
+
+test("responses: a revision that is negative or above 2^53 is rejected, not rounded", () => {
+  const at = (revision: bigint) =>
+    decodeTransaction(
+      encoded(new MessageWriter().message(1, new MessageWriter().wide(3, revision))),
+    );
+  expect(at(2n ** 53n - 1n).revision).toBe(Number.MAX_SAFE_INTEGER);
+  for (const revision of [2n ** 53n, BigInt.asUintN(64, -1n)])
+    expect(() => at(revision)).toThrow("FORMAT_RANGE");
+});
+
+test.each([
+  ["a truncated integer", "1080", "FORMAT_TRUNCATED"],
+  ["a length beyond the end", "1affffffff0f", "FORMAT_TRUNCATED"],
+  ["an unknown wire type", "3f", "FORMAT_RANGE"],
+  ["an integer of 11 bytes", `0a0c18${"80".repeat(10)}01`, "FORMAT_RANGE"],
+  ["deeply nested groups", "3b".repeat(100_000), "FORMAT_RANGE"],
+])("responses: %s is a coded error", (_, hex, code) => {
+  expect(() => decodeTransaction(Buffer.from(hex, "hex"))).toThrow(code);
 });
 
 const decoders = [

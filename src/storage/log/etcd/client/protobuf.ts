@@ -1,12 +1,12 @@
 /**
- * The wire format of Protocol Buffers, as far as etcd's API needs it. Large byte strings are not
- * copied. Specification: https://protobuf.dev/programming-guides/encoding/.
+ * Encodes requests in the wire format of Protocol Buffers. Unlike `toBinary` of the protobuf
+ * package, it does not copy large byte strings, such as log entries.
+ * Specification: https://protobuf.dev/programming-guides/encoding/.
  * @module
  */
 import { ByteWriter } from "../../../../base/bytes.ts";
-import { StrongroomError } from "../../../../base/errors.ts";
 
-const wireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
+const wireType = { varint: 0, bytes: 2 } as const;
 /** Longer byte strings are sent from the caller's memory. */
 const copiedBytesMax = 1024;
 
@@ -85,102 +85,5 @@ export class MessageWriter {
     }
     parts.push(small.subarray(from));
     return parts;
-  }
-}
-
-/** Reads the fields of one message in sequence. */
-export class MessageReader {
-  /** Number of the current field. */
-  field = 0;
-  /** Its value if it is an integer. Above 2^53 it is rounded. */
-  value = 0;
-  private readonly buffer: Buffer;
-  private readonly end: number;
-  private at: number;
-  private from = 0;
-  private to = 0;
-
-  constructor(buffer: Buffer, at = 0, end = buffer.length) {
-    this.buffer = buffer;
-    this.at = at;
-    this.end = end;
-  }
-
-  /**
-   * Goes to the next field. Returns false at the end of the message.
-   * @throws FORMAT_TRUNCATED, FORMAT_RANGE.
-   */
-  next(): boolean {
-    if (this.at === this.end) return false;
-    const tag = this.varint();
-    this.field = Math.floor(tag / 8);
-    this.from = this.at;
-    this.to = this.at;
-    this.value = 0;
-    switch (tag % 8) {
-      case wireType.varint:
-        this.value = this.varint();
-        break;
-      case wireType.bytes:
-        this.skip(this.varint());
-        break;
-      case wireType.fixed64:
-        this.skip(8);
-        break;
-      case wireType.fixed32:
-        this.skip(4);
-        break;
-      default:
-        throw new StrongroomError("FORMAT_RANGE", `wire type ${tag % 8}`);
-    }
-    return true;
-  }
-
-  private varint(): number {
-    let value = 0;
-    for (let factor = 1, n = 0; n < 10; n++, factor *= 0x80) {
-      if (this.at === this.end) throw new StrongroomError("FORMAT_TRUNCATED", "an integer");
-      const byte = this.buffer[this.at++];
-      value += (byte & 0x7f) * factor;
-      if (byte < 0x80) return value;
-    }
-    throw new StrongroomError("FORMAT_RANGE", "an integer with more than 10 bytes");
-  }
-
-  private skip(bytes: number): void {
-    if (bytes > this.end - this.at)
-      throw new StrongroomError("FORMAT_TRUNCATED", `field ${this.field}`);
-    this.from = this.at;
-    this.at += bytes;
-    this.to = this.at;
-  }
-
-  /** The current field as an integer that must be exact. @throws FORMAT_RANGE. */
-  get exact(): number {
-    if (this.value > Number.MAX_SAFE_INTEGER)
-      throw new StrongroomError("FORMAT_RANGE", "integer above 2^53");
-    return this.value;
-  }
-
-  /** The current field as an unsigned integer of 64 bits. */
-  get wide(): bigint {
-    let value = 0n;
-    for (let at = this.at - 1; at >= this.to; at--)
-      value = (value << 7n) | BigInt(this.buffer[at] & 0x7f);
-    return BigInt.asUintN(64, value);
-  }
-
-  /** The current field as bytes: a view, not a copy. */
-  get data(): Buffer {
-    return this.buffer.subarray(this.from, this.to);
-  }
-
-  get text(): string {
-    return this.buffer.toString("utf8", this.from, this.to);
-  }
-
-  /** The current field as a message. */
-  get message(): MessageReader {
-    return new MessageReader(this.buffer, this.from, this.to);
   }
 }

@@ -1,8 +1,12 @@
 /**
- * Responses of etcd's API v3. Unknown fields are skipped, as newer servers may send more.
+ * Decodes the responses of etcd's API v3, using the schema in proto/strongroom/etcd. Keys and
+ * values are views of the response, not copies. Unknown fields are skipped, because newer servers
+ * may send more.
  * @module
  */
-import { MessageReader } from "./protobuf.ts";
+import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
+import { StrongroomError } from "../../../../base/errors.ts";
+import * as etcd from "../../../../proto/strongroom/etcd/v3/responses_pb.ts";
 
 export interface KeyValue {
   key: Buffer;
@@ -60,116 +64,87 @@ export interface StatusResult {
 }
 
 const nothing: Buffer = Buffer.alloc(0);
+const readOptions = { readUnknownFields: false };
+const deleteEvent = 1;
 
-function readRevision(header: MessageReader): number {
-  let revision = 0;
-  while (header.next()) if (header.field === 3) revision = header.exact;
-  return revision;
-}
-
-function readKeyValue(message: MessageReader): KeyValue {
-  const found: KeyValue = { key: nothing, value: nothing, createRevision: 0, modRevision: 0 };
-  while (message.next()) {
-    if (message.field === 1) found.key = message.data;
-    else if (message.field === 2) found.createRevision = message.exact;
-    else if (message.field === 3) found.modRevision = message.exact;
-    else if (message.field === 5) found.value = message.data;
+/** @throws FORMAT_TRUNCATED, FORMAT_RANGE. */
+function decode<Schema extends DescMessage>(
+  schema: Schema,
+  response: Buffer,
+): MessageShape<Schema> {
+  try {
+    return fromBinary(schema, response, readOptions);
+  } catch (error) {
+    const code = error instanceof RangeError ? "FORMAT_TRUNCATED" : "FORMAT_RANGE";
+    throw new StrongroomError(code, `${schema.name}: ${(error as Error).message}`);
   }
-  return found;
 }
 
-function readRange(message: MessageReader): RangeResult {
-  const result: RangeResult = { found: [], more: false, count: 0 };
-  while (message.next()) {
-    if (message.field === 2) result.found.push(readKeyValue(message.message));
-    else if (message.field === 3) result.more = message.value === 1;
-    else if (message.field === 4) result.count = message.exact;
-  }
-  return result;
+/** @throws FORMAT_RANGE if a double cannot represent the value exactly. */
+function exact(value = 0n): number {
+  const number = Number(value);
+  if (!Number.isSafeInteger(number))
+    throw new StrongroomError("FORMAT_RANGE", "integer above 2^53");
+  return number;
 }
 
-/** @throws FORMAT_TRUNCATED, FORMAT_RANGE, as all functions below. */
+/** The decoder returns a `subarray` of the response, which is a Buffer like the response itself. */
+const bufferOf = (field: Uint8Array | undefined): Buffer => (field ?? nothing) as Buffer;
+
+function keyValueOf(kv: etcd.KeyValue | undefined): KeyValue {
+  return {
+    key: bufferOf(kv?.key),
+    value: bufferOf(kv?.value),
+    createRevision: exact(kv?.createRevision),
+    modRevision: exact(kv?.modRevision),
+  };
+}
+
+/** @throws FORMAT_TRUNCATED, FORMAT_RANGE, like all functions below. */
 export function decodeTransaction(response: Buffer): TransactionResult {
-  const result: TransactionResult = { revision: 0, succeeded: false, ranges: [] };
-  const message = new MessageReader(response);
-  while (message.next()) {
-    if (message.field === 1) result.revision = readRevision(message.message);
-    else if (message.field === 2) result.succeeded = message.value === 1;
-    else if (message.field === 3) {
-      const operation = message.message;
-      while (operation.next())
-        if (operation.field === 1) result.ranges.push(readRange(operation.message));
-    }
-  }
-  return result;
-}
-
-function readEvent(message: MessageReader): WatchEvent {
-  const event: WatchEvent = { deleted: false, entry: readKeyValue(new MessageReader(nothing)) };
-  while (message.next()) {
-    if (message.field === 1) event.deleted = message.value === 1;
-    else if (message.field === 2) event.entry = readKeyValue(message.message);
-  }
-  return event;
+  const { header, succeeded, responses } = decode(etcd.TxnResponseSchema, response);
+  const ranges: RangeResult[] = [];
+  for (const { responseRange: range } of responses)
+    if (range !== undefined)
+      ranges.push({
+        found: range.kvs.map(keyValueOf),
+        more: range.more,
+        count: exact(range.count),
+      });
+  return { revision: exact(header?.revision), succeeded, ranges };
 }
 
 export function decodeWatch(response: Buffer): WatchResult {
-  const result: WatchResult = { canceled: false, events: [] };
-  const message = new MessageReader(response);
-  while (message.next()) {
-    if (message.field === 4) result.canceled = message.value === 1;
-    else if (message.field === 11) result.events.push(readEvent(message.message));
-  }
-  return result;
+  const { canceled, events } = decode(etcd.WatchResponseSchema, response);
+  return {
+    canceled,
+    events: events.map(({ type, kv }) => ({
+      deleted: type === deleteEvent,
+      entry: keyValueOf(kv),
+    })),
+  };
 }
 
 export function decodeToken(response: Buffer): string {
-  const message = new MessageReader(response);
-  let token = "";
-  while (message.next()) if (message.field === 2) token = message.text;
-  return token;
+  return bufferOf(decode(etcd.AuthenticateResponseSchema, response).token).toString();
 }
 
 export function decodeStatus(response: Buffer): StatusResult {
-  const result: StatusResult = { member: 0n, fileBytes: 0, usedBytes: 0, quotaBytes: 0 };
-  const message = new MessageReader(response);
-  while (message.next()) {
-    if (message.field === 1) {
-      const header = message.message;
-      while (header.next()) if (header.field === 2) result.member = header.wide;
-    } else if (message.field === 3) result.fileBytes = message.exact;
-    else if (message.field === 9) result.usedBytes = message.exact;
-    else if (message.field === 12) result.quotaBytes = message.exact;
-  }
-  return result;
-}
-
-/** The messages in field 2, which follows the header of a response. */
-function listIn(response: Buffer): MessageReader[] {
-  const found: MessageReader[] = [];
-  const message = new MessageReader(response);
-  while (message.next()) if (message.field === 2) found.push(message.message);
-  return found;
+  const status = decode(etcd.StatusResponseSchema, response);
+  return {
+    member: status.header?.memberId ?? 0n,
+    fileBytes: exact(status.dbSize),
+    usedBytes: exact(status.dbSizeInUse),
+    quotaBytes: exact(status.dbSizeQuota),
+  };
 }
 
 export function decodeAlarms(response: Buffer): EtcdAlarm[] {
-  return listIn(response).map((message) => {
-    const alarm: EtcdAlarm = { member: 0n, kind: 0 };
-    while (message.next()) {
-      if (message.field === 1) alarm.member = message.wide;
-      else if (message.field === 2) alarm.kind = message.value;
-    }
-    return alarm;
-  });
+  const { alarms } = decode(etcd.AlarmResponseSchema, response);
+  return alarms.map(({ memberId, alarm }) => ({ member: memberId, kind: alarm }));
 }
 
 export function decodeMembers(response: Buffer): EtcdMember[] {
-  return listIn(response).map((message) => {
-    const member: EtcdMember = { id: 0n, name: "" };
-    while (message.next()) {
-      if (message.field === 1) member.id = message.wide;
-      else if (message.field === 2) member.name = message.text;
-    }
-    return member;
-  });
+  const { members } = decode(etcd.MemberListResponseSchema, response);
+  return members.map(({ id, name }) => ({ id, name: bufferOf(name).toString() }));
 }
