@@ -34,7 +34,7 @@ export interface Failures {
 export interface RetryPolicy {
   /** The delay before the next attempt: a `Backoff`, or constant milliseconds. */
   readonly backoff: Backoff | number;
-  /** Selects the errors to retry. Default: those that the error table marks as retryable. */
+  /** Selects the errors to retry. Default: `isRetryable`. */
   readonly retryIf?: (error: Error, failures: Failures) => boolean;
   /** The maximum number of attempts, including the first. Default: no limit. */
   readonly attemptsMax?: number;
@@ -46,7 +46,8 @@ export interface RetryPolicy {
   readonly signal?: AbortSignal;
 }
 
-const isRetryable = (error: Error): boolean => isStrongroomError(error) && error.retryable;
+/** True for an error that the error table marks as retryable. */
+export const isRetryable = (error: Error): boolean => isStrongroomError(error) && error.retryable;
 
 /**
  * Calls `attempt` until it succeeds or the policy gives up.

@@ -39,7 +39,8 @@ export function withTimeout<T, Fallback = undefined>(
 }
 
 /** Settles like `work`, but rejects with the signal's reason as soon as the signal is aborted. */
-export function abortable<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+export function abortable<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work;
   return new Promise((resolve, reject) => {
     const giveUp = (): void => reject(signal.reason);
     work.then(resolve, reject).finally(() => signal.removeEventListener("abort", giveUp));

@@ -5,7 +5,10 @@
  * until the rules of the file hold.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
+import { retry } from "../base/retry.ts";
+import { withTimeout } from "../base/timeout.ts";
 import { type Logger, loggableFields } from "../cli/serve/logger.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
@@ -14,8 +17,8 @@ import { type AclFile, parseFile } from "../servers/redis/acl-file.ts";
 import { storedPasswords } from "../servers/redis/config/options.ts";
 
 const retryMs = 200;
-/** The start waits for so many attempts. Later ones run in the background. */
-const attemptsAwaited = 25;
+/** Startup waits this long. Later attempts run in the background. */
+const waitMsMax = 5000;
 
 /**
  * Applies the ACL file, or the `user` lines of the configuration file in the same way.
@@ -52,29 +55,21 @@ async function load(node: StrongroomNode, path: string, text: string, logger: Lo
   const isPlaceholder = found.users.size === 0 && !users.knowsFile;
   const isChanged = !isPlaceholder && users.lockUntilLoaded(text);
   let failure: unknown = null;
-  /** @returns true once the group has recorded this file. */
-  const attempt = async (count: number): Promise<boolean> => {
-    for (let n = 0; n < count; n++) {
-      const atLeader = cluster?.leads === false ? cluster.changeUsers.bind(cluster) : undefined;
-      try {
-        if (users.isLocked) await users.load(found.users, text, atLeader);
-        if (!users.isLocked) {
-          await users.noteFile(text, atLeader);
-          if (isChanged) logger.info({ users: found.users.size }, "loaded the changed ACL file");
-          return true;
-        }
-      } catch (error) {
-        failure = error;
-      }
-      await systemScheduler.delay(retryMs);
-    }
-    return false;
+  const onRetry = (error: Error): void => {
+    failure = error;
   };
-  if (await attempt(attemptsAwaited)) return;
+  const policy = { backoff: retryMs, retryIf: () => true, onRetry };
+  const storing = retry({ scheduler: systemScheduler }, policy, async () => {
+    const atLeader = cluster?.leads === false ? cluster.changeUsers.bind(cluster) : undefined;
+    if (users.isLocked) await users.load(found.users, text, atLeader);
+    if (users.isLocked) throw new StrongroomError("PEER_BEHIND", "the users are not applied yet");
+    await users.noteFile(text, atLeader);
+    if (isChanged) logger.info({ users: found.users.size }, "loaded the changed ACL file");
+  });
+  await withTimeout(systemScheduler, waitMsMax, storing);
   if (users.isLocked)
     logger.error(
       failure === null ? {} : loggableFields(failure),
       "the node cannot store the users of the changed ACL file, and admits nobody until it can",
     );
-  void attempt(Number.POSITIVE_INFINITY);
 }

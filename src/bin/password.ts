@@ -4,6 +4,8 @@
  * this node only, while the attempts continue in the background.
  * @module
  */
+import { retry } from "../base/retry.ts";
+import { withTimeout } from "../base/timeout.ts";
 import { type Logger, loggableFields } from "../cli/serve/logger.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
@@ -16,19 +18,20 @@ export async function storePassword(node: StrongroomNode, logger: Logger): Promi
   const { cluster } = node;
   const { users } = node.engine;
   let failure: unknown = null;
-  const store = async (): Promise<boolean> => {
-    for (;;) {
-      const atLeader = cluster?.leads === false ? cluster.changeUsers.bind(cluster) : undefined;
-      try {
-        await users.storeRequired(atLeader);
-        return true;
-      } catch (error) {
-        failure = error;
-      }
-      await systemScheduler.delay(retryMs);
-    }
+  const onRetry = (error: Error): void => {
+    failure = error;
   };
-  const isStored = await Promise.race([store(), systemScheduler.delay(waitMsMax)]);
+  const storing = retry(
+    { scheduler: systemScheduler },
+    { backoff: retryMs, retryIf: () => true, onRetry },
+    async () => {
+      await users.storeRequired(
+        cluster?.leads === false ? cluster.changeUsers.bind(cluster) : undefined,
+      );
+      return true;
+    },
+  );
+  const isStored = await withTimeout(systemScheduler, waitMsMax, storing);
   if (isStored !== true)
     logger.warn(
       failure === null ? {} : loggableFields(failure),

@@ -8,7 +8,9 @@
  * docs/decisions/0092-cluster-node.md.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { withTimeout } from "../base/timeout.ts";
 import type { Encryption } from "../control/guards.ts";
 import { registerWriter, rotateSoon } from "../key-management/register.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -186,7 +188,7 @@ export class Leadership {
   private async drained(): Promise<void> {
     const { proposer, node, applier } = this.replica;
     if (applier.haltedBy !== null) return;
-    await Promise.race([proposer.drained(), node.scheduler.delay(outcomeMsMax)]);
+    await withTimeout(node.scheduler, outcomeMsMax, proposer.drained());
   }
 
   /** Ends the membership. Must come before the group stops. */
@@ -199,7 +201,7 @@ export class Leadership {
     await this.log.close();
     proposer.abandon();
     // An entry may wait for free space in memory, which a full disk never gives.
-    await Promise.race([this.running, node.scheduler.delay(outcomeMsMax)]);
+    await withTimeout(node.scheduler, outcomeMsMax, this.running);
     proposer.giveUp(new StrongroomError("NODE_STOPPING"));
   }
 }

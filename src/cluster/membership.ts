@@ -3,7 +3,9 @@
  * keeps the shared keyring document up to date.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { withTimeout } from "../base/timeout.ts";
 import type { Encryption } from "../control/guards.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
@@ -180,7 +182,7 @@ export class Membership {
       await groups.refresh();
       await groups.refresh();
     };
-    await Promise.race([meet(), scheduler.delay(meetingMsMax)]);
+    await withTimeout(scheduler, meetingMsMax, meet());
   }
 
   /** Gives the list of groups to `trust`. The leader also enters what it has accepted. */

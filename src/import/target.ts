@@ -3,9 +3,11 @@
  * lane of its own, which has its own connection and its own record.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { type RetryPolicy, retry } from "../base/retry.ts";
 import { slotCount } from "../base/slots.ts";
+import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { ReplyError } from "../resp/values.ts";
 import { databasesMax } from "../state/keyspace/encoding-limits.ts";
 import { RedisClient, replyText, sideError } from "./client.ts";
@@ -101,28 +103,31 @@ export class Target {
     report: Report,
     work: (client: RedisClient, isRepeated: boolean) => Promise<unknown>,
   ): Promise<void> {
-    let lostMs: number | null = null;
-    for (;;) {
-      const beganMs = Date.now();
-      let client: RedisClient | undefined;
-      try {
-        client = await this.connect(group);
-        await work(client, lostMs !== null);
-        return;
-      } catch (error) {
-        if (!isStrongroomError(error, "IMPORT_TARGET_FAILED") || client?.isLost === false)
-          throw error;
-        if (lostMs === null || (client !== undefined && Date.now() - beganMs > steadyMs)) {
-          lostMs = Date.now();
-          report.note(`${error.message}: trying again for ${lostMsMax / 60_000} minutes`);
-        }
-        if (Date.now() - lostMs > lostMsMax) throw error;
-      } finally {
+    const { clock } = keepAliveTime;
+    let client: RedisClient | undefined;
+    let isRepeated = false;
+    const policy: RetryPolicy = {
+      backoff: retryMs,
+      retryIf: (error, { failingMs }) =>
+        isStrongroomError(error, "IMPORT_TARGET_FAILED") &&
+        client?.isLost !== false &&
+        failingMs <= lostMsMax,
+      onRetry: (error, { count }) => {
         client?.close();
-      }
-      await delay(retryMs);
-      checkStop(report);
-    }
+        client = undefined;
+        isRepeated = true;
+        if (count === 1)
+          report.note(`${error.message}: trying again for ${lostMsMax / 60_000} minutes`);
+      },
+    };
+    await retry(keepAliveTime, policy, async (progressed) => {
+      if (isRepeated) checkStop(report);
+      const beganMs = clock.monotonicMs();
+      client = await this.connect(group);
+      await work(client, isRepeated).finally(() => {
+        if (clock.monotonicMs() - beganMs > steadyMs) progressed();
+      });
+    }).finally(() => client?.close());
   }
 
   /** As `resuming`, for all groups at once. */

@@ -4,15 +4,21 @@
  * reachable. An embedded node is the only member.
  * @module
  */
+
 import type { KeyId } from "../base/brand.ts";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { type RetryPolicy, retry } from "../base/retry.ts";
 import type { Proof } from "../replica/api/key-api.ts";
 import type { PeerCalls } from "../replica/api/peer-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
 
-const attemptsMax = 50;
-const pauseMs = 100;
+/** Gives the other nodes five seconds to catch up. */
+const memberRetries: RetryPolicy = {
+  backoff: 100,
+  attemptsMax: 50,
+  retryIf: (error) => isStrongroomError(error, "CONTROL_MEMBER_INCAPABLE", "KEY_IN_USE"),
+};
 
 interface Problem {
   readonly nodeId: string;
@@ -54,12 +60,10 @@ export async function requireHeld(replica: Replica, keyId: KeyId): Promise<void>
     const { cluster } = await member.status();
     return cluster?.heldKeys.includes(keyId) === true ? null : `it lacks key ${keyId}`;
   };
-  for (let attempt = 1; ; attempt++) {
+  await retry({ scheduler }, memberRetries, async () => {
     const problem = await firstProblem(replica, lacks);
-    if (problem === null) return;
-    if (attempt === attemptsMax) throw incapable(problem);
-    await scheduler.delay(pauseMs);
-  }
+    if (problem !== null) throw incapable(problem);
+  });
 }
 
 function incapable({ nodeId, text }: Problem): StrongroomError {
@@ -132,15 +136,15 @@ export async function requireUnusedByMembers(replica: Replica, keyId: number): P
     return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
   await requireAllRunning(replica);
-  for (let attempt = 1; ; attempt++) {
+  // A follower learns a little later that the leader has deleted log entries.
+  await retry({ scheduler }, memberRetries, async () => {
     const problem = await firstProblem(replica, left);
     if (problem === null) return;
-    const { nodeId, text } = problem;
-    if (attempt === attemptsMax)
-      throw new StrongroomError("KEY_IN_USE", `key ${keyId}, on node ${nodeId}: ${text}`);
-    // A follower learns a little later that the leader has deleted log entries.
-    await scheduler.delay(pauseMs);
-  }
+    throw new StrongroomError(
+      "KEY_IN_USE",
+      `key ${keyId}, on node ${problem.nodeId}: ${problem.text}`,
+    );
+  });
 }
 
 /**

@@ -5,7 +5,9 @@
  * docs/decisions/0038.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { withTimeout } from "../base/timeout.ts";
 import type { ControlEvent, EventKind } from "../control/history.ts";
 import type { Proposal } from "../control/start.ts";
 import { noStamp, requestBytes, type Stamp } from "../formats/codec/stamp.ts";
@@ -58,11 +60,9 @@ export class KeyRequests {
   }
 
   private bounded<T>(work: Promise<T>, msMax: number): Promise<T> {
-    const late = this.replica.node.scheduler.delay(msMax).then((): never => {
+    return withTimeout(this.replica.node.scheduler, msMax, work, () => {
       throw new StrongroomError("KEY_OPERATION_TIMEOUT", `after ${msMax} ms`);
     });
-    late.catch(() => {});
-    return Promise.race([work, late]);
   }
 
   /**

@@ -7,6 +7,7 @@
 import type { BackupSource } from "../backup/read/source.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { type RetryPolicy, retry } from "../base/retry.ts";
 import { KeyForwarding } from "../cluster/key-forwarding.ts";
 import type { Membership } from "../cluster/membership.ts";
 import type { BasePlace } from "../formats/backup/content.ts";
@@ -172,17 +173,17 @@ export class ServingNode implements StrongroomNode {
   /** Opens the group again, with the data of another node if its own is too old. */
   private async rejoin(): Promise<void> {
     const { member, node } = this;
-    while (member !== null && this.closing === null) {
-      try {
-        const { replica, membership } = await member.enter();
-        this.serve(replica, membership);
-        return;
-      } catch (error) {
-        if (this.closing !== null || node.stopping()) return;
-        node.alarm("rejoin-failed", error as Error);
-        await node.scheduler.delay(retryMs);
-      }
-    }
+    const policy: RetryPolicy = {
+      backoff: retryMs,
+      retryIf: () => this.closing === null && !node.stopping(),
+      onRetry: (error) => node.alarm("rejoin-failed", error),
+    };
+    // Only a stop ends the attempts with an error.
+    await retry(node, policy, async () => {
+      if (member === null || this.closing !== null) return;
+      const { replica, membership } = await member.enter();
+      this.serve(replica, membership);
+    }).catch(() => {});
   }
 
   status(): NodeStatus {

@@ -3,9 +3,11 @@
  * restore of several hours must outlast a short outage.
  * @module
  */
+
 import { formatDuration } from "../../base/duration.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
+import { exponentialBackoff, type RetryPolicy, retry } from "../../base/retry.ts";
 import type { Kek } from "../../control/deks.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
@@ -32,7 +34,7 @@ export interface BackupSource extends Tolerance {
 }
 
 export const retryMsDefault = 600_000;
-const pauseMs = { first: 100, max: 5000, step: 250 } as const;
+const backoff = exponentialBackoff(100, 5000);
 /** An outage is reported when it has lasted for a moment, and then at this interval. */
 const noticeMs = { first: 500, every: 30_000 } as const;
 /** A week of records is too much for the time limit of one listing. */
@@ -46,46 +48,35 @@ export function checkSignal({ signal }: Pick<BackupSource, "signal">): void {
 /** The call that reports the present outage of each source, so that the others are silent. */
 const reporters = new WeakMap<BackupSource, object>();
 
-/** @throws RESTORE_INTERRUPTED. */
-async function pause(source: BackupSource, ms: number): Promise<void> {
-  for (let left = ms; left > 0; left -= pauseMs.step) {
-    await source.scheduler.delay(Math.min(left, pauseMs.step));
-    checkSignal(source);
-  }
-}
-
 /**
  * Repeats `work` while the destination or a KEK does not answer.
  * @throws its last error after `retryMs`; RESTORE_INTERRUPTED.
  */
 export async function withRetries<T>(source: BackupSource, work: () => Promise<T>): Promise<T> {
   const { retryMs = retryMsDefault, notify = source.warn } = source;
-  const { clock = systemClock } = source;
+  const { clock = systemClock, scheduler } = source;
   const call = {};
-  const beganMs = clock.monotonicMs();
-  let pausedMs = 0;
   let noticeAtMs: number = noticeMs.first;
+  const policy: RetryPolicy = {
+    backoff,
+    deadlineMs: retryMs,
+    signal: source.signal,
+    retryIf: (error) => isStrongroomError(error, "DESTINATION_UNREACHABLE", "KEK_UNAVAILABLE"),
+    onRetry: (error, { elapsedMs }) => {
+      if (elapsedMs < noticeAtMs || (reporters.get(source) ?? call) !== call) return;
+      reporters.set(source, call);
+      noticeAtMs = elapsedMs + noticeMs.every;
+      const left = formatDuration(Math.ceil((retryMs - elapsedMs) / 1000) * 1000);
+      notify(`${error.message}; retrying for ${left} more`);
+    },
+  };
   try {
-    for (let ms: number = pauseMs.first; ; ms = Math.min(2 * ms, pauseMs.max)) {
-      try {
-        const result = await work();
-        if (reporters.get(source) === call) notify("the outage is over, and the work continues");
-        return result;
-      } catch (error) {
-        checkSignal(source);
-        const isOutage = isStrongroomError(error, "DESTINATION_UNREACHABLE", "KEK_UNAVAILABLE");
-        const waitedMs = Math.max(pausedMs, clock.monotonicMs() - beganMs);
-        if (!isOutage || waitedMs >= retryMs) throw error;
-        if (waitedMs >= noticeAtMs && (reporters.get(source) ?? call) === call) {
-          reporters.set(source, call);
-          noticeAtMs = waitedMs + noticeMs.every;
-          const left = formatDuration(Math.ceil((retryMs - waitedMs) / 1000) * 1000);
-          notify(`${error.message}; retrying for ${left} more`);
-        }
-      }
-      await pause(source, ms);
-      pausedMs += ms;
-    }
+    const result = await retry({ clock, scheduler }, policy, () => work());
+    if (reporters.get(source) === call) notify("the outage is over, and the work continues");
+    return result;
+  } catch (error) {
+    checkSignal(source);
+    throw error;
   } finally {
     if (reporters.get(source) === call) reporters.delete(source);
   }

@@ -4,8 +4,10 @@
  * the id for the user.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
-import { StrongroomError } from "../../base/errors.ts";
+
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { retry } from "../../base/retry.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import type { CliContext } from "../context.ts";
 import type { Options } from "./target.ts";
 
@@ -36,18 +38,16 @@ export async function change<T>(
   call: (requestId: string) => Promise<T>,
 ): Promise<T> {
   const requestId = requestIdOf(context, options);
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await call(requestId);
-    } catch (error) {
-      if (!(error instanceof StrongroomError) || !ambiguous.has(error.code)) throw error;
-      if (attempt < attemptsMax) {
-        await delay(pauseMs);
-        continue;
-      }
-      const detail = `repeat the command with --request-id ${requestId}`;
-      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", detail, { cause: error });
-    }
+  const retryIf = (error: unknown): boolean =>
+    isStrongroomError(error) && ambiguous.has(error.code);
+  try {
+    return await retry(keepAliveTime, { backoff: pauseMs, attemptsMax, retryIf }, () =>
+      call(requestId),
+    );
+  } catch (error) {
+    if (!retryIf(error)) throw error;
+    const detail = `repeat the command with --request-id ${requestId}`;
+    throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", detail, { cause: error });
   }
 }
 

@@ -3,14 +3,15 @@
  * A command makes its first call without this, so that a wrong address fails at once.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+
 import { type ErrorCode, isStrongroomError } from "../../base/errors.ts";
+import { exponentialBackoff, type RetryPolicy, retry } from "../../base/retry.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { CliContext } from "../context.ts";
 import { renderDuration } from "./progress.ts";
 
 const outageMsMax = 300_000;
-const pauseMsMin = 100;
-const pauseMsMax = 1000;
+const backoff = exponentialBackoff(100, 1000);
 /** A shorter outage gets no message. */
 const quietMs = 1000;
 /** Time between two messages about the same outage. */
@@ -45,25 +46,18 @@ export async function retryOutages<T>(
   step: (progressed: () => void) => Promise<T>,
   further: readonly ErrorCode[] | "all" = [],
 ): Promise<T> {
-  let outage: { endMs: number; noticeAtMs: number; pauseMs: number } | null = null;
-  const progressed = (): void => {
-    outage = null;
+  const codes = further === "all" ? [] : [...outageCodes, ...further];
+  let noticeAtMs = quietMs;
+  const policy: RetryPolicy = {
+    backoff,
+    retryIf: (error, { failingMs }) =>
+      isStrongroomError(error, ...codes) && failingMs < outageMsMax,
+    onRetry: (error, { count, failingMs }) => {
+      if (count === 1) noticeAtMs = quietMs;
+      if (failingMs < noticeAtMs) return;
+      context.err(`${error.message}: trying again for ${renderDuration(outageMsMax - failingMs)}`);
+      noticeAtMs = failingMs + noticeMs;
+    },
   };
-  for (;;) {
-    try {
-      return await step(progressed);
-    } catch (error) {
-      if (!isStrongroomError(error)) throw error;
-      if (further !== "all" && ![...outageCodes, ...further].includes(error.code)) throw error;
-      const nowMs = context.clock.monotonicMs();
-      outage ??= { endMs: nowMs + outageMsMax, noticeAtMs: nowMs + quietMs, pauseMs: pauseMsMin };
-      if (nowMs >= outage.endMs) throw error;
-      if (nowMs >= outage.noticeAtMs) {
-        context.err(`${error.message}: trying again for ${renderDuration(outage.endMs - nowMs)}`);
-        outage.noticeAtMs = nowMs + noticeMs;
-      }
-      await delay(outage.pauseMs);
-      outage.pauseMs = Math.min(2 * outage.pauseMs, pauseMsMax);
-    }
-  }
+  return retry({ clock: context.clock, scheduler: keepAliveScheduler }, policy, step);
 }

@@ -4,9 +4,12 @@
  * have started it. So each attempt first looks at the state of both groups.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { parseError, StrongroomError } from "../../base/errors.ts";
+import { isRetryable, type RetryPolicy, retry } from "../../base/retry.ts";
 import { difference, parseSlots } from "../../base/slots.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import type { AdminClient, SlotGroup } from "../../servers/admin/client.ts";
 import { retryOutages } from "../admin/outage.ts";
 import type { CliContext } from "../context.ts";
@@ -71,8 +74,16 @@ function outcomeIn(groups: readonly SlotGroup[], wanted: Migration, number: numb
 
 /** Resolves when the target owns the slots. @throws the reason of the last failure. */
 export async function migrate(context: Context, connect: Connect, wanted: Migration) {
-  for (let attempt = 1; ; attempt++) {
-    const number = await begin(context, connect, wanted, attempt > 1);
+  /** The reason why the last migration was undone. Other errors have already been retried. */
+  let undone: StrongroomError | null = null;
+  const policy: RetryPolicy = {
+    backoff: (count) => pollMs * count,
+    attemptsMax,
+    retryIf: (error) => error === undone && isRetryable(error),
+    onRetry: (error) => context.err(`${error.message}: the move was undone, trying again`),
+  };
+  await retry(keepAliveTime, policy, async () => {
+    const number = await begin(context, connect, wanted, undone !== null);
     if (number === null) return;
     const look = async () => outcomeIn((await (await connect()).getSlots()).groups, wanted, number);
     let outcome = await retryOutages(context, look);
@@ -81,8 +92,7 @@ export async function migrate(context: Context, connect: Connect, wanted: Migrat
       outcome = await retryOutages(context, look);
     }
     if (outcome === "done") return;
-    if (!outcome.retryable || attempt === attemptsMax) throw outcome;
-    context.err(`${outcome.message}: the move was undone, trying again`);
-    await delay(pollMs * attempt);
-  }
+    undone = outcome;
+    throw outcome;
+  });
 }

@@ -3,8 +3,10 @@
  * exists. The nodes do the work, so it continues if this command ends.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../../base/errors.ts";
+import { exponentialBackoff } from "../../base/retry.ts";
 import type { ErasureInfo, ErasureState, ErasureStatus } from "../../replica/api/erasure-api.ts";
 import { change, confirmed } from "../admin/call.ts";
 import { retryOutages } from "../admin/outage.ts";
@@ -27,8 +29,7 @@ const states: readonly ErasureState[] = [
 ];
 /** The admin port takes requests of 64 KiB. Each prefix adds up to 3 bytes. */
 const prefixBytesMax = 60_000;
-const pollMsMin = 50;
-const pollMsMax = 1000;
+const pollBackoff = exponentialBackoff(50, 1000, 1.1);
 /** `--wait` does not wait longer for old backups to expire. */
 const expiryMsMax = 3_600_000;
 
@@ -144,12 +145,8 @@ async function follow(
   const ask = async () =>
     stop.reason === null ? askGroups(context, options, (client) => statusOf(client, id)) : null;
   try {
-    for (
-      let pauseMs = pollMsMin;
-      stop.reason === null;
-      pauseMs = Math.min(pauseMs * 1.1, pollMsMax)
-    ) {
-      await delay(pauseMs);
+    for (let polls = 1; stop.reason === null; polls++) {
+      await delay(pollBackoff(polls));
       // The erasure replaces keys, so the nodes may also refuse each other for a moment.
       const groups = await retryOutages(context, ask, "all");
       if (groups === null) break;

@@ -4,13 +4,16 @@
  * open.
  * @module
  */
+
 import { resolve } from "node:path";
 import { type Audit, noAudit } from "../../audit/event.ts";
 import type { AuditLog } from "../../audit/log.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import { closeToGroup } from "../../platform/disk/group-volume.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
@@ -249,11 +252,7 @@ async function closeAll(closers: Close[]): Promise<Error | null> {
 /** Resolves like `work`, or with "late" if that has not ended `closeMsMax` after a stop request. */
 async function unlessLate<T>(work: Promise<T>, stop: StopRequest, logger: Logger) {
   await Promise.race([work, stop.requested]);
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<"late">((resolve) => {
-    timer = setTimeout(() => resolve("late"), closeMsMax);
-  });
-  const result = await Promise.race([work, late]).finally(() => clearTimeout(timer));
+  const result = await withTimeout(keepAliveScheduler, closeMsMax, work, () => "late" as const);
   if (result === "late")
     logger.error({ closeMsMax }, "the shutdown timed out; the next start recovers from the log");
   return result;

@@ -4,8 +4,10 @@
  * parts of the cluster do not answer.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import { askPositions } from "../../replica/api/ask-positions.ts";
 import type { ExaminedNode } from "../../replica/api/doctor-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
@@ -21,8 +23,8 @@ export function inTime<T>(
   scheduler: Scheduler,
   msMax: number,
 ): Promise<T | Error> {
-  const late = scheduler.delay(msMax).then(() => new StrongroomError("PEER_UNREACHABLE"));
-  return Promise.race([(async () => ask())().catch((error: Error) => error), late]);
+  const unreachable = () => new StrongroomError("PEER_UNREACHABLE");
+  return withTimeout(scheduler, msMax, () => ask(), unreachable).catch((error: Error) => error);
 }
 
 /** Leaves out the nodes that do not answer. */

@@ -4,8 +4,10 @@
  * of the last seconds of writes. So the node flushes first.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { retry } from "../../base/retry.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { matchLog, reportLoss } from "./log-match.ts";
 
@@ -45,15 +47,10 @@ export async function leaveLog(
   replica.follow(reason);
   // After a failure, the node reports the loss while it waits.
   void reportLoss(replica, node.cluster.root.recovery).catch(() => {});
-  while (!stopping() && applier.haltedBy === null) {
-    try {
-      await flush(replica);
-      break;
-    } catch {
-      // The flusher has raised an alarm. Any error but a full disk halts the group.
-      await node.scheduler.delay(retryMs);
-    }
-  }
+  // The flusher raises its own alarm. Any error but a full disk halts the group.
+  await retry(node, { backoff: retryMs, retryIf: () => true }, async () => {
+    if (!stopping() && applier.haltedBy === null) await flush(replica);
+  });
   return reason;
 }
 

@@ -8,9 +8,11 @@
  * docs/decisions/0104-recovery.md.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import { describePosition } from "../../control/positions.ts";
 import { askPositions } from "../../replica/api/ask-positions.ts";
@@ -97,7 +99,7 @@ export class Waiting {
     const { scheduler, stopping } = this.replica.node;
     let isOver = false;
     const ended = work.catch(() => {}).then(() => (isOver = true));
-    while (!isOver && !stopping()) await Promise.race([ended, scheduler.delay(stopPollMs)]);
+    while (!isOver && !stopping()) await withTimeout(scheduler, stopPollMs, ended);
     if (stopping()) throw new StrongroomError("NODE_STOPPING");
     return work;
   }

@@ -8,9 +8,11 @@
  * no key has changed since.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { difference, formatSlots, haveCommon } from "../../base/slots.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import {
   type IncomingMove,
@@ -128,13 +130,12 @@ class Move {
     const { deps, copies } = this;
     const end = deps.monotonicMs() + holdMsMax;
     const release = deps.hold();
-    // A group that does not answer must not make the clients wait longer.
-    const late = deps.scheduler.delay(holdMsMax).then(() => false);
     try {
-      const isReady = await Promise.race([this.prepare(end), late]);
+      // A group that does not answer must not make the clients wait longer.
+      const isReady = await withTimeout(deps.scheduler, holdMsMax, () => this.prepare(end));
       if (!isReady) throw failed(copies.changes > 0 ? tooFast : "a group does not answer in time");
       await this.give();
-      await Promise.race([this.taken(), deps.scheduler.delay(holdMsMax)]);
+      await withTimeout(deps.scheduler, holdMsMax, this.taken());
     } finally {
       this.isOver = true;
       release();

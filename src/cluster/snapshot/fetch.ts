@@ -3,8 +3,10 @@
  * log.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { type RetryPolicy, retry } from "../../base/retry.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
 import { discardIncoming, type Receiver, receiveSnapshot } from "./receive.ts";
@@ -60,18 +62,20 @@ async function fetchFrom(
 ): Promise<number> {
   assert(cluster !== null);
   const held = new Map<string, string>();
-  for (let left = 0; ; left--) {
+  const policy: RetryPolicy = {
+    backoff: (count) => pauseMs * count,
+    attemptsMax: attemptsMax + 1,
+    retryIf: (error) =>
+      held.size > 0 && !stopping() && isStrongroomError(error, "PEER_UNREACHABLE"),
+  };
+  return retry({ scheduler }, policy, (progressed) => {
     const before = new Map(held);
-    try {
-      const need = { from: log.first, position: receiver.position };
-      const stream = cluster.peers.to(member).snapshot(need, before);
-      return await receiveSnapshot(receiver, whileRunning(stream, stopping), held);
-    } catch (error) {
-      if (held.size > before.size) left = attemptsMax;
-      if (left === 0 || stopping() || !isStrongroomError(error, "PEER_UNREACHABLE")) throw error;
-    }
-    await scheduler.delay(pauseMs * (attemptsMax + 1 - left));
-  }
+    const need = { from: log.first, position: receiver.position };
+    const stream = cluster.peers.to(member).snapshot(need, before);
+    return receiveSnapshot(receiver, whileRunning(stream, stopping), held).finally(() => {
+      if (held.size > before.size) progressed();
+    });
+  });
 }
 
 function requireRunning(stopping: () => boolean): void {

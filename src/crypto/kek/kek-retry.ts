@@ -5,12 +5,13 @@
  * stopped.
  * @module
  */
-import type { Alarm } from "../../base/alarm.ts";
-import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
-import type { Scheduler } from "../../base/ports.ts";
 
-const waitMsMin = 200;
-const waitMsMax = 10_000;
+import type { Alarm } from "../../base/alarm.ts";
+import { type ErrorCode, isStrongroomError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/ports.ts";
+import { exponentialBackoff, type RetryPolicy, retry, stoppable } from "../../base/retry.ts";
+
+const backoff = exponentialBackoff(200, 10_000);
 
 /** The errors of a KEK whose owner has withdrawn it. */
 const revocations = new Set<ErrorCode>([
@@ -38,21 +39,14 @@ export interface KekWaiting {
  * @throws the errors of `work`; NODE_STOPPING.
  */
 export async function waitForKek<T>(work: () => Promise<T>, waiting?: KekWaiting): Promise<T> {
-  for (let wait = waitMsMin; ; wait = Math.min(wait * 2, waitMsMax)) {
-    try {
-      return await work();
-    } catch (error) {
-      if (!(error instanceof StrongroomError) || waiting === undefined) throw error;
-      const isAwaited = waiting.awaitsRevoked === true && revocations.has(error.code);
-      if (!error.retryable && !isAwaited) throw error;
-      waiting.alarm("kek-unavailable", error, `startup is waiting: ${error.message}`);
-      await pause(wait, waiting);
-    }
-  }
-}
-
-async function pause(ms: number, { scheduler, stopping }: KekWaiting): Promise<void> {
-  for (let left = ms; left > 0 && !stopping(); left -= waitMsMin)
-    await scheduler.delay(Math.min(left, waitMsMin));
-  if (stopping()) throw new StrongroomError("NODE_STOPPING");
+  if (waiting === undefined) return work();
+  const { scheduler, alarm, stopping, awaitsRevoked = false } = waiting;
+  const policy: RetryPolicy = {
+    backoff,
+    retryIf: (error) =>
+      isStrongroomError(error) &&
+      (error.retryable || (awaitsRevoked && revocations.has(error.code))),
+    onRetry: (error) => alarm("kek-unavailable", error, `startup is waiting: ${error.message}`),
+  };
+  return retry({ scheduler: stoppable(scheduler, stopping) }, policy, () => work());
 }

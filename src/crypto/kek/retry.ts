@@ -4,8 +4,11 @@
  * overload the service when it comes back.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock, Random, Scheduler } from "../../base/ports.ts";
+import { exponentialBackoff, type Failures, isRetryable, retry } from "../../base/retry.ts";
+import { withTimeout } from "../../base/timeout.ts";
 
 export interface RetryLimits {
   /** Maximum duration of one attempt, including the response. */
@@ -78,46 +81,42 @@ export class Caller {
     const start = clock.monotonicMs();
     if (start < this.#restUntilMs)
       throw new StrongroomError("KEK_UNAVAILABLE", `${this.#lastReason}, a moment ago`);
-    for (let tries = 1; ; tries++) {
-      const left = Math.max(start + limits.callMsMax - clock.monotonicMs(), 1);
-      try {
-        return await this.#attempt(work, Math.min(limits.attemptMsMax, left));
-      } catch (error) {
-        const failure = isStrongroomError(error) ? { error } : judge(error);
-        if (!failure.error.retryable) throw failure.error;
-        const pause = this.#pause(tries, failure.retryAfterMs);
-        const over = clock.monotonicMs() - start + pause >= limits.callMsMax;
-        if (tries >= limits.attemptsMax || over) throw this.#exhausted(failure.error, tries);
-        await retryScheduler.delay(pause);
-      }
-    }
+    let delayMs = 0;
+    let tries = 0;
+    let retryAfterMs = 0;
+    const retryIf = (error: Error, { count, elapsedMs }: Failures): boolean => {
+      if (!isRetryable(error)) return false;
+      delayMs = this.#delayMs(count, retryAfterMs);
+      return elapsedMs + delayMs < limits.callMsMax;
+    };
+    const policy = { backoff: () => delayMs, retryIf, attemptsMax: limits.attemptsMax };
+    return retry({ clock, scheduler: retryScheduler }, policy, () => {
+      tries++;
+      const leftMs = Math.max(start + limits.callMsMax - clock.monotonicMs(), 1);
+      return this.#attempt(work, Math.min(limits.attemptMsMax, leftMs)).catch((error) => {
+        const failure: Failure = isStrongroomError(error) ? { error } : judge(error);
+        retryAfterMs = failure.retryAfterMs ?? 0;
+        throw failure.error;
+      });
+    }).catch((error) => {
+      throw isRetryable(error) ? this.#exhausted(error, tries) : error;
+    });
   }
 
-  async #attempt<T>(work: (attempt: Attempt) => Promise<T>, msMax: number): Promise<T> {
-    const controller = new AbortController();
-    let settled = false;
-    const late = this.#deps.scheduler.delay(msMax).then(() => {
-      if (!settled) controller.abort();
+  #attempt<T>(work: (attempt: Attempt) => Promise<T>, msMax: number): Promise<T> {
+    const start = (signal: AbortSignal) => work({ signal });
+    return withTimeout(this.#deps.scheduler, msMax, start, () => {
       throw new StrongroomError("KEK_UNAVAILABLE", `no response within ${Math.round(msMax)} ms`);
     });
-    // Both promises continue after the race. Ignore their later errors.
-    late.catch(() => {});
-    const answer = work({ signal: controller.signal });
-    answer.catch(() => {});
-    try {
-      return await Promise.race([answer, late]);
-    } finally {
-      settled = true;
-    }
   }
 
   /**
    * Full jitter: a random pause up to the exponential bound, but at least as long as the service
    * requested.
    */
-  #pause(tries: number, retryAfterMs = 0): number {
+  #delayMs(tries: number, retryAfterMs: number): number {
     const { limits, random } = this.#deps;
-    const bound = Math.min(limits.pauseMsMin * 2 ** (tries - 1), limits.pauseMsMax);
+    const bound = exponentialBackoff(limits.pauseMsMin, limits.pauseMsMax)(tries);
     const drawn = (random.bytes(4).readUInt32BE() / 2 ** 32) * bound;
     return Math.max(drawn, Math.min(retryAfterMs, limits.pauseMsMax));
   }

@@ -2,8 +2,12 @@
  * Follows the source's stream of changes. If the connection breaks, it continues where it was.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { type Failures, retry } from "../../base/retry.ts";
+import { withTimeout } from "../../base/timeout.ts";
+import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
 import { RedisClient, sideError } from "../client.ts";
 import type { Findings } from "../findings.ts";
 import { checkStop, type Report } from "../report.ts";
@@ -71,23 +75,21 @@ export class SourceFollower {
       () => this.stop(null),
       (error) => this.stop(error),
     );
-    let awaySinceMs = 0;
-    while (this.end === null) {
+    const retryIf = (error: Error, { failingMs }: Failures): boolean =>
+      isStrongroomError(error, "IMPORT_SOURCE_FAILED") && failingMs <= awayMsMax && !this.end;
+    await retry(keepAliveTime, { backoff: lookMs, retryIf }, async (progressed) => {
+      if (this.end !== null) return;
       try {
         this.source ??= await this.reconnect();
-        awaySinceMs = 0;
+        progressed();
         await this.apply(this.source);
-      } catch (error) {
+      } finally {
         this.source?.close();
         this.source = null;
-        awaySinceMs ||= Date.now();
-        const isAway = isStrongroomError(error, "IMPORT_SOURCE_FAILED");
-        if (!isAway || Date.now() - awaySinceMs > awayMsMax) this.stop(error);
-        else if (this.end === null) await delay(lookMs);
       }
-    }
+    }).catch((error) => this.stop(error));
     await watching;
-    if (this.end.error !== null) throw this.end.error;
+    if (this.end?.error) throw this.end.error;
   }
 
   private stop(error: unknown): void {
@@ -122,8 +124,9 @@ export class SourceFollower {
       if (parts.length === 0) {
         reading ??= source.read();
         // A quiet source must not delay the next look at the doubts.
-        const pause = target.storesSuspectKeys ? [delay(lookMs, null)] : [];
-        const bytes = await Promise.race([reading, ...pause]);
+        const bytes: Buffer | null = target.storesSuspectKeys
+          ? await withTimeout(keepAliveScheduler, lookMs, reading, () => null)
+          : await reading;
         if (bytes === null && target.suspectKeys.length === 0) await target.save();
         if (bytes === null) continue;
         reading = null;

@@ -3,8 +3,11 @@
  * until the operator finishes the import. Each lane is a replica of its master.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../../base/errors.ts";
+import { type RetryPolicy, retry } from "../../base/retry.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import { type Endpoint, RedisClient } from "../client.ts";
 import { compare } from "../compare/compare.ts";
 import { loadKeys } from "../load.ts";
@@ -216,8 +219,23 @@ class LiveImport implements Plan {
     const { owner } = this.request;
     const { lane } = flow;
     let client = await this.target.connect(lane.group);
-    let lostMs = 0;
-    for (let next = source, isFirst = true; ; next = null, isFirst = false) {
+    let isFirst = true;
+    let isLost = false;
+    const policy: RetryPolicy = {
+      backoff: retryMs,
+      retryIf: (_, { failingMs }) => isLost && failingMs <= lostMsMax,
+      onRetry: (_, { count }) => {
+        isFirst = false;
+        if (count === 1) this.report.note("lost the connection to the target; retrying");
+      },
+    };
+    await retry(keepAliveTime, policy, async (progressed) => {
+      isLost = false;
+      if (!isFirst) {
+        checkStop(this.report);
+        // If the target is still unreachable, the claim below fails on the old connection.
+        client = await this.target.connect(lane.group).catch(() => client);
+      }
       try {
         const target = await ChangesTarget.claim(client, lane, (present) => {
           const isTaken = !isFirst && present.owner !== owner;
@@ -230,21 +248,14 @@ class LiveImport implements Plan {
             unconfirmed: [],
           };
         });
-        lostMs = 0;
-        return await this.followerOf(flow, target).run(next);
-      } catch (error) {
-        if (client.isLost && lostMs === 0) this.report.note("the target is away: trying again");
-        lostMs ||= Date.now();
-        if (!client.isLost || Date.now() - lostMs > lostMsMax) throw error;
+        progressed();
+        await this.followerOf(flow, target).run(isFirst ? source : null);
       } finally {
-        next?.close();
+        isLost = client.isLost;
+        source?.close();
         client.close();
       }
-      await delay(retryMs);
-      checkStop(this.report);
-      // The next attempt reports a target that is still away.
-      client = await this.target.connect(lane.group).catch(() => client);
-    }
+    });
   }
 
   private followerOf(flow: Flow, target: ChangesTarget): SourceFollower {

@@ -7,7 +7,9 @@
  * the new key. So the keys rotate only after every node has flushed its deletions.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import { exponentialBackoff } from "../../base/retry.ts";
 import { keksOfRewrap } from "../../control/events.ts";
 import { identityOf } from "../../control/planning.ts";
 import type { KeyRow } from "../../control/state.ts";
@@ -29,8 +31,8 @@ import { requireEncryption } from "./schedule.ts";
 import { changeRows, write } from "./writes.ts";
 
 const pollMs = 20;
-/** A small store is done soon, so the pause between two questions grows up to this limit. */
-const pollMsMax = 1000;
+/** A small store is re-encrypted quickly, so polling starts fast and slows down. */
+const pollBackoff = exponentialBackoff(pollMs, 1000, 1.25);
 /** A slot migration that takes longer is reported, and so is a rewrite without progress. */
 const stallMsMax = 60_000;
 
@@ -153,7 +155,7 @@ const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
   const { machine, erasures, node } = replica;
   const index = machine.appliedIndex;
   let last = { sum: -1, atMs: 0 };
-  for (let pauseMs = pollMs; ; pauseMs = Math.min(pauseMs * 1.25, pollMsMax)) {
+  for (let polls = 1; ; polls++) {
     const left = await atEveryNode(replica, rewriteCall, index, { keys, commitTs });
     const now = { sum: left.reduce((all, one) => all + one), atMs: node.clock.monotonicMs() };
     erasures.bytesLeft = Math.max(...left);
@@ -162,7 +164,7 @@ const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
     if (now.sum !== last.sum) last = now;
     if (now.atMs - last.atMs > stallMsMax)
       throw new StrongroomError("ERASE_BLOCKED", "the rewrite stands still: is a disk full?");
-    await node.scheduler.delay(pauseMs);
+    await node.scheduler.delay(pollBackoff(polls));
     requireLeader(replica);
   }
 };

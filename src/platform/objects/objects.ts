@@ -3,8 +3,11 @@
  * A name has parts that `/` separates. No part is empty or begins with a dot.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { abortable, withTimeout } from "../../base/timeout.ts";
+import { keepAliveScheduler } from "../process/scheduler.ts";
 
 /** A destination is not trusted, so a reader does not load an object of any size. */
 export const objectBytesMax = 256 * 1024 * 1024;
@@ -76,26 +79,23 @@ export const requestTimeoutMs = (bytes = 0): number => 20_000 + Math.ceil(bytes 
  * Gives up on `work` after `ms`, or when the caller aborts, even if `work` ignores its signal.
  * @throws DESTINATION_UNREACHABLE then.
  */
-export function within<T>(
-  limit: CallOptions & { readonly url: string; readonly ms: number },
+export async function within<T>(
+  { url, ms, signal }: CallOptions & { readonly url: string; readonly ms: number },
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const ended = new AbortController();
-    const release = (): void => {
-      clearTimeout(timer);
-      limit.signal?.removeEventListener("abort", giveUp);
-    };
-    const giveUp = (): void => {
-      release();
-      reject(new StrongroomError("DESTINATION_UNREACHABLE", `${limit.url}: no answer in time`));
-      ended.abort();
-    };
-    const timer = setTimeout(giveUp, limit.ms);
-    if (limit.signal?.aborted) return giveUp();
-    limit.signal?.addEventListener("abort", giveUp);
-    work(ended.signal).then(resolve, reject).finally(release);
-  });
+  const request = new AbortController();
+  const giveUp = (): never => {
+    request.abort();
+    throw new StrongroomError("DESTINATION_UNREACHABLE", `${url}: no answer in time`);
+  };
+  if (signal?.aborted) giveUp();
+  const answer = withTimeout(
+    keepAliveScheduler,
+    ms,
+    () => abortable(work(request.signal), signal),
+    giveUp,
+  );
+  return answer.catch((error) => (signal?.aborted ? giveUp() : Promise.reject(error)));
 }
 
 /**

@@ -2,15 +2,16 @@
  * The Scheduler port on Node.
  * @module
  */
+
 import { setImmediate as immediate } from "node:timers/promises";
 import type { Scheduler } from "../../base/ports.ts";
 import { abortable } from "../../base/timeout.ts";
+import { systemClock } from "./clock.ts";
 
 function delay(ms: number, signal: AbortSignal | undefined, keepsAlive: boolean): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, ms);
   if (!keepsAlive) timer.unref();
-  if (signal === undefined) return promise;
   return abortable(promise, signal).finally(() => clearTimeout(timer));
 }
 
@@ -24,6 +25,9 @@ export const keepAliveScheduler: Scheduler = {
   yieldNow: () => immediate(),
   delay: (ms, signal) => delay(ms, signal, true),
 };
+
+/** The ports of `retry` for a command, which must stay alive between its attempts. */
+export const keepAliveTime = { clock: systemClock, scheduler: keepAliveScheduler } as const;
 
 /**
  * Keeps the process alive until the work has ended. Hazard: the timers of a node do not, so a

@@ -22,8 +22,7 @@ export class ManualTime {
       const { promise, resolve } = Promise.withResolvers<void>();
       const timer = { atMs: this.ms + ms, fire: resolve };
       this.timers.add(timer);
-      const ended = signal === undefined ? promise : abortable(promise, signal);
-      return ended.finally(() => this.timers.delete(timer));
+      return abortable(promise, signal).finally(() => this.timers.delete(timer));
     },
   };
 

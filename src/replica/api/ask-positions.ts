@@ -2,7 +2,9 @@
  * Asks several nodes for their positions at once.
  * @module
  */
+
 import type { Scheduler } from "../../base/ports.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { PositionReport } from "./recovery-api.ts";
 
@@ -19,12 +21,10 @@ export function askPositions(
   ask: (member: Member) => Promise<PositionReport>,
   scheduler: Scheduler,
 ): Promise<PositionAnswer[]> {
-  const late = scheduler.delay(answerMsMax).then(() => null);
   return Promise.all(
     members.map(async (member) => {
-      // An async function also catches what `ask` throws at once.
-      const report = (async () => ask(member))().catch(() => null);
-      return { member, report: await Promise.race([report, late]) };
+      const asking = withTimeout(scheduler, answerMsMax, () => ask(member));
+      return { member, report: (await asking.catch(() => null)) ?? null };
     }),
   );
 }

@@ -6,10 +6,12 @@
  * full. Every other error halts the group.
  * @module
  */
+
 import type { Alarm } from "../../base/alarm.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
+import { exponentialBackoff, type RetryPolicy, retry, stoppable } from "../../base/retry.ts";
 import { applyControl, readSkip } from "../../control/apply.ts";
 import {
   bootstrapDeks,
@@ -32,8 +34,7 @@ import type { ControlApplier } from "../../state/machine/ports.ts";
 import type { GroupLog } from "../../storage/log/group-log.ts";
 import type { SegmentStore } from "../../storage/store/segments/store.ts";
 
-const waitMsMin = 200;
-const waitMsMax = 10_000;
+const backoff = exponentialBackoff(200, 10_000);
 
 /** The error code for each cause while the executor waits for disk space. */
 const fullCodes = {
@@ -210,14 +211,19 @@ export class ControlExecutor implements ControlApplier {
     this.dropPrepared();
   }
 
-  /** @throws NODE_STOPPING. */
-  private async wait(ms: number): Promise<void> {
-    this.waiting = true;
-    const ends = (): boolean => this.stopped || this.deps.stopping();
-    for (let left = ms; left > 0 && !ends(); left -= waitMsMin)
-      await this.deps.scheduler.delay(Math.min(left, waitMsMin));
-    this.waiting = false;
-    if (ends()) throw new StrongroomError("NODE_STOPPING");
+  /** Sets `waiting` between the attempts. @throws NODE_STOPPING. */
+  private retryEffect(
+    policy: Omit<RetryPolicy, "backoff">,
+    effect: () => Promise<void>,
+  ): Promise<void> {
+    const scheduler = stoppable(this.deps.scheduler, () => this.stopped || this.deps.stopping());
+    const delay = (ms: number): Promise<void> => {
+      this.waiting = true;
+      return scheduler.delay(ms).finally(() => {
+        this.waiting = false;
+      });
+    };
+    return retry({ scheduler: { delay } }, { ...policy, backoff }, effect);
   }
 
   private writeKeyringFile(): Promise<void> {
@@ -235,20 +241,16 @@ export class ControlExecutor implements ControlApplier {
   }
 
   /** Retries while the disk is full. */
-  private async withRoom(of: keyof typeof fullCodes, work: () => Promise<void>): Promise<void> {
-    for (let wait = waitMsMin; ; wait = Math.min(wait * 2, waitMsMax)) {
-      try {
-        await work();
-        return;
-      } catch (error) {
-        const coded = isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL");
-        if (!coded && !isDiskFull(error)) throw error;
-        const full = coded ? error : new StrongroomError(fullCodes[of]);
-        const what = of === "keyringFile" ? "encryption/keys.json" : `enabling ${of} encryption`;
-        this.deps.alarm("disk-full", full, `${what} waits for free disk space: ${full.explain()}`);
-        await this.wait(wait);
-      }
-    }
+  private withRoom(of: keyof typeof fullCodes, work: () => Promise<void>): Promise<void> {
+    const retryIf = (error: Error): boolean =>
+      isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL") || isDiskFull(error);
+    const onRetry = (error: Error): void => {
+      const isCoded = isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL");
+      const full = isCoded ? error : new StrongroomError(fullCodes[of]);
+      const what = of === "keyringFile" ? "encryption/keys.json" : `enabling ${of} encryption`;
+      this.deps.alarm("disk-full", full, `${what} waits for free disk space: ${full.explain()}`);
+    };
+    return this.retryEffect({ retryIf, onRetry }, work);
   }
 
   /**
@@ -286,18 +288,13 @@ export class ControlExecutor implements ControlApplier {
   }
 
   /** Unwraps a DEK into the keystore. Retries while no KEK can be reached. */
-  private async open(key: WrappedDek, cluster: Uint8Array): Promise<void> {
+  private open(key: WrappedDek, cluster: Uint8Array): Promise<void> {
     const { keystore, keks, alarm } = this.deps;
-    for (let wait = waitMsMin; ; wait = Math.min(wait * 2, waitMsMax)) {
-      try {
-        const raw = await unwrapDek(key, cluster, keks);
-        moveToKeystore([{ keyId: key.keyId, purpose: key.purpose, raw }], keystore);
-        return;
-      } catch (error) {
-        if (!isStrongroomError(error) || !error.retryable) throw error;
-        alarm("kek-unavailable", error, `key ${key.keyId}: ${error.message}`);
-        await this.wait(wait);
-      }
-    }
+    const onRetry = (error: Error): void =>
+      alarm("kek-unavailable", error, `key ${key.keyId}: ${error.message}`);
+    return this.retryEffect({ onRetry }, async () => {
+      const raw = await unwrapDek(key, cluster, keks);
+      moveToKeystore([{ keyId: key.keyId, purpose: key.purpose, raw }], keystore);
+    });
   }
 }

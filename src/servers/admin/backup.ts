@@ -3,14 +3,16 @@
  * `backup verify` do without a node.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timelinesAt } from "../../backup/read/source.ts";
 import { listTimelines } from "../../backup/read/summary.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
 import { verifyTimeline } from "../../backup/read/verify.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import { systemClock } from "../../platform/process/clock.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { VerifyBackupResponseSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { AdminBackend } from "./backend.ts";
 
@@ -91,7 +93,7 @@ export async function* verifyBackup(
       ),
   };
   for (;;) {
-    const done = await Promise.race([work, delay(progressMs, null)]);
+    const done = await withTimeout(keepAliveScheduler, progressMs, work, () => null);
     yield done ?? { part };
     if (done !== null) return;
   }

@@ -2,10 +2,12 @@
  * Describes the nodes of the cluster, with the answers of the other nodes.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { StrongroomError } from "../../base/errors.ts";
 import { allSlots, formatSlots } from "../../base/slots.ts";
+import { withTimeout } from "../../base/timeout.ts";
+import { systemScheduler } from "../../platform/process/scheduler.ts";
 import {
   BackupStatusSchema,
   type ClusterMemberSchema,
@@ -93,7 +95,7 @@ async function statusOf(
 ): Promise<NodeStatus | null> {
   if (member.incarnation === cluster.self.incarnation) return backend.status();
   const status = cluster.statusOf(member, otherGroup).catch(() => null);
-  return Promise.race([status, delay(answerMsMax, null, { ref: false })]);
+  return withTimeout(systemScheduler, answerMsMax, status, () => null);
 }
 
 function problemOf({ haltReason, writesRefused, encryption, cluster }: NodeStatus): string {

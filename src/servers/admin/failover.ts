@@ -2,9 +2,12 @@
  * Lets another node of a group lead. The leader first answers the writes in progress.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { retry } from "../../base/retry.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import {
   AdminService,
   type FailoverRequest,
@@ -26,14 +29,10 @@ async function askLeader(
 ) {
   const method = AdminService.method.failover;
   const passed = create(method.input, { ...request, onlyHere: true });
-  for (let attempt = 1; ; attempt++)
-    try {
-      const answer = await groups.call(cluster.groups?.own ?? 0, method, passed);
-      return (answer as FailoverResponse).leader;
-    } catch (error) {
-      if (attempt === attemptsMax || !isStrongroomError(error, "NODE_NOT_LEADER")) throw error;
-      await delay(retryMs);
-    }
+  const retryIf = (error: Error): boolean => isStrongroomError(error, "NODE_NOT_LEADER");
+  const ask = () => groups.call(cluster.groups?.own ?? 0, method, passed);
+  const answer = await retry(keepAliveTime, { backoff: retryMs, attemptsMax, retryIf }, ask);
+  return (answer as FailoverResponse).leader;
 }
 
 /** The id of the next leader, which may be this node again. @throws CLUSTER_NO_LEADER. */

@@ -6,8 +6,11 @@
  * forgotten, so that the same id can be tried again.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
+import { withTimeout } from "../../base/timeout.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 
 const idBytes = 16;
 const idPattern = /^[0-9a-f]{32}$/;
@@ -97,11 +100,8 @@ export class Mutations {
   }
 
   #wait<T>(id: string, outcome: Promise<T>): Promise<T> {
-    return new Promise<T>((resolve, reject) => {
-      const late = setTimeout(() => {
-        reject(new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${id}`));
-      }, this.#limits.waitMsMax);
-      outcome.then(resolve, reject).finally(() => clearTimeout(late));
+    return withTimeout(keepAliveScheduler, this.#limits.waitMsMax, outcome, () => {
+      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${id}`);
     });
   }
 }

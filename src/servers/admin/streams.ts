@@ -3,7 +3,9 @@
  * nothing while nothing changes.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import { wireError } from "./errors.ts";
 
@@ -37,20 +39,6 @@ export class Streams {
   }
 }
 
-/** Resolves after `ms`, or when the client disconnects. */
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal.addEventListener("abort", end);
-    if (signal.aborted) end();
-  });
-}
-
 /** The current state of a rewrite, and each new state until it ends. */
 export async function* watchRewrite(
   read: () => RewriteInfo | null | Promise<RewriteInfo | null>,
@@ -68,6 +56,6 @@ export async function* watchRewrite(
     if (text !== lastText) yield rewrite;
     lastText = text;
     if (rewrite.state === "done" || rewrite.state === "cancelled") return;
-    await pause(watchMs, signal);
+    await keepAliveScheduler.delay(watchMs, signal).catch(() => {});
   }
 }

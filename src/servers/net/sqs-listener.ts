@@ -11,6 +11,8 @@ import type { Socket } from "node:net";
 import type { TlsOptions } from "node:tls";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { outputGate } from "../../base/output-gate.ts";
+import { withTimeout } from "../../base/timeout.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { SqsError } from "../sqs/errors.ts";
 import { freeBytesMax, MemoryLimiter } from "../sqs/memory-limiter.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
@@ -236,10 +238,9 @@ export class SqsListener {
       .splice(0)
       .map((server) => new Promise((done) => server.close(done)));
     this.service.endWaits();
-    const timer = setTimeout(() => {
+    await withTimeout(keepAliveScheduler, drainMsMax, Promise.all(closed), () => {
       for (const socket of this.sockets) socket.destroy();
-    }, drainMsMax);
-    await Promise.all(closed);
-    clearTimeout(timer);
+      return Promise.all(closed);
+    });
   }
 }

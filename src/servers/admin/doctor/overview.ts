@@ -3,10 +3,12 @@
  * that does not answer in time becomes an alarm.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { AuditMetrics } from "../../../audit/log.ts";
 import { formatSlots } from "../../../base/slots.ts";
+import { withTimeout } from "../../../base/timeout.ts";
+import { systemScheduler } from "../../../platform/process/scheduler.ts";
 import {
   AdminService,
   BackupStatusSchema,
@@ -42,7 +44,7 @@ interface Part {
 
 /** Null if the work fails or takes too long. */
 const within = <T>(ms: number, work: Promise<T>): Promise<T | null> =>
-  Promise.race([work.catch(() => null), delay(ms, null, { ref: false })]);
+  withTimeout(systemScheduler, ms, work, () => null).catch(() => null);
 
 export class Overview {
   readonly history = new History();

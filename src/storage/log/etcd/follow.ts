@@ -4,9 +4,11 @@
  * take over. So a node that does not follow, or does not keep up, never leads.
  * @module
  */
+
 import type { LogIndex } from "../../../base/brand.ts";
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Scheduler } from "../../../base/ports.ts";
+import { retry } from "../../../base/retry.ts";
 import type { Signal } from "../../../base/signal.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import type { LogEntry } from "../log.ts";
@@ -227,16 +229,11 @@ export class Follower {
   }
 
   /** Repeats a read until etcd answers. */
-  private async retry<T>(read: () => Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        return await read();
-      } catch (error) {
-        if (!(error instanceof GrpcError)) throw error;
-      }
-      this.requireOpen();
-      await this.deps.scheduler.delay(retryMs);
-    }
+  private retry<T>(read: () => Promise<T>): Promise<T> {
+    const retryIf = (error: Error): boolean => error instanceof GrpcError;
+    return retry(this.deps, { backoff: retryMs, retryIf, onRetry: () => this.requireOpen() }, () =>
+      read(),
+    );
   }
 }
 

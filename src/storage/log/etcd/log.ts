@@ -8,6 +8,7 @@ import type { LogIndex } from "../../../base/brand.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Random, Scheduler } from "../../../base/ports.ts";
 import { Signal } from "../../../base/signal.ts";
+import { withTimeout } from "../../../base/timeout.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
 import {
   type ClusterLog,
@@ -202,10 +203,9 @@ export class EtcdLog implements ClusterLog {
 
   private askStore(member: Member): Promise<LogIndex> {
     const { durable, scheduler } = this.options;
-    const late = scheduler.delay(askMsMax).then(() => {
+    return withTimeout(scheduler, askMsMax, durable(member), () => {
       throw new StrongroomError("PEER_UNREACHABLE");
     });
-    return Promise.race([durable(member), late]);
   }
 
   /** Watches the space in etcd. The leader also deletes what nobody needs. */
@@ -385,7 +385,7 @@ export class EtcdLog implements ClusterLog {
   private async end(): Promise<void> {
     this.appender.close();
     const left = this.resign().then(() => this.leave());
-    await Promise.race([left, this.options.scheduler.delay(closeTimeoutMs)]);
+    await withTimeout(this.options.scheduler, closeTimeoutMs, left);
     this.abandon();
   }
 

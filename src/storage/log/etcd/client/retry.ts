@@ -2,8 +2,10 @@
  * Repeats a transaction until etcd answers. Only for transactions that may be executed twice.
  * @module
  */
+
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock, Scheduler } from "../../../../base/ports.ts";
+import { type RetryPolicy, retry } from "../../../../base/retry.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { type EtcdChannel, isDenied, isFull } from "./channel.ts";
 import { reclaim } from "./maintenance.ts";
@@ -23,22 +25,27 @@ export async function transactWithRetries(
   { clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler },
   transaction: EtcdTransaction,
 ): Promise<TransactionResult> {
-  const endMs = clock.monotonicMs() + retryDeadlineMs;
-  for (let hasReclaimed = false; ; ) {
-    try {
-      return await channel.transact(transaction, timeoutMs);
-    } catch (error) {
-      if (!(error instanceof GrpcError)) throw error;
-      if (isDenied(error)) throw new StrongroomError("LOG_ACCESS_DENIED", error.message);
-      const code = isFull(error) ? "LOG_ETCD_FULL" : "LOG_UNREACHABLE";
-      if (clock.monotonicMs() > endMs)
-        throw new StrongroomError(code, error.message, { cause: error });
-      if (isFull(error) && !hasReclaimed) {
+  let hasReclaimed = false;
+  const policy: RetryPolicy = {
+    backoff: retryMs,
+    deadlineMs: retryDeadlineMs,
+    retryIf: (error) => error instanceof GrpcError && !isDenied(error),
+    onRetry: async (error) => {
+      if (error instanceof GrpcError && isFull(error) && !hasReclaimed) {
         hasReclaimed = true;
         // The next attempt shows whether it has worked.
         await reclaim(channel, transaction.success[0].key).catch(() => {});
       }
-      await scheduler.delay(retryMs);
-    }
+    },
+  };
+  try {
+    return await retry({ clock, scheduler }, policy, () =>
+      channel.transact(transaction, timeoutMs),
+    );
+  } catch (error) {
+    if (!(error instanceof GrpcError)) throw error;
+    if (isDenied(error)) throw new StrongroomError("LOG_ACCESS_DENIED", error.message);
+    const code = isFull(error) ? "LOG_ETCD_FULL" : "LOG_UNREACHABLE";
+    throw new StrongroomError(code, error.message, { cause: error });
   }
 }

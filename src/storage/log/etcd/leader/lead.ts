@@ -4,9 +4,11 @@
  * arrives late. Every transaction therefore names the revisions on which its decision rests.
  * @module
  */
+
 import { assert } from "../../../../base/assert.ts";
 import type { Clock, Random, Scheduler } from "../../../../base/ports.ts";
 import type { Signal } from "../../../../base/signal.ts";
+import { withTimeout } from "../../../../base/timeout.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { type Comparison, type Operation, writtenAt } from "../client/requests.ts";
@@ -262,10 +264,10 @@ export class EtcdLeader {
     const { clock, scheduler, heartbeat, validMs } = this.deps;
     this.resigning = true;
     heartbeat.endClock(usedMs);
-    await Promise.race([finished, scheduler.delay(retryDeadlineMs)]);
+    await withTimeout(scheduler, retryDeadlineMs, finished);
     if (this.term !== term) return;
     this.restsUntilMs = clock.monotonicMs() + validMs;
-    await Promise.race([this.empty(term, successor), scheduler.delay(retryDeadlineMs)]);
+    await withTimeout(scheduler, retryDeadlineMs, this.empty(term, successor));
     this.depose();
   }
 

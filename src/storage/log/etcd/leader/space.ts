@@ -4,9 +4,11 @@
  * register, and only then can the leader delete entries. docs/operations/etcd.md.
  * @module
  */
+
 import type { LogIndex } from "../../../../base/brand.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock } from "../../../../base/ports.ts";
+import { exponentialBackoff } from "../../../../base/retry.ts";
 import type { LogSpace, Member } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { defragment, reclaim, statusOf } from "../client/maintenance.ts";
@@ -39,8 +41,8 @@ export interface SpaceDeps {
 
 const timeoutMs = 2000;
 const defragmentEveryMs = 60_000;
-/** Limits of the pause between two attempts to free a full etcd. It doubles each time. */
-const rescuePauseMs = { first: 1000, max: 8000 } as const;
+/** The delay between two attempts to free a full etcd. */
+const rescueBackoff = exponentialBackoff(1000, 8000);
 /** etcd answers nothing during a defragmentation, so the pause is also this many times as long. */
 const rescuePauseFactor = 3;
 
@@ -148,7 +150,7 @@ export class Space implements LogSpace {
       rescues.revision = await reclaim(channel, keys.leader, rescues.revision);
     } finally {
       const nowMs = clock.monotonicMs();
-      const pauseMs = Math.min(rescuePauseMs.max, rescuePauseMs.first * 2 ** rescues.count++);
+      const pauseMs = rescueBackoff(++rescues.count);
       rescues.nextMs = nowMs + Math.max(pauseMs, rescuePauseFactor * (nowMs - beganMs));
     }
   }

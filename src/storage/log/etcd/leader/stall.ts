@@ -4,14 +4,14 @@
  * long before each further handover, until some leader has enough time.
  * @module
  */
+import { exponentialBackoff } from "../../../../base/retry.ts";
 
-/** The first patience, in periods for which a renewal is valid. */
-const periodsFirst = 5;
-const periodsMax = 160;
+/** How many leader leases an append may take. It doubles with each handover. */
+const leasesAllowed = exponentialBackoff(5, 160);
 
 export class StallWatch {
   private readonly validMs: number;
-  private periods = periodsFirst;
+  private handovers = 0;
   private stalled: { readonly index: number; readonly sinceMs: number } | null = null;
 
   constructor(validMs: number) {
@@ -25,9 +25,10 @@ export class StallWatch {
    */
   isDue(index: number, nowMs: number): boolean {
     if (index !== this.stalled?.index) this.stalled = { index, sinceMs: nowMs };
-    if (index === 0 || nowMs - this.stalled.sinceMs < this.periods * this.validMs) return false;
+    const limitMs = leasesAllowed(this.handovers + 1) * this.validMs;
+    if (index === 0 || nowMs - this.stalled.sinceMs < limitMs) return false;
     this.stalled = null;
-    this.periods = Math.min(periodsMax, this.periods * 2);
+    this.handovers++;
     return true;
   }
 }

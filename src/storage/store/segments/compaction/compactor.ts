@@ -9,7 +9,9 @@
  * commands.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
+import { withTimeout } from "../../../../base/timeout.ts";
 import type { ControlName } from "../state/control-records.ts";
 import { StaleClearSegment } from "../state/manifest-writer.ts";
 import type { Segment } from "../state/store-state.ts";
@@ -157,7 +159,7 @@ export class Compactor {
     // The flusher reports its own errors.
     const flushing = this.flushDeletions().then(done, () => {});
     const ended = flushing.then(() => true);
-    while (!(await Promise.race([ended, this.input.scheduler.delay(pauseMsMax)])))
+    while (!(await withTimeout(this.input.scheduler, pauseMsMax, ended)))
       if (this.stopped || this.shortage.urgent) break;
     return this.flushedFor === keyId;
   }

@@ -5,17 +5,18 @@
  * descriptors or too little memory) the segment is retried at growing intervals.
  * @module
  */
+
 import type { Alarm } from "../../../../base/alarm.ts";
 import type { StrongroomError } from "../../../../base/errors.ts";
+import { exponentialBackoff } from "../../../../base/retry.ts";
 import type { Segment } from "../state/store-state.ts";
 
 /** Flushes before the first retry. The interval doubles with each failure. */
-const waitMin = 256;
-const waitMax = 65_536;
+const flushesToWait = exponentialBackoff(256, 65_536);
 
 interface Unread {
   readonly segment: Segment;
-  readonly wait: number;
+  readonly failures: number;
   left: number;
 }
 
@@ -35,8 +36,8 @@ export class Quarantine {
     const before = this.unread.get(number);
     this.unread.delete(number);
     if (error.code !== "STORE_READ_FAILED") return;
-    const wait = before === undefined ? waitMin : Math.min(before.wait * 2, waitMax);
-    this.unread.set(number, { segment, wait, left: wait });
+    const failures = (before?.failures ?? 0) + 1;
+    this.unread.set(number, { segment, failures, left: flushesToWait(failures) });
   }
 
   /** Called after every flush. */
