@@ -1,7 +1,7 @@
 /**
- * Measures what a backup into a directory costs, and how fast it is restored. Two nodes get the
- * same writes in turns, one of them with a backup. Each turn ends when the node has no background
- * work left, so that the upload of one does not slow down the other.
+ * Measures what a backup into a directory costs, and how fast it is restored. Two nodes, one of
+ * them with a backup, take turns receiving the same writes. Each turn ends when the node has no
+ * background work left, so that the upload of one does not slow down the other.
  * @module
  */
 import { spawn } from "node:child_process";
@@ -26,7 +26,7 @@ function printRates(name: string, without: number, backed: number): void {
   print(`  ${name.padEnd(10)} ${(backed / without).toFixed(2)}: ${rates.join(" against ")}`);
 }
 
-/** Runs a command of the program in the folder of a node. @throws if it fails. */
+/** Runs a command of the program in a node's folder. @throws if it fails. */
 async function runIn(folder: string, args: readonly string[]) {
   const [program, ...rest] = programIn(folder);
   const begin = performance.now();
@@ -52,7 +52,8 @@ async function timeRestore(name: string, folder: string, keys: number): Promise<
   const restore = ["backup", "restore", ...from, "--data-dir", target];
   const { answer, seconds, peakBytes } = await runIn(folder, restore);
   rmSync(target, { recursive: true });
-  if (answer.groups[0].keys !== keys) throw new Error(`${answer.groups[0].keys} keys are restored`);
+  if (answer.groups[0].keys !== keys)
+    throw new Error(`${answer.groups[0].keys} keys were restored`);
   const speed = `${Math.round((keys * valueBytes) / 1e6 / seconds)} MB/s`;
   print(`  restore ${name}: ${seconds.toFixed(1)} s, ${speed}, ${size(peakBytes)} of memory`);
 }
@@ -79,11 +80,11 @@ async function measure(nodes: readonly Server[], folder: string, keys: number, r
   }
   printRates("fill", filled[0], filled[1]);
   await timeRestore("after the fill, with its log", folder, keys);
-  // This takes a base first.
+  // This takes a base backup first.
   const now = new Date().toISOString();
   await runIn(folder, ["backup", "prune", "--before", now, "--data-dir", join(folder, "data")]);
   await backed.quiet();
-  await timeRestore("of a base", folder, keys);
+  await timeRestore("of a base backup", folder, keys);
   for (const load of loads.filter(({ name }) => name.startsWith("SET")))
     await compare(nodes, load, keys, rounds);
   const more = (bytesOf: (node: Server) => number) => size(bytesOf(backed) - bytesOf(plain));

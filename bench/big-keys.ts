@@ -1,7 +1,7 @@
 /**
- * Measures single commands on keys with 100,000 elements, beside Valkey. All other clients wait
- * while the main thread runs such a command, so its CPU time decides the order. The first
- * run of a command includes its compilation: the best round counts.
+ * Measures single commands on keys with 100,000 elements, compared with Valkey. All other clients
+ * wait while the main thread runs such a command, so the results are ranked by its CPU time. The
+ * first run of a command includes JIT compilation, so the best round counts.
  * @module
  */
 import { once } from "node:events";
@@ -10,9 +10,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { argumentsOf, type Family, families } from "./big-commands.ts";
 import { makeRivals, type Server } from "./servers.ts";
 
-/** Shorter times of Valkey count as this one, because no client notices them. */
+/** Shorter Valkey times are rounded up to this, because no client would notice the difference. */
 const noticedMs = 1;
-/** A command that takes longer runs once, because its compilation does not matter. */
+/**
+ * A command that takes longer than this runs only once, because JIT compilation is negligible for
+ * it.
+ */
 const repeatedMsMax = 500;
 const lastWord = "end-of-replies";
 
@@ -70,7 +73,7 @@ async function best(server: Server, socket: Socket, steps: Buffer[], rounds: num
     const used = server.mainThreadMs();
     await exchange(socket, request);
     wallMs = Math.min(wallMs, performance.now() - begin);
-    // The kernel adds up the time of a thread when it stops running.
+    // The kernel updates a thread's CPU time when the thread stops running.
     await sleep(1);
     cpuMs = Math.min(cpuMs, server.mainThreadMs() - used);
     await exchange(socket, after);
@@ -107,7 +110,7 @@ function print(rows: readonly Row[]): void {
   process.stdout.write(`${lines.join("\n")}\n`);
 }
 
-/** @param names - Of families; none: all. */
+/** @param names - The families to measure. Empty means all. */
 export async function run(rounds: number, names: readonly string[]): Promise<void> {
   const rivals = await makeRivals({ fsync: "always", cacheBytes: undefined });
   try {

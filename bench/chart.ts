@@ -14,7 +14,7 @@ const labelWidth = 130;
 const panelWidth = 190;
 const rowHeight = 20;
 const top = 50;
-/** Pixels for a factor of 2. A bar ends at the edge of its panel, but its number is exact. */
+/** Pixels for a factor of 2. A bar is clipped at the edge of its panel, but its label is exact. */
 const doubling = 36;
 const reach = panelWidth / 2 - 8;
 

@@ -1,7 +1,7 @@
 /**
  * Measures a cluster of three nodes on this machine: the time without writes when the leader
- * changes, writes compared with the bytes that etcd alone takes, and reads at the leader compared
- * with a single node. All parts take turns in one run, because the speed of the machine changes.
+ * changes, writes compared with the throughput of etcd alone, and reads at the leader compared with
+ * a single node. All parts take turns in one run, because the speed of the machine changes.
  * @module
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -21,11 +21,11 @@ const root = new URL("..", import.meta.url).pathname;
 const keys = 100_000;
 const set: Load = { name: "SET -P 16", command: ["-t", "set"], pipeline: 16, requests: 200_000 };
 const get: Load = { name: "GET -P 16", command: ["-t", "get"], pipeline: 16, requests: 1_000_000 };
-/** The leader has up to 4 entries of about this size in progress with such a load. */
+/** Under this load, the leader has up to 4 entries of about this size in flight. */
 const putBytes = 256 * 1024;
 const putsInFlight = 4;
 const putMs = 5000;
-/** Followers and etcd still work for some seconds after the last write. */
+/** Followers and etcd stay busy for a few seconds after the last write. */
 const flushMs = 10_000;
 
 interface Cluster {

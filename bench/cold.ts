@@ -1,7 +1,6 @@
 /**
- * Data that is far larger than the memory, on a disk whose reads take 1 ms (slow-disk.c). 50
- * clients use random keys. One more client reads a key that is in memory, and its waits are
- * measured.
+ * A data set far larger than memory, on a disk whose reads take 1 ms (slow-disk.c). 50 clients use
+ * random keys. One more client reads a key that is in memory, and its latency is measured.
  * @module
  */
 import { execFileSync } from "node:child_process";
@@ -15,7 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { benchmarkFor, type Load, valueBytes } from "./load.ts";
 import { makeRivals, type Server } from "./servers.ts";
 
-/** 100 MiB of values, beside caches of 16 MiB. */
+/** 100 MiB of values, with caches of 16 MiB. */
 const keys = 100_000;
 const cacheMebibytes = 16;
 const fillKeys = 1000;
@@ -45,7 +44,7 @@ async function fill(port: number): Promise<void> {
   socket.destroy();
 }
 
-/** Reads one key again and again until `work` has ended. @returns the sorted waits in ms. */
+/** Reads one key repeatedly until `work` has finished. @returns the sorted latencies in ms. */
 async function hotWaits(port: number, work: Promise<unknown>): Promise<number[]> {
   const socket = connect({ port, host: "127.0.0.1", noDelay: true });
   const waits: number[] = [];
@@ -97,7 +96,7 @@ export async function run(seconds: number): Promise<void> {
     for (const server of onDisk) await fill(server.port);
     for (const server of onDisk) await server.quiet();
     writeFileSync(switchFile, "");
-    // The first requests also pay for compiled code and new threads.
+    // The first requests also pay for JIT compilation and thread creation.
     for (const server of onDisk) await benchmarkFor(server.port, loads[0], keys, 2);
     process.stdout.write("\nDisk reads of 1 ms, 50 clients with keys on the disk\n");
     for (const load of loads) for (const server of onDisk) await measure(server, load, seconds);

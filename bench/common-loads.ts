@@ -21,9 +21,12 @@ const lockScript = `
 const set = ["SET", "key:__rand_int__", text(100)];
 const user = ["HSET", "user:__rand_int__", ...many(5, (n) => [`field${n}`, text(20)])];
 const scores = ["ZADD", "board", "__rand_int__", member];
-/** Random numbers miss 5 % of the keys in so many commands. */
+/** Number of commands after which random keys have covered 95 % of the key space. */
 const allKeys = 3 * commonKeys;
-/** Repeats the last two arguments in one command. kvrocks would take minutes for single ones. */
+/**
+ * Repeats the last two arguments in one command. kvrocks would take minutes with individual
+ * commands.
+ */
 const inBulk = (start: readonly string[], command: readonly string[]) => ({
   command: [...start, ...many(100, () => command.slice(-2))],
   times: allKeys / 100,

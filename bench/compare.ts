@@ -12,7 +12,7 @@ import { makeRivals, type Rivals, type Server } from "./servers.ts";
 
 export interface CompareOptions extends Rivals {
   readonly rounds: number;
-  /** Duration of one measurement, after a second for warming up. */
+  /** Duration of one measurement, after a one-second warm-up. */
   readonly seconds: number;
   /** Names of the loads to run; empty: all. */
   readonly names: readonly string[];
@@ -38,7 +38,7 @@ const chosen = (all: readonly Load[], { names }: CompareOptions): Load[] =>
 async function measure(server: Server, load: Load, keys: number, seconds: number): Promise<Result> {
   const run = (how: Load, time: number): Promise<Measured> =>
     load === jobs ? runJobs(server.port, 3 * time) : benchmarkFor(server.port, how, keys, time);
-  // V8 compiles the code of a load after some ten thousand requests.
+  // V8 compiles the code of a load after a few tens of thousands of requests.
   await run({ ...load, pipeline: 16 }, 1);
   const begin = performance.now();
   const before = server.cpuSeconds();
@@ -75,7 +75,7 @@ async function inRounds(
   });
 }
 
-/** Each measurement has a new server to itself. */
+/** Each measurement gets a fresh server. */
 export async function compareCommon(options: CompareOptions): Promise<void> {
   console.log(`\nCommon loads, 50 clients, appendfsync ${options.fsync}, ${options.rounds} rounds`);
   const { servers, close } = await makeRivals(options);
@@ -87,7 +87,7 @@ export async function compareCommon(options: CompareOptions): Promise<void> {
   );
   try {
     for (const load of chosen([...commonLoads, jobs], options)) {
-      // kvrocks refuses a script of BullMQ.
+      // kvrocks rejects one of BullMQ's scripts.
       const able = load === jobs ? servers.slice(0, 2) : servers;
       const [, ...ratios] = await inRounds(able, load, options.rounds, async (server) => {
         await server.start();
@@ -113,7 +113,7 @@ function printMean({ title, ratios }: Panel): void {
 
 /**
  * Fills the servers with values of 1 KiB. Background work of one server must not slow another one
- * down, so each measurement waits until it has ended.
+ * down, so each measurement waits until that work has finished.
  */
 export async function compareLarge(keys: number, options: CompareOptions): Promise<void> {
   const all = chosen(loads, options);

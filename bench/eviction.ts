@@ -1,6 +1,6 @@
 /**
  * Compares the hit rates of Strongroom and Redis 8.8 as caches of the same number of keys. A client
- * reads keys in a Zipf distribution, and writes each key that it misses.
+ * reads keys with a Zipf distribution, and writes each key that it misses.
  * @module
  */
 import { Redis } from "ioredis";
@@ -41,7 +41,7 @@ async function hitRate(client: Redis, keys: readonly string[]): Promise<number> 
   return (200 * hits) / keys.length;
 }
 
-/** Gives Redis the limit at which it holds `count` keys. */
+/** Sets the Redis memory limit so that it holds `count` keys. */
 async function limitTo(redis: Redis, count: number): Promise<void> {
   await redis.config("SET", "maxmemory", "0");
   await redis.flushall();

@@ -1,6 +1,6 @@
 /**
- * Measures how long no client of a cluster can write after a change of the leader. One client
- * writes through each node all the time.
+ * Measures how long writes are unavailable after a leader change. One client per node writes
+ * continuously.
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";

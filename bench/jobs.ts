@@ -8,7 +8,7 @@ import type { Measured } from "./load.ts";
 
 const slots = 50;
 
-/** @returns Completed jobs per second. The latency lasts from `add` to the end of the job. */
+/** @returns Completed jobs per second. Latency is measured from `add` to the end of the job. */
 export async function runJobs(port: number, seconds: number): Promise<Measured> {
   const connection = { host: "127.0.0.1", port };
   const options = { connection, skipVersionCheck: true };

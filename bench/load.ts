@@ -1,6 +1,6 @@
 /**
  * The loads of the comparison: fill a key space in order, then run random commands with
- * redis-benchmark, without pipelining and in pipelines of 16.
+ * redis-benchmark, without pipelining and with pipelines of 16.
  * @module
  */
 import { execFile } from "node:child_process";
@@ -15,7 +15,7 @@ const fillBatch = 500;
 
 export interface Load {
   readonly name: string;
-  /** The last arguments of redis-benchmark, which replaces `__rand_int__` by random numbers. */
+  /** The last arguments of redis-benchmark, which replaces `__rand_int__` with random numbers. */
   readonly command: readonly string[];
   readonly pipeline: number;
   readonly requests: number;
@@ -98,7 +98,7 @@ export async function prepare(port: number, { before }: Load, keys: number): Pro
 
 async function measure(program: string, args: readonly string[]): Promise<Measured> {
   const { stdout } = await promisify(execFile)(program, ["--csv", ...args]);
-  // The last columns: rate, then the latencies mean, least, p50, p95, p99 and greatest.
+  // The last columns: rate, then the mean, minimum, p50, p95, p99 and maximum latency.
   const found = /,"([0-9.]+)"(?:,"[^"]*"){4},"([0-9.]+)","[0-9.]+"$/m.exec(stdout);
   if (found === null) throw new Error(`${program} said: ${stdout.slice(-300)}`);
   return { rate: Number(found[1]), p99Ms: Number(found[2]) };

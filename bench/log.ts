@@ -33,7 +33,7 @@ function appendAllocated(log: SegmentLog, bytes: number): Promise<void> {
   });
 }
 
-/** Creates a log in which all blocks of the files were written before. */
+/** Creates a log in which all blocks of the files have already been written. */
 async function warmLog(folder: string, direct: boolean): Promise<SegmentLog> {
   const disk = new NodeDisk();
   const directory = join(folder, direct ? "direct" : "buffered");
@@ -49,7 +49,7 @@ async function warmLog(folder: string, direct: boolean): Promise<SegmentLog> {
 }
 
 async function measure(log: SegmentLog, kib: number): Promise<LogBenchRow> {
-  // The headers of frame and entry fill the rest of the last block.
+  // The frame and entry headers fill the rest of the last block.
   const bytes = kib * 1024 - 32;
   const times: number[] = [];
   const cpu = process.cpuUsage();

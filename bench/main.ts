@@ -17,7 +17,7 @@ function print(line: string): void {
 const rate = (n: number): string => `${Math.round(n).toLocaleString("en")}/s`;
 
 /**
- * In each round starts and fills all servers one after the other, then alternates between them for
+ * In each round, starts and fills the servers one after another, then alternates between them for
  * each load.
  */
 async function inTurns(

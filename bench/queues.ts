@@ -16,7 +16,10 @@ import { SqsClient, type SqsTarget } from "./sqs-client.ts";
 const clients = 50;
 const batches = [1, 10];
 const keys = 10_000;
-/** In times of one measurement, for each size of a batch. Java compiles for much longer than V8. */
+/**
+ * Warm-up time as a multiple of one measurement, for each batch size. The JVM warms up much more
+ * slowly than V8.
+ */
 const warmUps = { ours: 3, theirs: 8 };
 const MessageBody = randomBytes(valueBytes / 2).toString("hex");
 
@@ -100,7 +103,7 @@ async function disturb(ours: Rival, seconds: number): Promise<void> {
   }
 }
 
-/** @param seconds - Of one measurement; a whole number. */
+/** @param seconds - Duration of one measurement, as a whole number. */
 export async function run(rounds: number, seconds: number): Promise<void> {
   execFileSync("sh", [join(import.meta.dirname, "../scripts/elasticmq.sh")], { stdio: "inherit" });
   const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));

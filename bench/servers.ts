@@ -35,7 +35,7 @@ export interface Server {
   /** CPU time of its main thread so far, to the microsecond. */
   mainThreadMs(): number;
   rssBytes(): number;
-  /** The most memory that it has had. */
+  /** Its peak memory use. */
   peakBytes(): number;
   /** Resolves when the server's background work is finished, or after one minute. */
   quiet(): Promise<void>;
@@ -61,7 +61,7 @@ function cpuSeconds(pid: number): number {
     try {
       stat = readFileSync(`/proc/${entry}/stat`, "latin1");
     } catch {
-      continue; // The process has ended in the meantime.
+      continue; // The process has exited in the meantime.
     }
     // The name may contain anything. After it: state, parent, …, utime and stime.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
@@ -143,7 +143,7 @@ class ChildServer implements Server {
     for (let looks = 0, calm = 0; looks < quietLooksMax && calm < quietLooks; looks++) {
       await sleep(lookMs);
       const now = cpuSeconds(pid);
-      // When a child ends, the sum decreases by its time.
+      // When a child exits, its time drops out of the sum.
       const busy = Math.abs(now - before) > (quietShare * lookMs) / 1000;
       calm = busy ? 0 : calm + 1;
       before = now;
@@ -159,13 +159,13 @@ class ChildServer implements Server {
   }
 }
 
-/** The resident memory of a process in bytes: now, or the most so far. proc_pid_status(5). */
+/** The current or peak resident memory of a process, in bytes. See proc_pid_status(5). */
 export function memoryOf(pid: number | undefined, field: "VmRSS" | "VmHWM"): number {
   const status = readFileSync(`/proc/${pid}/status`, "latin1");
   return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1] ?? 0) * 1024;
 }
 
-/** The command line of the program, with its state in `folder`. It is that of `npm start`. */
+/** The program's command line, with its state in `folder`. It is the same as for `npm start`. */
 export function programIn(folder: string, checkout = root): string[] {
   const state = `STRONGROOM_STATE_DIR=${join(folder, "state")}`;
   return ["env", state, "sh", join(checkout, "scripts/strongroom.sh")];
@@ -256,7 +256,7 @@ export async function makeElasticMq(): Promise<Server> {
 export interface Rivals {
   /** `always` or `everysec`. With `everysec`, kvrocks leaves its log to the operating system. */
   readonly fsync: string;
-  /** The cache of Strongroom; undefined: its default. */
+  /** Strongroom's cache size. Undefined means the default. */
   readonly cacheBytes: string | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A client of SQS that costs little CPU time, so that it leaves the machine to the server. It
- * has one connection, speaks the JSON protocol, and signs each request with Signature Version 4.
+ * An SQS client that uses little CPU, so that the server has the machine to itself. It has one
+ * connection, speaks the JSON protocol, and signs each request with Signature Version 4.
  * @module
  */
 import { createHmac, hash } from "node:crypto";
@@ -21,7 +21,9 @@ export interface SqsResult {
 const hmac = (key: Buffer | string, text: string): Buffer =>
   createHmac("sha256", key).update(text).digest();
 
-/** Returns a function that writes a request. Its date is that of this call. */
+/**
+ * Returns a function that writes a request. All its requests are dated with the time of this call.
+ */
 function signer({ port, key }: SqsTarget): (action: string, body: string) => string {
   const date = `${new Date().toISOString().slice(0, 19).replace(/[-:]/g, "")}Z`;
   const scope = [date.slice(0, 8), "us-east-1", "sqs", "aws4_request"];
@@ -52,10 +54,10 @@ export class SqsClient {
     this.socket = connect({ port: target.port, host: "127.0.0.1", noDelay: true });
     this.socket.on("data", (data: Buffer) => this.receive(data.toString("latin1")));
     this.socket.on("error", (error) => this.waiting.reject(error));
-    this.socket.on("end", () => this.waiting.reject(new Error("the server has closed")));
+    this.socket.on("end", () => this.waiting.reject(new Error("the server closed the connection")));
   }
 
-  /** One call at a time, in ASCII. @throws for a refusal, also of one entry of a batch. */
+  /** One call at a time, in ASCII. @throws if the request, or any entry of a batch, is rejected. */
   call(action: string, input: object): Promise<SqsResult> {
     this.waiting = Promise.withResolvers();
     this.socket.write(this.sign(action, JSON.stringify(input)), "latin1");

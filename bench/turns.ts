@@ -3,7 +3,7 @@
  * redis-benchmark runs per server, and all but one of them are stopped. A disturbance usually
  * affects neighbouring turns alike, so each turn is compared with the other server's turn in the
  * same round. Hundreds of rounds then reveal differences of a few percent. Two processes of the
- * same program may differ as much for their whole lifetime, so restart the servers between
+ * same program may differ as much throughout their lifetime, so restart the servers between
  * measurements.
  * @module
  */
@@ -58,7 +58,7 @@ function shuffled(count: number): number[] {
 }
 
 export interface Comparison {
-  /** Requests per second in its turns. */
+  /** Requests per second during its turns. */
   readonly rate: number;
   /**
    * Median of the ratios between its turns and those of the other server, with the 95 % interval.

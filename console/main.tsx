@@ -1,5 +1,5 @@
 /**
- * Starts the console. docs/operations/console.md.
+ * Starts the console. See docs/operations/console.md.
  * @module
  */
 import { render } from "preact";

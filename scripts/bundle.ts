@@ -1,6 +1,6 @@
 /**
- * `bundle.ts FOLDER` joins the program and the packages that it uses into a few JavaScript files
- * with source maps. `program.sh` calls it. See docs/decisions/0017-one-bundled-program.md.
+ * `bundle.ts FOLDER` bundles the program and its dependencies into a few JavaScript files with
+ * source maps. `program.sh` calls it. See docs/decisions/0017-one-bundled-program.md.
  * @module
  */
 import { build } from "rolldown";
@@ -22,7 +22,8 @@ await build({
     format: "esm",
     sourcemap: "hidden",
     sourcemapExcludeSources: true,
-    // V8 keeps the text of a module in memory. The names stay, for profiles and crash reports.
+    // V8 keeps a module's source text in memory. Names are preserved for profiles and crash
+    // reports.
     minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } },
   },
 });

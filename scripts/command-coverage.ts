@@ -1,5 +1,5 @@
 /**
- * The commands of Redis 8.8 and Valkey 9.1 that this server lacks, or runs with another effect.
+ * The commands of Redis 8.8 and Valkey 9.1 that this server lacks, or implements differently.
  * docs/commands.md shows them. test/differential/coverage.test.ts compares them with both servers.
  * @module
  */
@@ -23,7 +23,7 @@ export const missingCommands: Readonly<Record<string, readonly string[]>> = {
   "Others of Valkey": names("clusterscan script|show"),
 };
 
-/** The cluster manages its nodes and slots by itself. */
+/** The cluster manages its nodes and slots itself. */
 const ofClusterAdmin = [...serverCategories]
   .filter(([name, categories]) => name.startsWith("cluster|") && categories.includes("admin"))
   .map(([name]) => name)

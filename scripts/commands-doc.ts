@@ -17,9 +17,9 @@ const introduction = `# Commands
 Generated from the definitions of the commands by \`npm run commands:doc\`. In a cost, N stands
 for the length of the collection. Costs assume that the data is in memory.
 
-This page lists every command of Redis 8.8 and Valkey 9.1, besides the HELP of each container. A
+This page lists every command of Redis 8.8 and Valkey 9.1, except the HELP of each container. A
 command is *supported* if a client gets the replies of Redis, or of Valkey where Redis lacks it. It
-is *different* if its effect or its result is another one here; [Differences from
+is *different* if its effect or result differs here; [Differences from
 Redis](redis-differences.md) has the details, and the limits that apply to all commands. The
 [missing](#missing) ones get the error for an unknown command.
 `;

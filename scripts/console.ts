@@ -19,7 +19,7 @@ export async function buildConsole(folder: string): Promise<void> {
     input: join(sources, "main.tsx"),
     platform: "browser",
     tsconfig: join(sources, "tsconfig.json"),
-    // A missing package is only a warning.
+    // A missing package causes only a warning.
     onLog: (level, log, report) => report(level === "warn" ? "error" : level, log),
     output: { file: join(folder, "console.js"), format: "esm", minify: true, postBanner },
   });

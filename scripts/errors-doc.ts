@@ -17,7 +17,7 @@ const introduction = `# Errors
 
 Generated from \`src/base/errors.ts\` by \`npm run errors:doc\`. An error is printed as
 \`[CODE] what is wrong; what is safe; what to do\`. Programs should use only the code: texts may
-change, but a code never gets another meaning. "Retry" says whether the same request can succeed
+change, but a code never changes its meaning. "Retry" says whether the same request can succeed
 later without a change. Errors never contain keys, key names or values.
 `;
 

@@ -1,6 +1,6 @@
 // `node installed.mjs [--tools]`: exits with 0 if node_modules holds the packages of
-// package-lock.json, with --tools also those for development. Compares versions, never times: a
-// copy or a checkout changes times. Works after any `npm ci`, whoever ran it.
+// package-lock.json, with --tools also those for development. Compares versions, never timestamps,
+// which a copy or checkout changes. Works after any `npm ci`, whoever ran it.
 import { existsSync, readFileSync } from "node:fs";
 
 const withTools = process.argv[2] === "--tools";

@@ -1,8 +1,8 @@
 /**
  * Prepares the files for `npm pack`. Node does not run TypeScript below node_modules, so an
- * installed package must contain JavaScript, while package.json of a clone refers to the TypeScript
+ * installed package must contain JavaScript, while a clone's package.json refers to the TypeScript
  * sources.
- *   package.ts prepack   writes dist/ and replaces package.json by the manifest of the package
+ *   package.ts prepack   writes dist/ and replaces package.json with the package's manifest
  *   package.ts postpack  undoes both
  *
  * An interrupted `npm pack` leaves both in place, and the clone's manifest as package.source.json.
@@ -67,8 +67,8 @@ function nameJavaScript(): void {
 }
 
 /**
- * Removes the bundler, the libraries of the console and the pinned Node from the dependencies. That
- * `node` would come before the one of the user in PATH.
+ * Removes the bundler, the console's libraries and the pinned Node from the dependencies. That
+ * `node` would precede the user's own in PATH.
  */
 function packedManifest(source: Record<string, unknown>): Record<string, unknown> {
   const { scripts, devDependencies, optionalDependencies, ...kept } = source;

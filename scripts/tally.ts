@@ -79,7 +79,7 @@ function printFailure(what: string, message: string): void {
   for (const line of message.split("\n").slice(0, messageLines)) console.log(`    ${line}`);
 }
 
-/** Prints the errors outside of the tests or, if the output does not name any, its end. */
+/** Prints the errors outside of the tests or, if the output has none, its last lines. */
 function printOutput(path: string): void {
   const lines = readFileSync(path, "utf8").split("\n");
   const at = lines.findIndex((line) => /Unhandled|Failed Suites|Startup Error/.test(line));

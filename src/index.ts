@@ -1,7 +1,7 @@
 /**
  * Strongroom as a library: runs a node in the caller's process. `execute` resolves when the result
  * of the command is durable, and throws the error replies of commands. `listen` serves Redis
- * clients. docs/library.md.
+ * clients. See docs/library.md.
  *
  * ```ts
  * const db = await open({ dataDir: "rooms", kek: "file:/secure/strongroom.key" });
@@ -72,11 +72,12 @@ export interface OpenOptions extends Partial<Pick<NodeOptions, SharedOption>> {
   /** Data directory. Only one process can use it at a time. Needed unless `temporary` is set. */
   readonly dataDir?: string;
   /**
-   * A new database in the system's folder for temporary files, which `close` or the exit of the
-   * process deletes. Without `kek`, its key exists only in memory. It has no audit log by default.
+   * Creates a new database in the system's temporary directory, and deletes it on `close` or when
+   * the process exits. Without `kek`, its key exists only in memory. It has no audit log by
+   * default.
    */
   readonly temporary?: boolean;
-  /** Limit of all data in bytes, in memory or on disk, as in Redis. Default: none. */
+  /** Limit on the data set size in bytes, in memory or on disk, as in Redis. Default: none. */
   readonly maxmemory?: number;
   /** The keys that are evicted at `maxmemory`, such as `allkeys-lru`. Default: `noeviction`. */
   readonly maxmemoryPolicy?: string;
@@ -86,18 +87,23 @@ export interface OpenOptions extends Partial<Pick<NodeOptions, SharedOption>> {
   readonly kek?: string | readonly string[];
   /** Path of the audit log. Default: `audit.jsonl` in `stateDir`. `off`: no audit log. */
   readonly auditLog?: string;
-  /** Erase deleted data from all files within this time: milliseconds, or a text such as `30d`. */
+  /**
+   * Erase deleted data from all files within this time: milliseconds, or a string such as `30d`.
+   */
   readonly eraseWithin?: number | string;
-  /** Period that the backup can restore: milliseconds, or a text such as `7d`, the default. */
+  /**
+   * Retention period for point-in-time recovery: milliseconds, or a string such as `7d` (the
+   * default).
+   */
   readonly backupKeep?: string | number;
   /**
    * Close the database and emit `locked` if no KEK has opened its keys for this long: milliseconds,
-   * or a text such as `5m`. `open` then waits for a KEK that is disabled, denied or missing.
+   * or a string such as `5m`. `open` then waits for a KEK that is disabled, denied or missing.
    */
   readonly lockWithoutKek?: number | string;
 }
 
-/** The same defaults as those of the server. */
+/** The same defaults as the server's. */
 function defaults() {
   const bytes = memoryBytes(new NodeDisk());
   return {
@@ -139,7 +145,7 @@ export class Strongroom extends Database {
     this.#listeners = new Listeners(session.server);
     this.#temporary = temporary;
     void revoked?.then(async (error) => {
-      // A caller of `close` gets its error.
+      // Callers of `close` still receive the error.
       await this.close().catch(() => {});
       this.#events.emit("locked", error);
     });
@@ -151,7 +157,7 @@ export class Strongroom extends Database {
     return this;
   }
 
-  /** As `on`: a database is locked only once. */
+  /** The same as `on`, because a database is locked only once. */
   once(event: "locked", listener: (error: StrongroomError) => void): this {
     return this.on(event, listener);
   }
@@ -172,7 +178,7 @@ export class Strongroom extends Database {
   /**
    * Creates or changes an ACL user. Resolves when the change is durable.
    * @param rules - As for ACL SETUSER: `on`, `>password`, `~key:*`, `+get` …
-   * @throws ReplyError for an invalid rule. Nothing was changed then.
+   * @throws ReplyError for an invalid rule. In that case nothing was changed.
    */
   setUser(name: string, ...rules: string[]): Promise<void> {
     return this.#session.setUser(name, rules);
@@ -193,16 +199,16 @@ export class Strongroom extends Database {
   listen(options: ListenOptions & { readonly port: number }): Promise<TcpListener>;
   listen(options: ListenOptions): Promise<UnixListener | TcpListener>;
   async listen(options: ListenOptions): Promise<UnixListener | TcpListener> {
-    // The rules of earlier `setUser` calls hold for the first client.
+    // The rules from earlier `setUser` calls must already apply to the first client.
     await this.#session.alone(() => {});
     return this.#listeners.listen(options);
   }
 
   /**
-   * Uploads a base to the destination of the option `backup`. Resolves when the backup has the
-   * writes of all earlier calls. Other calls continue meanwhile.
-   * @returns the timeline, the time of this state, and the head: the options `timeline`, `time` and
-   *   `expect` of `restoreBackup`.
+   * Uploads a base backup to the `backup` destination. Resolves when the backup has the writes of
+   * all earlier calls. Other calls are not blocked.
+   * @returns the timeline, the time of this state, and the head: for the `timeline`, `time` and
+   *   `expect` options of `restoreBackup`.
    * @throws StrongroomError BACKUP_NOT_CONFIGURED; DESTINATION_* or KEK_* if uploads fail;
    *   NODE_STOPPING if `close` comes first.
    */
@@ -231,8 +237,8 @@ export class Strongroom extends Database {
   }
 
   /**
-   * Deletes the keys with these prefixes in all databases, which a cycle then erases from the
-   * files. Stop writing such keys first. Resolves when they are deleted.
+   * Deletes the keys with these prefixes in all databases. An erasure cycle then removes them from
+   * the files. Stop writing such keys first. Resolves when they are deleted.
    * @returns the id of the erasure, and the number of keys.
    * @throws StrongroomError ERASE_REFUSED, ERASE_BLOCKED.
    */
@@ -258,7 +264,7 @@ export class Strongroom extends Database {
 
   /**
    * The text of a certificate, for `strongroom erase check`.
-   * @param id - That of an erasure, the number of a cycle, or `latest`.
+   * @param id - An erasure id, a cycle number, or `latest`.
    * @throws StrongroomError ERASE_UNKNOWN, ERASE_NOT_CERTIFIED.
    */
   async erasureCertificate(id: string): Promise<string> {
@@ -296,7 +302,9 @@ export class Strongroom extends Database {
 type Placed = OpenOptions & { readonly dataDir: string };
 
 function refuseShutdown(): never {
-  throw new CommandError("ERR this database is part of an application, which alone can close it");
+  throw new CommandError(
+    "ERR this database is embedded in an application, and only the application can close it",
+  );
 }
 
 function openAudit(options: Placed): Promise<AuditLog | null> {
@@ -312,7 +320,7 @@ function openAudit(options: Placed): Promise<AuditLog | null> {
  * `~/.strongroom`) remembers the identity of the database: `open` refuses a different or missing
  * database in the same directory (DATA_DIR_EXCHANGED, DATA_DIR_EMPTIED).
  * @throws StrongroomError CONFIG_INVALID for an unknown option or a wrong value, and others if the
- *   directory cannot be opened. Nothing was changed then.
+ *   directory cannot be opened. In that case nothing was changed.
  */
 export async function open(options: OpenOptions): Promise<Strongroom> {
   checkOpenOptions(options, memoryBytes(new NodeDisk()));
@@ -363,7 +371,7 @@ function checkReading(name: string, options: object, others: string[] = [], need
 }
 
 /**
- * The timelines of a backup, with the periods that they can restore. It needs no open database.
+ * Lists the timelines of a backup with their restorable time ranges. No open database is needed.
  * @throws StrongroomError CONFIG_INVALID, DESTINATION_*; KEK_* or BACKUP_* if none can be read.
  */
 export async function listBackups(
@@ -384,9 +392,10 @@ export async function verifyBackup(options: backups.VerifyOptions): Promise<back
 }
 
 /**
- * Writes a state of the backup into a new or empty directory, which `open` then accepts.
- * @throws StrongroomError CONFIG_INVALID, RESTORE_*, BACKUP_*, DESTINATION_*, KEK_*. Nothing is
- *   left in the directory then, except after RESTORE_SUSPENDED.
+ * Restores the backup, as of any point in time, into a new or empty directory, which `open` then
+ * accepts.
+ * @throws StrongroomError CONFIG_INVALID, RESTORE_*, BACKUP_*, DESTINATION_*, KEK_*. The directory
+ *   is then left empty, except after RESTORE_SUSPENDED.
  */
 export async function restoreBackup(options: backups.RestoreOptions): Promise<backups.Restored> {
   const { time: given, ...rest } = options ?? {};

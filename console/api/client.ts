@@ -1,5 +1,5 @@
 /**
- * Clients of the services of the admin port. Calls go to the path of the page, which is that of the
+ * Clients for the admin port's services. Calls use the page's own path, which identifies the
  * session.
  * @module
  */
@@ -19,11 +19,13 @@ export const clientOf = <Service extends DescService>(service: Service): Client<
 
 export const admin = clientOf(AdminService);
 
-/** Options that pass a call of `admin` on to a group of the cluster. Null: the node's own one. */
+/**
+ * Options that forward an `admin` call to a group of the cluster. Null means the node's own group.
+ */
 export const inGroup = (group: number | null, options: CallOptions = {}): CallOptions =>
   group === null ? options : { ...options, headers: { "strongroom-group": String(group) } };
 
-/** A new id for a change. */
+/** Generates a new request id for a change. */
 export function drawRequestId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");

@@ -1,6 +1,6 @@
 /**
- * Loads data for a page, again and again. A hidden tab makes no calls, and calls never overlap, so
- * a slow node gets fewer of them.
+ * Polls the data for a page. A hidden tab makes no calls, and calls never overlap, so a slow node
+ * receives fewer of them.
  * @module
  */
 import type { CallOptions } from "@connectrpc/connect";
@@ -8,22 +8,22 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Problem, problemOf } from "./problem.ts";
 
 const answerMsMax = 15_000;
-/** Between attempts to reach the node, for data that is loaded only once. */
+/** Delay between attempts to reach the node, for data that is loaded only once. */
 const retryMs = 3000;
 
 export interface Poll<T> {
-  /** The last answer; undefined before the first one, and after a refusal. */
+  /** The last response. Undefined before the first one and after access was denied. */
   readonly data: T | undefined;
-  /** Of the last call. */
+  /** The error from the last call, if any. */
   readonly problem: Problem | null;
-  /** Loads at once, and keeps the data meanwhile. */
+  /** Reloads immediately, and keeps showing the old data in the meantime. */
   reload(): void;
 }
 
 /**
- * @param load - Passes the options to its calls.
- * @param inputs - A change of one of them discards the data.
- * @param everyMs - The pause between two loads; null: loads once.
+ * @param load - Must pass the options on to its calls.
+ * @param inputs - The data is discarded when any of these changes.
+ * @param everyMs - The polling interval, or null to load only once.
  */
 export function usePoll<T>(
   load: (options: CallOptions) => Promise<T>,

@@ -1,5 +1,5 @@
 /**
- * Turns the error of a call into sentences for the user.
+ * Turns a failed call's error into a message for the user.
  * @module
  */
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -11,14 +11,14 @@ export interface Problem {
   /** From docs/errors.md; empty if the node sent none. */
   readonly code: string;
   readonly what: string;
-  /** The facts that are safe, and the remedy. */
+  /** What is safe, and what to do. */
   readonly todo: string;
 }
 
 /** Receives the event `doubt` when the node refuses a call, because the session may have ended. */
 export const sessionEvents = new EventTarget();
 
-/** The text with a capital letter and a full stop. */
+/** Capitalizes the text and ends it with a full stop. */
 export const sentence = (text: string): string =>
   text.replace(/^(?!etcd)./, (first) => first.toUpperCase()).replace(/[^.]$/, "$&.");
 
@@ -28,10 +28,11 @@ export function problemOf(thrown: unknown): Problem {
   const kind = isRefused ? "refused" : "failed";
   if (isRefused) sessionEvents.dispatchEvent(new Event("doubt"));
   const [refusal] = error.findDetails(RefusalSchema);
-  // The text of this error is for clients of Redis, which can ask another node.
+  // This error's own text is meant for Redis clients, which can try another node.
   if (refusal?.code === "NODE_NOT_LEADER") {
-    const todo = "Nothing was changed. Try again soon, or look for the cause on the page Cluster.";
-    return { kind, code: refusal.code, what: "The node reaches no leader.", todo };
+    const todo =
+      "Nothing was changed. Try again shortly, or look for the cause on the Cluster page.";
+    return { kind, code: refusal.code, what: "The node cannot reach a leader.", todo };
   }
   if (refusal !== undefined) {
     const { code, what, detail, kept, todo } = refusal;
@@ -45,7 +46,7 @@ export function problemOf(thrown: unknown): Problem {
   return {
     kind: "unreachable",
     code: "",
-    what: "The node does not answer.",
-    todo: "Check that it runs. A change that was in progress may have happened.",
+    what: "The node is not responding.",
+    todo: "Check that it is running. A change that was in progress may have been applied.",
   };
 }

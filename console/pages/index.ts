@@ -17,7 +17,7 @@ export interface PageEntry {
   readonly name: string;
   readonly title: string;
   readonly icon: IconName;
-  /** Without this right, the shell shows the reason, or the login of an ACL user. */
+  /** Without this permission, the shell shows an explanation or the ACL login form. */
   readonly needs: "status" | "user" | null;
   readonly view: ComponentType;
 }

@@ -1,6 +1,6 @@
 /**
- * Logs in with the token in the address, and shows the login or the pages. The token stands after
- * `#`, so the browser sends it to nobody, and it leaves the address at once.
+ * Logs in with the token in the URL, and shows the login form or the pages. The token is in the
+ * fragment (after `#`), so the browser never sends it, and it is removed from the URL immediately.
  * @module
  */
 import { useEffect, useState } from "preact/hooks";

@@ -1,6 +1,6 @@
 /**
- * The navigation around a page. The address names the page and the theme, and nothing else: the
- * browser keeps addresses in its history.
+ * The navigation around a page. The URL contains only the page and the theme, because the browser
+ * keeps URLs in its history.
  * @module
  */
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
@@ -33,11 +33,11 @@ function Account() {
       <div>
         <strong>{may("operator") ? "Operator" : user}</strong>
         <small class="muted">
-          {!may("operator") ? "ACL user" : user === "" ? "sees no data" : `as ${user}`}
+          {!may("operator") ? "ACL user" : user === "" ? "no data access" : `as ${user}`}
         </small>
       </div>
       {may("operator") && user !== "" && (
-        <Button small kind="quiet" icon="close" label="Leave user" onClick={() => leave(true)} />
+        <Button small kind="quiet" icon="close" label="Switch user" onClick={() => leave(true)} />
       )}
       <Button small kind="quiet" icon="theme" label="Switch theme" onClick={switchTheme} />
       <Button small kind="quiet" icon="exit" label="Log out" onClick={() => leave(false)} />
@@ -52,21 +52,21 @@ function Content({ page }: { page: PageEntry }) {
   return (
     <Page title={page.title}>
       {error ? (
-        <Banner tone="bad" title="This page has failed because of a bug.">
-          The node is not affected. Load the page again.
+        <Banner tone="bad" title="This page failed because of a bug.">
+          The node is not affected. Reload the page.
         </Banner>
       ) : page.needs === "user" ? (
         <UserLogin />
       ) : (
-        <Banner tone="warn" title="Your user may not see this page.">
-          It needs an operator, or a user who may run <code>INFO</code>.
+        <Banner tone="warn" title="Your user is not allowed to see this page.">
+          It requires an operator, or a user who can run <code>INFO</code>.
         </Banner>
       )}
     </Page>
   );
 }
 
-/** Counts the users who have left. A page keeps nothing of them, but stays as it is at a login. */
+/** Counts user logouts. A page is reset on logout, but keeps its state on login. */
 function useDepartures(user: string): number {
   const seen = useRef({ user, count: 0 }).current;
   if (seen.user !== "" && seen.user !== user) seen.count++;
@@ -98,7 +98,7 @@ export function Frame() {
     <div class="frame">
       <header class="side">
         <button type="button" class="button skip" onClick={() => main.current?.focus()}>
-          Skip to the page
+          Skip to content
         </button>
         <div class="brand">
           <img src="/icon.svg" alt="" /> Strongroom

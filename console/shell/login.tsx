@@ -1,6 +1,5 @@
 /**
- * The login of an ACL user: for an unauthenticated client, and for an operator who wants to see
- * data.
+ * The ACL login form, for an unauthenticated client or an operator who wants to see data.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -38,13 +37,16 @@ function LoginForm() {
   );
 }
 
-/** In place of a page, or a part of one, that shows data. */
+/** Shown instead of a page or section that contains data. */
 export function UserLogin() {
   return (
     <div class="login">
       <Card
         title="Log in as an ACL user"
-        note="An operator sees no key names or values. The rules of the user decide what you see."
+        note={
+          "Operators cannot see key names or values. The user's ACL rules determine what you " +
+          "see."
+        }
       >
         <LoginForm />
       </Card>
@@ -52,7 +54,7 @@ export function UserLogin() {
   );
 }
 
-/** @param props.problem - Of the token in the address. */
+/** @param props.problem - Why the token in the URL was rejected. */
 export function LoginPage({ problem }: { problem: Problem | null }) {
   return (
     <main class="login stack">
@@ -65,10 +67,13 @@ export function LoginPage({ problem }: { problem: Problem | null }) {
           It has expired, its user was changed, or the node has restarted.
         </Banner>
       )}
-      <Card title="Log in as an ACL user" note="You see what the rules of the user permit.">
+      <Card title="Log in as an ACL user" note="You will see what the user's ACL rules permit.">
         <LoginForm />
       </Card>
-      <Card title="Log in as an operator" note="Run this on the node's machine, as its user.">
+      <Card
+        title="Log in as an operator"
+        note="Run this on the node's machine, as the user that runs the node."
+      >
         <Copyable label="the command" text="strongroom console" />
       </Card>
     </main>

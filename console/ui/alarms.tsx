@@ -1,5 +1,6 @@
 /**
- * Alarms with their remedies. One cause often raises many, so only the first ones are open.
+ * Alarms with their remedies. One cause often raises many alarms, so only the first few are
+ * expanded.
  * @module
  */
 import type { Alarm } from "../api/health.ts";

@@ -10,24 +10,24 @@ import { toast } from "./toast.tsx";
 
 export interface ButtonProps {
   children?: ComponentChildren;
-  /** While a promise that it returns is pending, the second half of a double click is ignored. */
+  /** If it returns a promise, further clicks are ignored until the promise settles. */
   onClick?: () => unknown;
   kind?: "primary" | "danger" | "quiet";
   icon?: IconName;
-  /** For screen readers, if the text is missing or needs its row to be understood. */
+  /** For screen readers, if there is no text or the text makes sense only within its row. */
   label?: string;
   small?: boolean;
   submit?: boolean;
   disabled?: boolean;
-  /** The button is disabled if the session lacks this right. */
+  /** The button is disabled if the session lacks this permission. */
   needs?: Right;
 }
 
 const holders: Record<Right, string> = {
-  user: "This needs the login of an ACL user",
-  status: "This needs a user who may run INFO",
-  admin: "This needs an operator, or a user with all of @admin",
-  operator: "This needs an operator: run strongroom console",
+  user: "Requires logging in as an ACL user",
+  status: "Requires a user who can run INFO",
+  admin: "Requires an operator, or a user with all of @admin",
+  operator: "Requires an operator: run strongroom console",
 };
 
 export function Button(props: ButtonProps) {
@@ -66,13 +66,13 @@ interface FieldProps<Value> {
   hint?: ComponentChildren;
 }
 
-/** A line of text; with `rows`, several. The browser neither remembers nor checks the text. */
+/** A text field, multi-line if `rows` is set. Autocomplete and spell checking are off. */
 export function Field(
   props: FieldProps<string> &
     Pick<ComponentProps<"textarea">, "placeholder" | "required" | "rows" | "readOnly" | "wrap"> & {
       type?: "password" | "number" | "search";
       mono?: boolean;
-      /** Without it, a browser may fill in the password of the login. */
+      /** Without this, a browser may autofill the login password. */
       autocomplete?: "new-password";
     },
 ) {
@@ -123,7 +123,7 @@ export function Select<Value>({ label, value, onValue, options, hint }: Choice<V
   );
 }
 
-/** A few views of which one is shown. */
+/** Tabs: several views, of which one is shown at a time. */
 export function Tabs<Value>({ label, value, onValue, options }: Choice<Value>) {
   return (
     <fieldset class="tabs" aria-label={label}>
@@ -141,7 +141,7 @@ export function Copyable({ label, text }: { label: string; text: string }) {
   const copy = () =>
     navigator.clipboard.writeText(text).then(
       () => toast("Copied."),
-      () => toast("The browser refused to copy. Select the text instead.", "warn"),
+      () => toast("The browser blocked copying. Select the text instead.", "warn"),
     );
   return (
     <figure class="copyable" aria-label={label}>
@@ -151,7 +151,7 @@ export function Copyable({ label, text }: { label: string; text: string }) {
   );
 }
 
-/** Lets the browser save a file. */
+/** Offers a file for download. */
 export function download(name: string, content: BlobPart): void {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));

@@ -16,7 +16,7 @@ interface DialogProps {
   children?: ComponentChildren;
 }
 
-/** It is open while it is rendered. */
+/** The dialog is open for as long as it is rendered. */
 export function Dialog({ title, onClose, children }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -46,13 +46,15 @@ export function Dialog({ title, onClose, children }: DialogProps) {
 export interface ChangeProps extends DialogProps {
   /** Text of the button that makes the change. */
   verb: string;
-  /** For a change that destroys something: the name that the user must type. */
+  /** For a destructive change: the name that the user must type. */
   typed?: string | undefined;
-  /** Makes the change. @returns the sentence for a toast. The dialog shows what it throws. */
+  /** Makes the change. @returns the message for a toast. Errors are shown in the dialog. */
   run: (requestId: string) => Promise<string>;
 }
 
-/** Asks before a change. After a lost response, the next attempt has the same request id. */
+/**
+ * Asks for confirmation before a change. If a response is lost, the retry uses the same request id.
+ */
 export function ChangeDialog({ title, onClose, children, verb, typed, run }: ChangeProps) {
   const requestId = useRef(drawRequestId());
   const [text, setText] = useState("");
@@ -106,7 +108,7 @@ export function Opener(props: ButtonProps & { dialog: (close: () => void) => Com
   );
 }
 
-/** Runs an action that needs no question. A toast shows its sentence, or its error. */
+/** Runs an action that needs no confirmation, and shows its result or error in a toast. */
 export function attempt(run: (requestId: string) => Promise<string>): Promise<void> {
   return run(drawRequestId()).then(toast, (error) => {
     const { what, todo } = problemOf(error);

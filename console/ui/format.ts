@@ -1,5 +1,5 @@
 /**
- * Numbers, sizes and times as text.
+ * Formats numbers, sizes and times.
  * @module
  */
 type Amount = number | bigint;

@@ -1,5 +1,5 @@
 /**
- * Line icons on a grid of 24 by 24. They only decorate: a text beside them has the meaning.
+ * Line icons on a 24 by 24 grid. They are decorative: the text next to them carries the meaning.
  * @module
  */
 const circle = "M3 12a9 9 0 1 0 18 0a9 9 0 1 0-18 0";

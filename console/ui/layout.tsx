@@ -1,6 +1,5 @@
 /**
- * The parts from which a page is laid out. For rows and columns, use the classes `stack`, `row` and
- * `grid`.
+ * Page layout components. For rows and columns, use the classes `stack`, `row` and `grid`.
  * @module
  */
 import type { ComponentChildren } from "preact";
@@ -33,7 +32,7 @@ export function Page({ title, note, actions, children }: Titled) {
   );
 }
 
-/** A `Table` that is a direct child reaches the edges. */
+/** A `Table` that is a direct child extends to the edges. */
 export function Card({ title, note, actions, children }: Titled) {
   const id = useId();
   return (
@@ -50,7 +49,7 @@ export function Card({ title, note, actions, children }: Titled) {
   );
 }
 
-/** A large number. Several stand in a `<div class="stats">`. */
+/** A large number. Group several in a `<div class="stats">`. */
 export function Stat(props: { label: string; value: ComponentChildren; note?: ComponentChildren }) {
   return (
     <div class="stat">

@@ -37,12 +37,13 @@ export function ProblemBanner(props: { problem: Problem; actions?: ComponentChil
   );
 }
 
-/** Shows the data of a poll. After a failure the last data stays, marked as old. */
+/** Shows polled data. After a failure, the last data stays visible and is marked as stale. */
 export function Loaded<T>(props: { poll: Poll<T>; children: (data: T) => ComponentChildren }) {
   const { data, problem, reload } = props.poll;
   if (data === undefined && problem === null) return <Loading />;
-  const old = data === undefined ? "" : " The values below are old.";
-  const lost = problem?.kind === "unreachable" && "Check that it runs. The console keeps trying.";
+  const old = data === undefined ? "" : " The values below are out of date.";
+  const lost =
+    problem?.kind === "unreachable" && "Check that it is running. The console will keep trying.";
   return (
     <>
       {problem !== null && (

@@ -1,5 +1,5 @@
 /**
- * A table. In a narrow window it scrolls sideways, also with the keyboard.
+ * A table. In a narrow window it can be scrolled sideways, with the keyboard too.
  * @module
  */
 import type { ComponentChildren } from "preact";
@@ -8,7 +8,9 @@ import { Empty } from "./states.tsx";
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
-  /** `number`: aligned right. `actions`: buttons, and only screen readers get the title. */
+  /**
+   * `number` is right-aligned. `actions` holds buttons, and its title is only for screen readers.
+   */
   readonly kind?: "number" | "actions";
 }
 
@@ -17,7 +19,7 @@ interface TableProps<Row> {
   columns: readonly Column<Row>[];
   rows: readonly Row[];
   rowKey: (row: Row) => string | number;
-  /** The sentence in place of a table without rows. */
+  /** The message shown when there are no rows. */
   empty: string;
 }
 

@@ -1,5 +1,6 @@
 /**
- * A check that runs on the node and sends its progress. It ends when the user leaves the page.
+ * A check that runs on the node and streams its progress. It is cancelled when the user leaves the
+ * page.
  * @module
  */
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -12,7 +13,7 @@ import { ProblemBanner } from "./states.tsx";
 export interface Step {
   /** From 0 to 1. */
   readonly part: number;
-  /** In the last step: the amount that was checked. Otherwise null. */
+  /** The amount that was checked, in the last step only. Otherwise null. */
   readonly checked: string | null;
   readonly failures: number;
   readonly findings: readonly { readonly code: string; readonly place: string }[];
@@ -28,8 +29,8 @@ function Outcome({ step: { checked, failures, findings } }: { step: Step }) {
       </Banner>
     );
   return (
-    <Banner tone="bad" title={`The check has found ${plural(failures, "fault")}.`}>
-      Delete nothing. docs/errors.md has the remedy for each code.
+    <Banner tone="bad" title={`The check found ${plural(failures, "fault")}.`}>
+      Do not delete anything. docs/errors.md explains what to do for each code.
       {findings.slice(0, 10).map(({ code, place }) => (
         <p key={place}>
           <code>
@@ -41,7 +42,7 @@ function Outcome({ step: { checked, failures, findings } }: { step: Step }) {
   );
 }
 
-/** @param props.checks - By the text of their buttons. */
+/** @param props.checks - Keyed by button label. */
 export function Verification(props: {
   title: string;
   note: string;

@@ -1,6 +1,6 @@
 /**
- * The members of etcd. A member that lost its data must not start as the same member again, because
- * it would break promises that it gave to the others. It is removed and added as a new one.
+ * The etcd members. A member that has lost its data must not restart as the same member, because it
+ * would break promises that it made to the others. It is removed and re-added as a new member.
  * @module
  */
 import { existsSync } from "node:fs";
@@ -84,7 +84,7 @@ export class EtcdMembers {
     return [binary, ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value])];
   }
 
-  /** Resolves when most members work together. */
+  /** Resolves when a quorum has formed. */
   async ready(): Promise<void> {
     while ((await this.ask(0, "member/list", {})) === null) await delay(retryMs);
     this.isNew = false;
@@ -105,7 +105,10 @@ export class EtcdMembers {
     }
   }
 
-  /** Asks the members in turn, beginning with number `first`. Null: none of them could answer. */
+  /**
+   * Queries the members in turn, starting with number `first`. Returns null if none of them
+   * responds.
+   */
   private async ask(first: number, call: string, body: object): Promise<unknown> {
     for (let n = 0; n < this.hosts.length; n++) {
       const member = this.clientUrl((first + n) % this.hosts.length);

@@ -1,6 +1,6 @@
 /**
- * `npm run cluster`: three members of etcd and some nodes of Strongroom on this machine, in the
- * foreground. SIGTERM and Ctrl-C stop everything. A process that dies starts again.
+ * `npm run cluster`: runs three etcd members and several Strongroom nodes on this machine, in the
+ * foreground. SIGTERM and Ctrl-C stop everything. A process that dies is restarted.
  * @module
  */
 import { existsSync, mkdirSync } from "node:fs";
@@ -41,13 +41,16 @@ function ask(port: number, command: string): Promise<string> {
   });
 }
 
-/** Resolves when all of the nodes run commands, for which a leader is needed. */
+/** Resolves when all nodes can run commands, which requires a leader. */
 async function untilServing(nodes: readonly Service[]): Promise<void> {
   for (const { port } of nodes)
     while (!stopping && !(await ask(port, "DBSIZE")).startsWith(":")) await delay(retryMs);
 }
 
-/** A killed process loses its command line at once, but its ports only with its last thread. */
+/**
+ * A killed process loses its command line immediately, but releases its ports only when its last
+ * thread exits.
+ */
 async function becomesFree(port: number): Promise<boolean> {
   for (let left = 10_000; left > 0; left -= retryMs) {
     if (await isFree(port)) return true;
@@ -56,7 +59,7 @@ async function becomesFree(port: number): Promise<boolean> {
   return false;
 }
 
-/** Lets a node lead its group. Any of the founders may have been first. */
+/** Makes a node the leader of its group. Any of the founders may have become leader first. */
 async function promote({ port }: Service): Promise<void> {
   for (let left = promotionsMax; left > 0 && !stopping; left--) {
     if ((await ask(port, "ROLE")).includes("master")) return;
@@ -99,7 +102,7 @@ await Promise.all(services.filter(({ leadsFirst }) => isNew && leadsFirst).map(p
 await untilServing(services);
 if (!stopping) {
   const several = options.groups > 1;
-  const advice = several ? "Cluster clients can begin with any node" : "Clients can use any node";
+  const advice = several ? "Cluster clients can start from any node" : "Clients can use any node";
   console.log(`The cluster is ready. ${advice}:`);
   for (const port of ports.nodes) console.log(`  redis-cli${several ? " -c" : ""} -p ${port}`);
   for (const port of ports.sqs)

@@ -1,5 +1,5 @@
 /**
- * The nodes of Strongroom. They share a key file, which lies beside their data directories.
+ * The Strongroom nodes. They share a key file, which is stored next to their data directories.
  * @module
  */
 import { existsSync, mkdirSync } from "node:fs";
@@ -21,7 +21,9 @@ function keyFile(directory: string): string {
 }
 
 export interface NodeService extends Service {
-  /** This node should lead its group at first. The leaders are on different machines then. */
+  /**
+   * This node should be its group's initial leader, so that the leaders are on different machines.
+   */
   readonly leadsFirst: boolean;
 }
 

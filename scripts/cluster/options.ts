@@ -13,7 +13,7 @@ export interface ClusterOptions {
   /** Number of groups, and of nodes in each of them. */
   readonly groups: number;
   readonly nodes: number;
-  /** The flags of the backup, for each node. */
+  /** The backup flags, which are passed to every node. */
   readonly backup: readonly string[];
 }
 
@@ -24,7 +24,7 @@ function integer(name: string, text: string, min: number, max: number): number {
   return value;
 }
 
-/** @throws Error with a text for the user. */
+/** @throws Error with a message for the user. */
 export function clusterOptions(argv: readonly string[]): ClusterOptions {
   const text = { type: "string" } as const;
   const { values } = parseArgs({

@@ -1,6 +1,6 @@
 /**
- * Chooses the ports between the processes of a cluster. Members of etcd know each other by their
- * ports, so these are saved with the data.
+ * Chooses the ports on which a cluster's processes talk to each other. etcd members identify each
+ * other by port, so the ports are saved with the data.
  * @module
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -13,14 +13,14 @@ const etcdMembers = 3;
 const clientPorts = 100;
 
 export interface Ports {
-  /** For clients of Redis: the nodes of group 0, then those of group 1 … */
+  /** For Redis clients: the nodes of group 0, then those of group 1 … */
   readonly nodes: readonly number[];
-  /** For clients of SQS, in the same order; empty: none. */
+  /** For SQS clients, in the same order. Empty if SQS is off. */
   readonly sqs: readonly number[];
   /** For the other nodes, and for the command line. */
   readonly peers: readonly number[];
   readonly admin: readonly number[];
-  /** For clients of etcd, and for its other members. */
+  /** For etcd's clients and peers. */
   readonly etcd: readonly number[];
   readonly etcdPeers: readonly number[];
 }
@@ -33,7 +33,7 @@ export function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** Uses the saved ports, or finds free ones behind those of the nodes. */
+/** Uses the saved ports, or finds free ports above the nodes' ports. */
 export async function choosePorts(options: ClusterOptions): Promise<Ports> {
   const { dataDir, port, sqsPort } = options;
   const nodes = options.nodes * options.groups;

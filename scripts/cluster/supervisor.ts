@@ -1,6 +1,6 @@
 /**
- * Runs processes, and starts each again when it dies. Lists them in `cluster.json`, so that tools
- * can find, kill and pause them.
+ * Runs processes, and restarts them when they die. Lists them in `cluster.json`, so that tools can
+ * find, kill and pause them.
  * @module
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -44,7 +44,7 @@ export class Supervisor {
     return join(this.directory, "cluster.json");
   }
 
-  /** Ends processes that an earlier supervisor left behind when it was killed. */
+  /** Terminates processes that an earlier supervisor left behind when it was killed. */
   async endOrphans(): Promise<void> {
     for (const { pid, dataDir } of this.listed())
       while (ownsDirectory(pid, dataDir)) {
@@ -62,7 +62,7 @@ export class Supervisor {
     }
   }
 
-  /** Writes the file atomically: a reader never sees a part of it. */
+  /** Writes the file atomically, so that a reader never sees a partial file. */
   private list(): void {
     const processes = [...this.running].map(
       ([{ kind, name, port, dataDir }, child]): Row => ({
@@ -125,7 +125,9 @@ async function end(child: ChildProcess): Promise<void> {
   clearTimeout(late);
 }
 
-/** True if the process still runs, and is the one that was started with this data directory. */
+/**
+ * True if the process is still running, and is the one that was started with this data directory.
+ */
 function ownsDirectory(pid: number, dataDir: string): boolean {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes(dataDir);

@@ -16,7 +16,7 @@ export function buildAddon({ work }: Release, arch: Arch): string {
   const { conda, gnu } = cpus[arch];
   run(["sh", "scripts/conda.sh", `sysroot_${conda}=2.28`]);
   const sysroot = join(root, ".conda", `sysroot_${conda}`, `${gnu}-conda-linux-gnu/sysroot`);
-  // Debian's cross compilers search their own glibc before that of --sysroot.
+  // Debian's cross compilers search their own glibc before the one in --sysroot.
   const own = run([compilerOf(arch), "-print-file-name=include"]).trim();
   const headers = ["-nostdinc", "-isystem", own, "-isystem", `${sysroot}/usr/include`];
   const libraries = [`-B${sysroot}/usr/lib64`, `-L${sysroot}/usr/lib64`, `-L${sysroot}/lib64`];

@@ -10,7 +10,7 @@ import { buildTree } from "./tree.ts";
 
 const maintainer = "The Strongroom maintainers <maintainers@strongroom.example>";
 
-/** Files of ops/debian, with their places and modes. */
+/** The files in ops/debian, with their install paths and modes. */
 const files = [
   ["strongroom", "usr/bin/strongroom", 0o755],
   ["strongroom.service", "lib/systemd/system/strongroom.service", 0o644],
@@ -22,7 +22,7 @@ const files = [
   ["postrm", "DEBIAN/postrm", 0o755],
 ] as const;
 
-/** Moves the documents of the tarball to the places that Debian Policy gives them. */
+/** Moves the tarball's documents to the locations required by Debian Policy. */
 function placeDocuments(top: string, version: string, timeS: number): void {
   const own = join(top, "usr/lib/strongroom");
   const doc = join(top, "usr/share/doc/strongroom");

@@ -20,7 +20,7 @@ const { packages } = JSON.parse(source("package-lock.json")) as {
   packages: Record<string, Omit<Locked, "path" | "name">>;
 };
 
-/** The package that code in the folder `from` gets under this name, by the rules of Node.js. */
+/** Resolves a package name from the folder `from`, by Node.js's rules. */
 export function locked(name: string, from = ""): Locked {
   const path = `${from === "" ? "" : `${from}/`}node_modules/${name}`;
   if (Object.hasOwn(packages, path)) return { ...packages[path], path, name };
@@ -28,7 +28,7 @@ export function locked(name: string, from = ""): Locked {
   return locked(name, from.slice(0, Math.max(0, from.lastIndexOf("/node_modules/"))));
 }
 
-/** The named packages, and all that they depend on. */
+/** The named packages and all their dependencies. */
 export function closureOf(names: readonly string[]): Locked[] {
   const found = new Map(names.map((name) => [locked(name).path, locked(name)]));
   for (const { path, dependencies = {} } of found.values())

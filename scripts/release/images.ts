@@ -1,6 +1,6 @@
 /**
- * Builds the container images. That of Strongroom has the folder of the tarball, Debian's C and C++
- * libraries, and BusyBox as its shell. That of etcd has only the server.
+ * Builds the container images. The Strongroom image contains the tarball's folder, Debian's C and
+ * C++ libraries, and BusyBox as its shell. The etcd image contains only the server.
  * @module
  */
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
@@ -37,7 +37,7 @@ function unpackBase(arch: Arch, top: string): void {
     run(["dpkg-deb", "--extract", file, top], downloads);
     const control = run(["dpkg-deb", "--field", file], downloads);
     const field = (name: string) => new RegExp(`^${name}: (.*)`, "m").exec(control)?.[1] ?? "";
-    // Scanners for vulnerabilities read this folder.
+    // Vulnerability scanners read this folder.
     put(join(top, "var/lib/dpkg/status.d", field("Package")), control);
     const [name, version, own] = ["Package", "Version", "Architecture"].map(field);
     debianPackages.push({ name, version, arch: own });

@@ -1,5 +1,5 @@
 /**
- * `npm run release`: builds the files of a release. It publishes nothing. docs/releasing.md.
+ * `npm run release`: builds the files of a release. It publishes nothing. See docs/releasing.md.
  * @module
  */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
@@ -52,7 +52,7 @@ function buildChart(release: Release): void {
     put(join(out, name), versioned(`ops/compose/${name}`));
 }
 
-/** `needs`: its programs. "cc" stands for those that build the addon. */
+/** `needs` lists the required programs. "cc" stands for those that build the addon. */
 const parts: Record<string, { build: Build; needs: readonly string[] }> = {
   tarball: { build: forEach(buildTarball), needs: ["cc"] },
   npm: { build: buildNpmPackage, needs: ["cc"] },
@@ -102,13 +102,13 @@ function commitTimeS(): number {
   try {
     return Number(process.env.SOURCE_DATE_EPOCH ?? run(["git", "log", "-1", "--format=%ct"]));
   } catch {
-    return Math.floor(Date.now() / 1000); // The sources are not in a clone.
+    return Math.floor(Date.now() / 1000); // The sources are not in a Git repository.
   }
 }
 
 function main(work: string): void {
   checkTools(options.only, options.arch);
-  // Only a complete run changes the folder of the files.
+  // Only a complete run changes the output folder.
   const release = { version: options.version, out: join(work, "out"), work, timeS: commitTimeS() };
   const out = resolve(options.out);
   for (const folder of [release.out, out]) mkdirSync(folder, { recursive: true });

@@ -1,5 +1,5 @@
 /**
- * Makes the manual page and the completion for bash from the definitions of the command line.
+ * Generates the manual page and the bash completion from the command-line definitions.
  * @module
  */
 import type { Command } from "commander";

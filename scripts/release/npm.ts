@@ -14,7 +14,7 @@ export function buildNpmPackage(release: Release, arches: readonly Arch[]): void
   run(["npm", "pack", "--pack-destination", folder]);
   run(["tar", "-xzf", `${manifest.name}-${manifest.version}.tgz`], folder);
   const path = join(folder, "package/package.json");
-  // With these addons, the installation needs no script.
+  // With these addons, no install script is needed.
   const { private: _, scripts, files, ...packed } = JSON.parse(readFileSync(path, "utf8"));
   const own = { ...packed, version: release.version, files: [...files, "native/prebuilt"] };
   put(path, `${JSON.stringify(own, null, 2)}\n`);

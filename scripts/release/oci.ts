@@ -1,5 +1,5 @@
 /**
- * Writes an image of one layer as an archive: an OCI image layout (OCI Image Format 1.1), with the
+ * Writes a single-layer image as an archive: an OCI image layout (OCI Image Format 1.1), with the
  * `manifest.json` of `docker save` beside it. Docker, podman and containerd load it. No container
  * engine and no emulator is needed to build it.
  * @module
@@ -23,7 +23,7 @@ export interface Image {
   readonly config: object;
 }
 
-/** Docker's media types, because the OCI format has no health check. */
+/** Uses Docker's media types, because the OCI format has no health check. */
 const types = {
   manifest: "application/vnd.docker.distribution.manifest.v2+json",
   config: "application/vnd.docker.container.image.v1+json",

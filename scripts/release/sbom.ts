@@ -1,5 +1,5 @@
 /**
- * Writes the list of all parts of a release that others have written, as CycloneDX 1.6.
+ * Writes the software bill of materials for a release, as CycloneDX 1.6.
  * @module
  */
 import { join } from "node:path";

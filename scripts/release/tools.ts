@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
-/** Downloads, which later runs use again. */
+/** Downloads, which later runs reuse. */
 export const cache = join(root, ".release");
 
 /** The names of each CPU: for Node.js (the key), Debian and Go, the GNU tools, and conda. */
@@ -25,11 +25,14 @@ export interface Release {
   readonly out: string;
   /** Folder for all other files of this run. */
   readonly work: string;
-  /** Time of the last commit, in seconds since 1970. All files in archives get it. */
+  /**
+   * Time of the last commit, in seconds since 1970. It is the modification time of all archived
+   * files.
+   */
   readonly timeS: number;
 }
 
-/** A problem whose message is enough for the user. */
+/** An error whose message is all that the user needs to see. */
 export class ReleaseError extends Error {}
 
 export const has = (program: string): boolean =>

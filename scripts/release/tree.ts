@@ -36,7 +36,7 @@ export const containedPackages = (): Locked[] =>
     ...consolePackages,
   ]);
 
-/** The folder of the pinned Node.js. npm installs only that of this machine's CPU. */
+/** The folder of the pinned Node.js. npm installs only the build for this machine's CPU. */
 function nodeFolder(arch: Arch): string {
   const { name, version, integrity, path } = locked(`node-linux-${arch}`);
   const folder = join(cache, `${name}-${version}`);
@@ -88,7 +88,7 @@ function commonTree({ work, version, timeS }: Release): string {
   return top;
 }
 
-/** @returns the path of the folder, whose name is that of the tarball. */
+/** @returns the path of the folder, which has the same name as the tarball. */
 export function buildTree(release: Release, arch: Arch): string {
   const top = join(release.work, `strongroom-${release.version}-linux-${arch}`);
   if (existsSync(top)) return top;

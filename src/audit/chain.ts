@@ -1,35 +1,38 @@
 /**
  * The hash chain of the audit log. Each line ends with the hash of the line before it and with its
- * own hash, so a changed, removed, inserted or moved line shows. docs/operations/audit.md has the
- * format.
+ * own hash, so a changed, removed, inserted or moved line is detected. See docs/operations/audit.md
+ * for the format.
  * @module
  */
 import { createHash } from "node:crypto";
 import type { Disk } from "../base/ports.ts";
 
-/** Names a line. */
+/** Identifies a line. */
 export interface Link {
   /** SHA-256, as hex digits. */
   readonly hash: string;
-  /** The line's field `time`. */
+  /** The line's `time` field. */
   readonly time: string;
 }
 
 /** The fields of a line that belong to the chain. */
 export interface ChainedLine extends Link {
-  /** Hash of the line that was the last one of the file; empty for the first line of a log. */
+  /** Hash of the preceding line in the file. Empty for the first line of a log. */
   readonly prev: string;
-  /** The last line that the writer knew, if that is another one: several nodes may share a file. */
+  /**
+   * The writer's own previous line, if it differs from the preceding one. Several nodes may share a
+   * file.
+   */
   readonly also?: Link;
 }
 
 const hashField = /,"hash":"([0-9a-f]{64})"\}$/;
-/** No line is longer. */
+/** Maximum length of a line. */
 const tailBytes = 1 << 16;
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
-/** Null unless the line is complete and has the hash of its own text. */
+/** Returns null unless the line is complete and its hash matches its text. */
 export function parseLine(line: string): ChainedLine | null {
   const found = hashField.exec(line);
   if (found === null || sha256(`${line.slice(0, found.index)}}`) !== found[1]) return null;
@@ -40,7 +43,7 @@ export function parseLine(line: string): ChainedLine | null {
   }
 }
 
-/** The file that names the newest line, so that the removal of the last lines shows. */
+/** The file that records the newest line, so that truncation of the log is detected. */
 export const headPathOf = (path: string): string => `${path}.head`;
 
 /** Null if there is no readable head file. */
@@ -53,7 +56,7 @@ export function readHead(disk: Disk, path: string): Link | null {
   }
 }
 
-/** Links the lines of one writer. */
+/** Chains the lines of one writer. */
 export class AuditChain {
   private readonly disk: Disk;
   private readonly path: string;
@@ -66,8 +69,8 @@ export class AuditChain {
   }
 
   /**
-   * Adds the fields of the chain to lines that are appended next.
-   * @param lines - JSON objects with the field `time`.
+   * Adds the chain fields to the lines that will be appended next.
+   * @param lines - JSON objects with a `time` field.
    */
   link(lines: readonly string[]): string[] {
     let prev = this.lastInFile()?.hash ?? this.last?.hash ?? "";
@@ -81,7 +84,7 @@ export class AuditChain {
     });
   }
 
-  /** Call it when the lines of `link` are in the file. */
+  /** Call once the lines from `link` have been written to the file. */
   written(): void {
     const { disk, last } = this;
     const path = headPathOf(this.path);
@@ -109,7 +112,7 @@ export class AuditChain {
         file.close();
       }
     } catch {
-      // The node may be allowed only to append. Its own last line is then the previous one.
+      // The node may have append-only access. In that case it chains to its own last line.
       return null;
     }
     const lines = tail.toString("utf8").split("\n");

@@ -1,7 +1,8 @@
 /**
- * The events of the audit log. They must never quote user data, so every text is a constant of this
- * program or an id that it created. Only three texts come from outside: the address of a client,
- * the name of an existing user, and the subject of a valid certificate. docs/operations/audit.md.
+ * The events of the audit log. They must never quote user data, so every string is either a
+ * constant or an id that this program generated. Only three strings come from outside: a client's
+ * address, the name of an existing user, and the subject of a valid certificate. See
+ * docs/operations/audit.md.
  * @module
  */
 import { parseError } from "../base/errors.ts";
@@ -22,12 +23,12 @@ export interface AuditEvent {
   readonly from?: string;
   readonly port?: number;
   readonly detail?: AuditDetail;
-  /** Id with which an admin request can be repeated. */
+  /** The request id, with which an admin request can be retried. */
   readonly request?: string;
 }
 
 export interface Audit {
-  /** Never throws and never waits. */
+  /** Never throws and never blocks. */
   note(event: AuditEvent): void;
 }
 
@@ -46,7 +47,7 @@ export function failureIn(text: string | null): Pick<AuditEvent, "code"> {
   return text === null ? {} : { code: codeIn(text) };
 }
 
-/** The code of a thrown error: of Strongroom, of the system or of a reply. ERR if it has none. */
+/** The code of a thrown Strongroom, system or reply error. ERR if it has none. */
 export function codeOf(error: unknown): string {
   const code = error instanceof Error && "code" in error ? error.code : null;
   return typeof code === "string" ? code : "ERR";

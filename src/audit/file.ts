@@ -31,7 +31,7 @@ export class AuditFile {
   private readonly options: AuditFileOptions;
   private readonly chain: AuditChain;
   private waiting: string[] = [];
-  /** The first waiting lines with the fields of the chain, from their first write on. */
+  /** The first pending lines with their chain fields, kept from the first write attempt onward. */
   private linked: string[] = [];
   private waitingBytes = 0;
   private writing = Promise.resolve();
@@ -92,7 +92,8 @@ export class AuditFile {
     try {
       this.rotate(data.length);
     } catch {
-      // The folder is another user's, for example. A file that grows is better than missing events.
+      // For example, the directory belongs to another user. A growing file is better than lost
+      // events.
     }
     await disk.appendAsync(path, data);
     this.failing = false;

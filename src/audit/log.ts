@@ -27,7 +27,7 @@ export interface AuditMetrics {
 const iso = (ms: number): string => new Date(ms).toISOString();
 
 export class AuditLog implements Audit {
-  /** Id of the node, which is in every line as soon as it is known. */
+  /** The node id, which is included in every line once it is known. */
   nodeId = "";
   /** See `readAuditPage`. */
   readonly page: (name: string) => AuditPage;
@@ -35,7 +35,7 @@ export class AuditLog implements Audit {
   private readonly scheduler: Scheduler;
   private readonly file: AuditFile;
   private readonly repeats = new Repeats();
-  /** True if a call of `reportRepeats` is scheduled. */
+  /** True if a call to `reportRepeats` is scheduled. */
   private awaited = false;
 
   constructor(options: AuditLogOptions) {

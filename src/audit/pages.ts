@@ -1,6 +1,6 @@
 /**
- * Reads the audit log backwards, a page per call. A page is named by the number of its file and the
- * position of its end. A rotation between two calls moves the pages.
+ * Reads the audit log backwards, one page per call. A page is identified by its file number and its
+ * end offset, so a rotation between two calls shifts the pages.
  * @module
  */
 import type { Disk } from "../base/ports.ts";
@@ -10,11 +10,11 @@ const pageBytesMax = 32 * 1024;
 export interface AuditPage {
   /** Newest first. */
   readonly lines: string[];
-  /** The name of the next page; "" after the last one. */
+  /** The cursor for the next page, or "" after the last one. */
   readonly older: string;
 }
 
-/** @param page - `older` of the page before. Any other text means the newest page. */
+/** @param page - The previous page's `older`. Any other value selects the newest page. */
 export function readAuditPage(disk: Disk, path: string, page: string): AuditPage {
   const [, number = 0, before = Infinity] = /^(\d):(\d{1,15})?$/.exec(page) ?? [];
   const pathOf = (n: number): string => (n === 0 ? path : `${path}.${n}`);

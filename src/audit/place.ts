@@ -7,15 +7,15 @@ import { dirname, join } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import { AuditLog, type AuditLogOptions } from "./log.ts";
 
-/** Value of --audit-log for no audit log. */
+/** The value of --audit-log that disables the audit log. */
 const off = "off";
 const fileName = "audit.jsonl";
 
 export interface AuditPlace {
   readonly dataDir: string;
-  /** Empty: no state directory. */
+  /** Empty if there is no state directory. */
   readonly stateDir: string;
-  /** Path from the settings; undefined: a file in the state directory. */
+  /** The configured path. Defaults to a file in the state directory. */
   readonly file: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export function auditPathOf(stateDir: string, file: string | undefined): string 
   return file ?? join(stateDir, fileName);
 }
 
-/** Names the setting that solves the problem. */
+/** The error names the setting that solves the problem. */
 function unusable({ file }: AuditPlace, why: string, cause?: unknown): StrongroomError {
   const code = file === undefined ? "STATE_DIR_UNUSABLE" : "AUDIT_LOG_UNUSABLE";
   return new StrongroomError(code, why, { cause });

@@ -1,7 +1,7 @@
 /**
  * Combines repeated events, so that password guessing cannot fill the disk or rotate older events
- * away. The first events of a kind from an address are written individually. Further ones within
- * the same minute become one line with their number.
+ * away. The first events of a kind from an address are written individually. Further events within
+ * the same minute are written as one line with a count.
  * @module
  */
 import type { AuditEvent } from "./event.ts";
@@ -9,9 +9,12 @@ import type { AuditEvent } from "./event.ts";
 /** Events of one kind and address that are written individually in one window. */
 export const singleMax = 5;
 export const windowMs = 60_000;
-/** Number of different kinds and addresses. Events from further addresses are counted together. */
+/**
+ * Maximum number of distinct kind and address pairs. Events from further addresses are counted
+ * together.
+ */
 export const rowsMax = 32;
-/** From so many rows on, the changes of further users are counted together, too. */
+/** Number of rows above which changes by further users are also counted together. */
 export const userRowsMax = 1024;
 
 /** Events that were only counted. */
@@ -41,7 +44,7 @@ function common(event: AuditEvent): AuditEvent {
 
 /**
  * The event without its address, for when there are too many rows. A change keeps its command and
- * its user, so that nobody can hide one behind other events.
+ * its user, so that it cannot be hidden behind other events.
  */
 function anywhere({ event, what, code, user, detail }: AuditEvent, rows: number): AuditEvent {
   if (code !== undefined) return { event, what, code, from: "several" };
@@ -87,7 +90,7 @@ export class Repeats {
     return row;
   }
 
-  /** True if there are counted events that are not written yet. */
+  /** True if there are counted events that have not been written yet. */
   get counting(): boolean {
     return [...this.rows.values()].some(({ count }) => count > 0);
   }

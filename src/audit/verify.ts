@@ -1,6 +1,6 @@
 /**
- * Checks the hash chain of audit log files. Somebody who can write the files can compute a whole
- * new chain. Only a hash that was kept in another place reveals that.
+ * Verifies the hash chain of audit log files. An attacker who can write the files can compute a
+ * whole new chain, which only a hash stored elsewhere can reveal.
  * @module
  */
 import { type ChainedLine, type Link, parseLine } from "./chain.ts";
@@ -13,7 +13,7 @@ export interface AuditText {
 export interface AuditExpectations {
   /** The newest line according to the head file; null if there is none. */
   readonly head: Link | null;
-  /** Hashes that the operator has kept. Each must be that of a line. */
+  /** Hashes that the operator has saved. Each must match a line. */
   readonly hashes: readonly string[];
   /** True if the log may begin before the first file, because files were rotated. */
   readonly hasOlder: boolean;
@@ -24,15 +24,15 @@ export interface AuditReport {
   readonly lines: number;
   readonly first: Link | null;
   readonly last: Link | null;
-  /** One sentence for each finding. Empty: the chain is intact. */
+  /** One sentence per finding. Empty if the chain is intact. */
   readonly problems: readonly string[];
-  /** One sentence for each end of the log at which the removal of lines would not show. */
+  /** One sentence for each end of the log at which removed lines would go undetected. */
   readonly unchecked: readonly string[];
 }
 
 const linkOf = (line: Link | null): Link | null => line && { hash: line.hash, time: line.time };
 
-/** @param files - The oldest first. */
+/** @param files - Oldest first. */
 export function verifyAudit(files: Iterable<AuditText>, expected: AuditExpectations): AuditReport {
   const seen = new Set<string>();
   const problems: string[] = [];
@@ -67,7 +67,9 @@ export function verifyAudit(files: Iterable<AuditText>, expected: AuditExpectati
     ...(expected.hasOlder && first !== null && first.prev !== ""
       ? [`the lines before ${first.time} were rotated away or removed`]
       : []),
-    ...(expected.head === null ? ["the head file is missing, so the last lines may be, too"] : []),
+    ...(expected.head === null
+      ? ["the head file is missing, so the last lines may be missing too"]
+      : []),
   ];
   return { lines: seen.size, first: linkOf(first), last: linkOf(last), problems, unchecked };
 }

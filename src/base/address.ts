@@ -1,12 +1,12 @@
 /**
- * Reads addresses, and recognizes loopback addresses. Unencrypted connections and clients without a
- * password are allowed only from there, so a host name that merely starts like one
+ * Parses addresses and recognizes loopback addresses. Unencrypted connections and clients without a
+ * password are allowed only on loopback, so a host name that merely starts like one
  * (`127.example.org`) must not match.
  * @module
  */
 
 export interface BindAddress {
-  /** Name or address. For all addresses of the machine: `0.0.0.0` or `::`. */
+  /** Host name or IP address. `0.0.0.0` or `::` stands for all interfaces. */
   readonly host: string;
   /** As in Redis, a name means its IPv4 address, and an IPv6 socket accepts no IPv4 clients. */
   readonly family: 4 | 6;
@@ -41,7 +41,7 @@ export function isLoopback(host: string): boolean {
   return loopback.test(host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host);
 }
 
-/** As `isLoopback`, for `ADDRESS:PORT` or `[ADDRESS]:PORT`. */
+/** Like `isLoopback`, but for `ADDRESS:PORT` or `[ADDRESS]:PORT`. */
 export function isLoopbackEndpoint(endpoint: string): boolean {
   return isLoopback(endpoint.slice(0, Math.max(endpoint.lastIndexOf(":"), 0)));
 }

@@ -6,10 +6,12 @@
 /**
  * Raises an alarm.
  * @param event - One of `alarmEvents`.
- * @param cause - The error; a text if there is no error.
- * @param detail - The text for the log, if it is not the error's message.
+ * @param cause - The error; a description if there is no error object.
+ * @param detail - The log message. Defaults to the error's message.
  */
 export type Alarm = (event: string, cause: Error | string, detail?: string) => void;
 
-/** Receives each alarm of a node, with its text for the log and its error, if it has one. */
+/**
+ * Receives every alarm that a node raises, with its log message and the underlying error, if any.
+ */
 export type AlarmListener = (event: string, detail: string, error: Error | null) => void;

@@ -9,7 +9,7 @@ export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
 
-/** @throws AssertionError if `condition` does not hold. The text must hold no user data. */
+/** @throws AssertionError if `condition` does not hold. The message must not contain user data. */
 export function assert(condition: boolean, text = "invariant broken"): asserts condition {
   if (!condition) throw new AssertionError(text);
 }

@@ -26,7 +26,10 @@ export class ByteReader {
 
   private take(bytes: number): number {
     if (bytes > this.end - this.at)
-      throw new StrongroomError("FORMAT_TRUNCATED", `${bytes} bytes wanted, ${this.left} left`);
+      throw new StrongroomError(
+        "FORMAT_TRUNCATED",
+        `needed ${bytes} bytes, but only ${this.left} are left`,
+      );
     const at = this.at;
     this.at += bytes;
     return at;
@@ -56,7 +59,7 @@ export class ByteReader {
   /** @throws FORMAT_TRAILING if anything is left. */
   finish(): void {
     if (this.at !== this.end)
-      throw new StrongroomError("FORMAT_TRAILING", `${this.left} bytes too many`);
+      throw new StrongroomError("FORMAT_TRAILING", `${this.left} unexpected trailing bytes`);
   }
 }
 
@@ -145,7 +148,7 @@ export function equalBytes(one: Uint8Array, other: Uint8Array): boolean {
   return Buffer.compare(one, other) === 0;
 }
 
-/** Up to this length, a loop in JavaScript is faster than a call of Buffer's comparison. */
+/** Up to this length, a JavaScript loop is faster than calling `Buffer.compare`. */
 const shortBytes = 64;
 
 /**
@@ -195,8 +198,8 @@ export function putSafe64(buffer: Uint8Array, value: number, at: number): void {
 }
 
 /**
- * Reads a big-endian u64 and rounds values above 2^53 - 1. For comparisons of values that are not
- * verified yet.
+ * Reads a big-endian u64 and rounds values above 2^53 - 1. Used to compare values that have not
+ * been verified yet.
  */
 export function readRounded64(buffer: Buffer, at: number): number {
   return buffer.readUInt32BE(at) * 0x1_0000_0000 + buffer.readUInt32BE(at + 4);
@@ -208,7 +211,7 @@ export function readSafe64(buffer: Buffer, at: number): number {
 }
 
 /**
- * As `readSafe64`, but the caller has checked that 8 bytes are available.
+ * Like `readSafe64`, but the caller has checked that 8 bytes are available.
  * @throws FORMAT_RANGE above 2^53 - 1.
  */
 export function getSafe64(buffer: Uint8Array, at: number): number {

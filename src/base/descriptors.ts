@@ -1,7 +1,7 @@
 /**
- * Divides the file descriptors of the process among its parts. Without this, clients, even ones
- * without a password, could use up all descriptors: the log could then not open its next file, and
- * the node would stop.
+ * Divides the file descriptors of the process among its components. Without this, clients, even
+ * ones without a password, could use up all descriptors: the log could then not open its next file,
+ * and the node would stop.
  * @module
  */
 
@@ -16,14 +16,16 @@ export interface DescriptorShares {
   readonly segments: number;
   /** Connections of the admin port. */
   readonly admin: number;
-  /** Client connections. Below 1, there are too few descriptors to serve even one client. */
+  /** Client connections. Less than 1 means that there are too few descriptors to serve a client. */
   readonly clients: number;
 }
 
-/** The minimum to serve one client. */
+/** The minimum number of descriptors needed to serve one client. */
 export const descriptorsLeast = ownMax + 2 * leastOfShare + 1;
 
-/** @param total - Descriptors of the process. Infinity: unknown or unlimited. */
+/**
+ * @param total - The descriptor limit of the process, or Infinity if it is unknown or unlimited.
+ */
 export function shareDescriptors(total: number): DescriptorShares {
   const part = (max: number): number =>
     Math.min(Math.max(Math.floor(total / share), leastOfShare), max);

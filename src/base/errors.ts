@@ -76,7 +76,7 @@ export function isStrongroomError<Code extends ErrorCode>(
   return codes.length === 0 || codes.includes(error.code as Code);
 }
 
-/** False for a code that only a later version knows. */
+/** False for an unknown code, such as one from a later version. */
 export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(errorTable, code);
 }

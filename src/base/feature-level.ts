@@ -1,5 +1,5 @@
 /**
- * The feature level is the version of a database. It decides what a log entry does, and which
+ * The feature level is the version of a database. It determines what a log entry does, and which
  * formats and peer messages the nodes use. A build supports a range of levels, so that nodes of two
  * builds can share a log. CONTRIBUTING.md says which changes need a new level.
  * @module
@@ -8,7 +8,7 @@
 export interface Build {
   readonly levelMin: number;
   readonly levelMax: number;
-  /** The first level of each data command that level 1 lacks, by the command's name. */
+  /** The level that introduced each data command added after level 1, by command name. */
   readonly commandLevels: ReadonlyMap<string, number>;
 }
 

@@ -20,7 +20,7 @@ class OutputGate {
   private held: HeldReply[] = [];
 
   close(): void {
-    assert(!this.isClosed, "an entry inside another one");
+    assert(!this.isClosed, "an entry was started inside another one");
     this.isClosed = true;
   }
 
@@ -36,7 +36,7 @@ class OutputGate {
     }
   }
 
-  /** Calls `send` now, or after the present entry. If that entry fails, it calls `drop` instead. */
+  /** Calls `send` now, or after the current entry. If that entry fails, calls `drop` instead. */
   deliver(send: () => void, drop: (error: Error) => void): void {
     if (this.isClosed) this.held.push({ send, drop });
     else send();

@@ -29,24 +29,24 @@ export interface Scheduler {
   delay(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
-/** A byte in a file. `fd` is -1 if there is no file. */
+/** The location of a byte in a file. `fd` is -1 if there is no file. */
 export interface WatchdogMark {
   readonly fd: number;
   readonly position: number;
   readonly value: number;
 }
 
-/** Ends the process when its main thread is stuck. Limits are in milliseconds of CPU time. */
+/** Terminates the process when its main thread is stuck. Limits are in milliseconds of CPU time. */
 export interface Watchdog {
   /** Sets the limit for one turn of the event loop outside of entries. Initially Infinity. */
   limitTurns(cpuMsMax: number): void;
-  /** Starts the time of the present turn or entry again. */
+  /** Restarts the timer for the current event loop turn or entry. */
   noteProgress?(): void;
-  /** @param mark - It is written and synced before the process is ended in this entry. */
+  /** @param mark - Written and synced before the process is terminated during this entry. */
   beginEntry(index: number, cpuMsMax: number, mark: WatchdogMark): void;
   /** Does not return if the watchdog has tripped. Afterwards it cannot trip for the entry. */
   endEntry(): void;
-  /** Ends the process at once, so that its supervisor starts it again. */
+  /** Terminates the process immediately, so that its supervisor restarts it. */
   kill(): void;
 }
 
@@ -120,16 +120,14 @@ export interface FileLock {
   readonly made: boolean;
   release(): void;
   /**
-   * Deletes the lock file and releases the lock. A process that waits for the lock creates a new
-   * file.
+   * Deletes the lock file and releases the lock. A process that is waiting for the lock creates a
+   * new file.
    */
   remove(): void;
 }
 
 export interface Disk {
-  /**
-   * Maximum number of open descriptors of the process, for files and sockets. Infinity: no limit.
-   */
+  /** Maximum number of descriptors (files and sockets) that the process may open, or Infinity. */
   readonly descriptorsMax: number;
   open(path: string, options: OpenOptions): DiskFile;
   /**
@@ -152,8 +150,8 @@ export interface Disk {
   /**
    * Deletes a file asynchronously. It first truncates the file step by step, because freeing a
    * large file at once delays durable writes of other files. The first 4 KiB stay until the end,
-   * because a crash may leave the file in place. Nobody may read the file any more. A file with
-   * other hard links is not truncated.
+   * because a crash may leave the file in place. The file must no longer be read. A file with other
+   * hard links is not truncated.
    */
   unlinkInPieces(path: string): Promise<void>;
   link(from: string, to: string): void;
@@ -165,7 +163,7 @@ export interface Disk {
   readFile(path: string): Buffer;
   /** `<path>.tmp` (O_EXCL after removing a stale one), fsync, rename, directory fsync. */
   replaceFile(path: string, data: Uint8Array): void;
-  /** As `replaceFile`, but asynchronous. Only one call at a time for a path. */
+  /** Like `replaceFile`, but asynchronous. Calls for the same path must not overlap. */
   replaceFileAsync(path: string, data: Uint8Array): Promise<void>;
   /**
    * Appends to the file that has this name now, and creates it (0600) if it does not exist. Other
@@ -179,16 +177,16 @@ export interface Disk {
    */
   lock(path: string, mode?: "existing"): FileLock | null;
   /**
-   * Maps the first bytes of a file into memory. A change of them is a write to the file that needs
-   * no system call. Null if the disk cannot map files.
+   * Maps the first bytes of a file into memory. Storing to that memory writes to the file without a
+   * system call. Returns null if the disk cannot map files.
    */
   map(file: DiskFile, bytes: number): Buffer | null;
   /** Page-aligned, zeroed memory outside the JavaScript heap. Worker threads can share it. */
   alignedBuffer(bytes: number): Buffer;
   /**
    * Returns the whole pages of a buffer to the system immediately. Without this, shared memory
-   * would stay allocated until each thread has collected its garbage. Nobody may use the
-   * content any more. Returns false if it must wait for the garbage collector.
+   * would stay allocated until each thread has collected its garbage. The contents must no longer
+   * be used. Returns false if it must wait for the garbage collector.
    */
   releasePages(buffer: Buffer): boolean;
   freeBytes(directory: string): number;

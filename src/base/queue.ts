@@ -3,7 +3,9 @@
  * @module
  */
 
-/** Removed elements are cut off after at least this many, when they are half of the array. */
+/**
+ * Minimum number of removed elements before the array is compacted. They must also fill half of it.
+ */
 const cutMin = 1024;
 
 export class Queue<T> {
@@ -22,7 +24,7 @@ export class Queue<T> {
     return this.length === 0 ? undefined : this.items.at(-1);
   }
 
-  /** The element behind `n` others. */
+  /** The element at position `n`, counting from the front. */
   at(n: number): T | undefined {
     return this.items[this.head + n];
   }

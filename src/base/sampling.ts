@@ -1,17 +1,17 @@
 /**
- * Chooses the calls of a frequent operation that are measured. To read the clock for each one would
- * cost a few percent of a short operation.
+ * Chooses which calls of a frequent operation are timed. Reading the clock for every call would add
+ * a few percent to a short operation.
  * @module
  */
 
-/** The first calls are all measured, so that rare operations have figures, too. */
+/** The first calls are all timed, so that rare operations have measurements too. */
 const firstCalls = 64;
 /** A power of two. */
 const period = 256;
 
 /**
- * @param call - Number of the call, from 1.
- * @returns the number of calls for which its measurement stands; 0: do not measure it.
+ * @param call - Number of the call, starting at 1.
+ * @returns how many calls this sample represents, or 0 if the call is not sampled.
  */
 export function callsPerSample(call: number): number {
   if (call <= firstCalls) return 1;

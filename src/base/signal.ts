@@ -1,6 +1,6 @@
 /**
- * Lets several asynchronous functions wait until something has changed. A change before the call of
- * `wait` does not count, so callers first check the state, then wait in the same tick.
+ * Lets several asynchronous functions wait until something has changed. A change before `wait` is
+ * called does not count, so callers first check the state, then wait in the same tick.
  * @module
  */
 import type { Scheduler } from "./ports.ts";

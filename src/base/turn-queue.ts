@@ -1,5 +1,5 @@
 /**
- * Runs asynchronous work one piece at a time, in the order of the calls.
+ * Runs asynchronous operations one at a time, in the order in which they were submitted.
  * @module
  */
 

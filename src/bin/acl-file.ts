@@ -1,8 +1,8 @@
 /**
- * Applies the file of `--aclfile` at a start, if it has changed since it was last loaded or saved.
- * An unchanged file has no effect, so a restart keeps the changes of ACL SETUSER, and those of
- * the newer file of another node. Hazard: the node may be unable to write now. Nobody can log in
- * until the rules of the file hold.
+ * Applies the `--aclfile` at startup if it has changed since it was last loaded or saved. An
+ * unchanged file has no effect, so a restart preserves changes made by ACL SETUSER or by a newer
+ * file on another node. Hazard: the node may be unable to write at that moment. All logins are
+ * refused until the file's rules are in effect.
  * @module
  */
 
@@ -23,7 +23,7 @@ const waitMsMax = 5000;
 /**
  * Applies the ACL file, or the `user` lines of the configuration file in the same way.
  * @throws ACL_FILE_UNUSABLE if the file cannot be read or has an error. CONFIG_INVALID if the
- *   configuration relies on passwords that the data does not have.
+ *   configuration relies on passwords that are not stored in the database.
  */
 export async function loadUsers(
   node: StrongroomNode,
@@ -40,7 +40,7 @@ export async function loadUsers(
     throw new StrongroomError(
       "CONFIG_INVALID",
       `${file.name}: \`requirepass-digest stored\` expects passwords in the data, but this ` +
-        "database would admit everybody. Replace the line with `requirepass`, or remove it",
+        "database would let anyone in. Replace the line with `requirepass`, or remove it",
     );
 }
 
@@ -70,6 +70,7 @@ async function load(node: StrongroomNode, path: string, text: string, logger: Lo
   if (users.isLocked)
     logger.error(
       failure === null ? {} : loggableFields(failure),
-      "the node cannot store the users of the changed ACL file, and admits nobody until it can",
+      "the node cannot store the users from the changed ACL file, and refuses all logins until " +
+        "it can",
     );
 }

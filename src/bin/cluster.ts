@@ -1,5 +1,5 @@
 /**
- * The parts that make a node a member of a cluster.
+ * The components that make a node a cluster member.
  * @module
  */
 
@@ -33,7 +33,7 @@ function tlsOf({ "etcd-ca": ca, "etcd-cert": cert, "etcd-key": key }: Settings):
       ...(cert === undefined ? {} : { cert: readFileSync(cert, "utf8") }),
       ...(key === undefined ? {} : { key: readFileSync(key, "utf8") }),
     };
-    // A context ignores authorities that it cannot parse.
+    // A TLS context ignores CA certificates that it cannot parse.
     if (tls.ca !== undefined) new X509Certificate(tls.ca);
     createSecureContext(tls);
     return tls;
@@ -71,7 +71,7 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
   const { group, groups: count } = settings;
   const servers = serversOf(settings);
   const prefix = prefixOf(settings);
-  // While etcd refuses connections, only the pause between two attempts keeps the process alive.
+  // While etcd refuses connections, only the retry timer keeps the process alive.
   const ports = { servers, clock: systemClock, scheduler: keepAliveScheduler };
   const groups = await openEtcdGroups({ ...ports, root: prefix, group, count });
   const root = openEtcdRoot({

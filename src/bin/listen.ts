@@ -30,7 +30,7 @@ import { setParameters, shareSettings } from "./parameters.ts";
 import { storePassword } from "./password.ts";
 import { hasSqsPort, openSqs } from "./sqs.ts";
 
-/** The PEM files of the client port. */
+/** The PEM files for the client port. */
 function pems(settings: Settings): TlsPaths {
   return {
     "tls-cert-file": settings["tls-cert"] ?? "",
@@ -79,7 +79,7 @@ function clientsMax(settings: Settings, logger: Logger): number {
   if (clients < settings.maxclients)
     logger.warn(
       { descriptors, asked: settings.maxclients, maxclients: clients },
-      "maxclients was lowered because the limit of open files is too low (ulimit -n, LimitNOFILE)",
+      "maxclients was lowered because the open file limit is too low (ulimit -n, LimitNOFILE)",
     );
   return clients;
 }
@@ -147,7 +147,7 @@ export async function listen(
     }),
     prepareTls: (next) => {
       const redis = settings["tls-port"] === 0 ? null : listening.prepareTls(pems(next));
-      // Only a restart adds or removes the check of client certificates.
+      // Client certificate verification can be turned on or off only by a restart.
       const { tlsCa } = tlsFiles(settings);
       const sqs = listener?.prepareTls({ ...(tlsCa && { tlsCa }), ...tlsFiles(next) });
       return () => {
@@ -156,7 +156,8 @@ export async function listen(
       };
     },
     close: async () => {
-      // Another node leads before this one closes connections, so clients of followers stay open.
+      // Leadership is handed over before connections are closed, so the followers' clients stay
+      // connected.
       await node.cluster?.stepAside().catch(() => {});
       cluster?.close();
       await Promise.all([listening.close(), listener?.close()]);
@@ -165,12 +166,12 @@ export async function listen(
   };
 }
 
-/** Logs each change of the leader. */
+/** Logs each leader change. */
 function reportLeader(view: ClusterView, logger: Logger): void {
   let known = "";
   const update = (): void => {
     const { leader, leads } = view;
-    const follows = leader === null ? "no node leads the cluster" : "this node follows the leader";
+    const follows = leader === null ? "the cluster has no leader" : "this node follows the leader";
     const now = leads ? "this node leads the cluster" : follows;
     const address = leader?.clientAddress ?? "none";
     if (known === now + address) return;

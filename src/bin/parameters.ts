@@ -1,6 +1,6 @@
 /**
- * Gives the server the parameters of the start, through the same code as CONFIG SET, and reports
- * the lines of the configuration file that have no effect.
+ * Applies the startup parameters to the server through the same code as CONFIG SET, and reports the
+ * lines in the configuration file that have no effect.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -39,7 +39,7 @@ const ofFlags = [
   "notify-keyspace-events",
 ] as const;
 
-/** Call it before the first client can connect. @throws CONFIG_INVALID. */
+/** Call before the first client can connect. @throws CONFIG_INVALID. */
 export function setParameters(server: ServerContext, settings: Settings, logger: Logger): void {
   const { names } = server.engine.sharedSettings;
   const own = new Map([
@@ -63,21 +63,23 @@ export function setParameters(server: ServerContext, settings: Settings, logger:
   if (maxmemory > 0)
     logger.info(
       { maxmemory, cacheBytes: settings["cache-bytes"] },
-      "maxmemory limits the data, in memory or on disk, and not the cache; cache-bytes limits that",
+      "maxmemory limits the size of the data set, whether in memory or on disk; use cache-bytes " +
+        "to limit the cache",
     );
 }
 
-/** The node's behaviour in place of the lines that an operator is most likely to rely on. */
+/** What the node does instead, for the lines that an operator is most likely to rely on. */
 const insteadsOf = ({ appendfsync }: Settings): [names: RegExp, instead: string][] => [
   [
     /^(appendonly|appendfsync|save)$/,
     appendfsync === "always"
-      ? "Every write is on disk before its reply. Only the flag --appendfsync changes that."
+      ? "Every write is on disk before its reply is sent. Only the --appendfsync flag changes " +
+        "that."
       : "Because of --appendfsync everysec, every write is on disk within a second.",
   ],
-  [/^(dbfilename|appendfilename)$/, "The files of Redis are not loaded: use `strongroom import`."],
+  [/^(dbfilename|appendfilename)$/, "Redis data files are not loaded: use `strongroom import`."],
   [/^(daemonize|pidfile|supervised)$/, "The node stays in the foreground."],
-  [/^(logfile|syslog-enabled)$/, "The node writes no log file of its own."],
+  [/^(logfile|syslog-enabled)$/, "The node does not write its own log file."],
 ];
 
 /** @param overruled - Parameters whose value in the database differs from the configured one. */
@@ -87,7 +89,7 @@ function reportWithoutEffect(settings: Settings, overruled: readonly string[], l
     const origin = file.origins.get(name);
     return origin === undefined
       ? []
-      : [{ name: `${name} (the database has another value)`, origin }];
+      : [{ name: `${name} (the database has a different value)`, origin }];
   });
   const lines = [...file.withoutEffect, ...stored];
   if (lines.length === 0) return;

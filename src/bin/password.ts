@@ -1,7 +1,7 @@
 /**
- * Stores the `requirepass` of a start with the data, so that the passwords that it has replaced
- * never work again. Hazard: the node may be unable to write now. The new password then holds at
- * this node only, while the attempts continue in the background.
+ * Stores the `requirepass` given at startup with the data, so that the passwords it replaces never
+ * work again. Hazard: the node may be unable to write at that moment. The new password then applies
+ * only to this node, while retries continue in the background.
  * @module
  */
 import { retry } from "../base/retry.ts";
@@ -35,7 +35,7 @@ export async function storePassword(node: StrongroomNode, logger: Logger): Promi
   if (isStored !== true)
     logger.warn(
       failure === null ? {} : loggableFields(failure),
-      "the node cannot store `requirepass` yet, and keeps trying; do not remove the setting",
+      "the node cannot store `requirepass` yet, and will keep trying; do not remove the setting",
     );
   if (users.ignoresStartPassword)
     logger.warn(

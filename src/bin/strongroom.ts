@@ -1,8 +1,9 @@
 #!/usr/bin/env node
 /**
- * The main program. It connects the parts and turns signals and crashes into exit statuses. After a
- * crash it exits immediately, because the state in memory may be wrong; all acknowledged writes are
- * in the log. The crash report does not contain the error's message, which may quote data.
+ * The main program. It wires the components together and turns signals and crashes into exit
+ * statuses. After a crash it exits immediately, because the state in memory may be wrong; all
+ * acknowledged writes are in the log. The crash report does not contain the error's message, which
+ * may quote data.
  * @module
  */
 import { readFileSync } from "node:fs";
@@ -34,11 +35,11 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import { usualResidentBytes } from "../replica/api/memory-budget.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 
-// Every small Buffer keeps the whole pool that it was cut from. With the default pool of 64 KiB,
+// Every small Buffer keeps its whole backing pool alive. With the default pool of 64 KiB,
 // long-lived names and MACs of a few dozen bytes retained 30 MiB after an hour.
 Buffer.poolSize = 8192;
-// Limits the young generation of worker threads, which produce little garbage. The main thread's
-// heap already has the size from the launcher; that flag would also apply to workers.
+// Limits the young generation of worker threads, which produce little garbage. The launcher has
+// already sized the main thread's heap, with a flag that would otherwise apply to workers too.
 setFlagsFromString("--max-semi-space-size=1");
 
 // Commands such as `verify` hold keys, too.
@@ -69,7 +70,7 @@ function homeOrNone(): string {
 function alarmOf(logger: Logger): AlarmListener {
   return (event, detail, error) => {
     logger.error({ event, detail }, alarmMessages[event] ?? event);
-    // After a failed write the process must stop, because it is unknown what is on the disk.
+    // After a failed write the process must stop, because the state of the disk is unknown.
     if (event === "halted" && isStrongroomError(error, "LOG_WRITE_FAILED", "STORE_WRITE_FAILED"))
       stop.request({ kind: "fatal", error });
   };
@@ -138,7 +139,7 @@ async function openServed(
   const revoked = (error: StrongroomError): void => stop.request({ kind: "fatal", error });
   const { ThreadWatchdog } = await import("../platform/process/watchdog.ts");
   const watchdog = new ThreadWatchdog((error) =>
-    logger.error(loggableFields(error), "the watchdog has failed; restart the node to get it back"),
+    logger.error(loggableFields(error), "the watchdog has failed; restart the node to restore it"),
   );
   const deps = {
     alarm,
@@ -163,7 +164,7 @@ async function openServed(
 /** The connections to other nodes, if this one is a member of a cluster. */
 let peers: PeerConnections | null = null;
 
-/** Reloads the configuration. Before the node sets it, a SIGHUP is only noted. */
+/** Reloads the configuration. A SIGHUP that arrives before this is set is only recorded. */
 let reload = (): void => {
   hungUp = true;
 };
@@ -226,12 +227,13 @@ function version(): string {
 process.on("SIGUSR1", () => {});
 const [, , command, subcommand] = process.argv;
 const serves = command === "serve" || (command === "cluster" && subcommand === "join");
-// Never ends a node, as in Redis: the terminal that started it may be closed. Node.js ignores the
-// protection of nohup, so this listener is needed from the beginning.
+// As in Redis, SIGHUP never stops a node, because the terminal that started it may be closed.
+// Node.js does not honor nohup, so this listener must be installed from the start.
 if (serves) process.on("SIGHUP", () => reload());
 // When its terminal is closed, a drill or an export must still remove its files.
 if (command === "backup") process.on("SIGHUP", (name) => stop.request({ kind: "signal", name }));
-// A node needs no banner: its output may be a file on a full disk. Other commands are their output.
+// A node can do without its banner, as its output may be a file on a full disk. Other commands fail
+// if they cannot print.
 process.stdout.on("error", (error) => {
   if (!serves) crash(error);
 });

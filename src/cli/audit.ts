@@ -14,11 +14,11 @@ import { addPlaces } from "./admin/target.ts";
 import type { CliContext } from "./context.ts";
 import { settingsOf } from "./settings/read.ts";
 
-/** The end of the name of a rotated file: `.1`, `.2.gz`, `-20261225`. */
+/** The suffix of a rotated file: `.1`, `.2.gz`, `-20261225`. */
 const rotated = /^[.-](\d+)(\.gz)?$/;
 const problemsShownMax = 20;
 
-/** The rotated files of a log, the oldest first. */
+/** The rotated files of a log, oldest first. */
 function rotatedFiles(disk: Disk, path: string): string[] {
   const ends = disk
     .list(dirname(path))
@@ -51,13 +51,13 @@ function render({ lines, first, last, problems, unchecked }: AuditReport): strin
       `INTACT: ${lines} lines${period}`,
       ...unchecked.map((text) => `not checked: ${text}`),
       ...(last === null ? [] : [`last hash: ${last.hash}`]),
-      "Keep this hash on another machine, and give it to the next check with --expect.",
+      "Store this hash on another machine, and pass it to the next check with --expect.",
     ];
   return [
     ...problems.slice(0, problemsShownMax),
     `BROKEN: ${problems.length} problems; ${lines} intact lines${period}`,
-    "A power failure or a full disk can corrupt single lines. Otherwise somebody has changed the " +
-      "log: compare it with your copy on another machine. The data is not affected.",
+    "A power failure or a full disk can corrupt individual lines. Otherwise the log has been " +
+      "tampered with: compare it with your copy on another machine. The data is not affected.",
   ];
 }
 
@@ -66,15 +66,18 @@ export function addAudit(program: Command, context: CliContext, report: (well: b
   const { disk } = context;
   const audit = program.command("audit").summary("check the audit log");
   addPlaces(audit.command("verify"))
-    .summary("check that no line of the audit log was changed, added or removed")
+    .summary("check that no line in the audit log was changed, added or removed")
     .description(
-      "Checks the hash chain of the audit log and of its rotated files. Ends with status 3 if " +
-        "the chain is broken. The node may run meanwhile.",
+      "Verifies the hash chain of the audit log and its rotated files. Exits with status 3 if " +
+        "the chain is broken. The node may be running.",
     )
-    .argument("[file]", "the audit log; default: that of --audit-log or --state-dir")
+    .argument("[file]", "the audit log (default: from --audit-log or --state-dir)")
     .option("--audit-log <path>", "the audit log, as for serve")
-    .option("--expect <hash...>", "the last hash of an earlier check, which must still be there")
-    .option("--partial", "accept that the lines before the first one are missing")
+    .option(
+      "--expect <hash...>",
+      "the last hash from an earlier check, which must still be present",
+    )
+    .option("--partial", "accept that older lines are missing")
     .option("--json", "print JSON")
     .addHelpText("after", "\nExample:\n  $ strongroom audit verify --state-dir /var/lib/strongroom")
     .action((file: string | undefined, options: Record<string, unknown>) => {

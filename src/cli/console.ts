@@ -1,7 +1,7 @@
 /**
- * `console` prints the address of the web console, with a token that works once, and opens it.
- * Every local user can read the arguments of a process. So the browser does not get the address,
- * but the path of a private file that leads to it.
+ * `console` prints the web console's URL with a single-use token, and opens it. Any local user can
+ * read a process's arguments, so the browser is given the path of a private file that redirects to
+ * the URL, not the URL itself.
  * @module
  */
 import { spawn } from "node:child_process";
@@ -40,7 +40,8 @@ export function addConsole(program: Command, context: CliContext): void {
     .summary("open the web console")
     .description(
       "Prints the address of the node's web console, and opens it in the browser. The address " +
-        "logs you in as an operator, once. To see keys and values, also log in as an ACL user.",
+        "can be used once, and logs you in as an operator. To see keys and values, also log in " +
+        "as an ACL user.",
     )
     .option("--no-open", "only print the address")
     .addHelpText("after", "\nExample:\n  $ strongroom console --data-dir rooms --no-open")
@@ -51,7 +52,7 @@ export function addConsole(program: Command, context: CliContext): void {
       const url = `${new URL(target.url).origin}/#token=${token}`;
       print(context, options, { url, validMs }, () => [url]);
       if (options.json !== true)
-        context.err(`This address works once, within ${validMs / 60_000} minutes.`);
+        context.err(`This address can be used once, within ${validMs / 60_000} minutes.`);
       if (options.open === true) openBrowser(context, options, url);
     });
 }

@@ -16,6 +16,6 @@ export interface CliContext {
   /** Writes raw text to standard error. Only set if that is a terminal. */
   readonly redraw?: (text: string) => void;
   readonly environment: Record<string, string | undefined>;
-  /** Home directory of the user, which contains the default key file. Empty: none. */
+  /** The user's home directory, which contains the default key file. Empty if there is none. */
   readonly home: string;
 }

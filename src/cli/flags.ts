@@ -47,7 +47,8 @@ export function collect(value: string, before: string[] | undefined): string[] {
 }
 
 /**
- * Adds a flag for each setting. The values stay text; `resolveSettings` parses and checks them.
+ * Adds a flag for each setting. The values remain strings; `resolveSettings` parses and checks
+ * them.
  * @param isShown - False for a flag that the command accepts, but does not list in its help.
  */
 export function addSettingFlags(command: Command, isShown = (_name: string) => true): void {
@@ -60,7 +61,7 @@ export function addSettingFlags(command: Command, isShown = (_name: string) => t
   }
 }
 
-/** The values from the command line, by the names of the settings. */
+/** The values from the command line, keyed by setting name. */
 export function givenFlags(options: Record<string, unknown>): Record<string, string | string[]> {
   const given: Record<string, string | string[]> = {};
   for (const name of settingNames) {

@@ -1,6 +1,6 @@
 /**
- * `forget` accepts a data directory that was replaced or emptied on purpose, which a start refuses.
- * It changes only the state directory.
+ * `forget` accepts a data directory that was replaced or emptied on purpose, which the node would
+ * otherwise refuse to start with. It changes only the state directory.
  * @module
  */
 import type { Command } from "commander";

@@ -1,5 +1,5 @@
 /**
- * `health` lists the alarms of the database, as the overview of the console does.
+ * `health` lists the alarms of the database, like the console's overview page.
  * @module
  */
 import type { Command } from "commander";
@@ -12,8 +12,8 @@ export function addHealth(program: Command, context: CliContext, end: (well: boo
   addTarget(program.command("health"))
     .summary("list the alarms of the database, with their remedies")
     .description(
-      "Checks service, encryption and backup of the node, or of all groups of its cluster. The " +
-        "exit status is 3 if an alarm is critical.",
+      "Checks the service, encryption and backup of the node, or of all groups in its cluster. " +
+        "Exits with status 3 if an alarm is critical.",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom health --data-dir rooms")
     .action(async (options: Options) => {

@@ -1,7 +1,7 @@
 /**
- * Creates key files. A key file has 32 random bytes (docs/formats, "KEK file"). Two mistakes must
- * not happen: a new key replaces one that is still needed, or a key lies next to the data that it
- * protects. So no file is ever overwritten, and the default key is only created for an empty data
+ * Creates key files. A key file has 32 random bytes (docs/formats, "KEK file"). A new key must
+ * never replace one that is still needed, and a key must not be stored next to the data it
+ * protects. So no file is ever overwritten, and the default key is created only for an empty data
  * directory.
  * @module
  */
@@ -33,7 +33,8 @@ export function makeKeyFile(disk: Disk, random: Random, path: string): void {
       file.write(key, 0);
       file.sync();
     } catch (error) {
-      // On a full disk a part of a key would stay, and the next start would take it for the key.
+      // On a full disk, a partial key would remain, and the next start would mistake it for the
+      // key.
       disk.unlink(path);
       throw error;
     } finally {

@@ -52,8 +52,8 @@ export interface Invocation<Node extends ServedNode> {
 }
 
 /**
- * Exit statuses besides 0. `refused`: the command failed. `usage`: wrong arguments. `unwell`: the
- * command worked but found a problem, for example a proof that is not clean. `crash`: a bug
+ * Exit statuses other than 0. `refused`: the command failed. `usage`: wrong arguments. `unwell`:
+ * the command worked but found a problem, for example a proof that is not clean. `crash`: a bug
  * (sysexits.h EX_SOFTWARE).
  */
 export const exitStatus = {
@@ -64,7 +64,7 @@ export const exitStatus = {
   misconfigured: 78,
 } as const;
 
-/** The errors of a start that only a change of the settings, or of the files they name, repairs. */
+/** Startup errors that can be fixed only by changing the settings or the files they refer to. */
 const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|DATA_DIR_OF)_|_TLS_|^NODE_ID_CHANGED$/;
 
 type Options = Record<string, unknown>;
@@ -86,10 +86,10 @@ function addJoin<Node extends ServedNode>(cluster: Command, on: Invocation<Node>
   addJoinToken(cluster, on.context);
   const command = cluster
     .command("join")
-    .summary("start a node of an existing cluster")
+    .summary("start a node that joins an existing cluster")
     .description(
-      "Starts a node like `serve`, as a member of the group that the token names. The node needs " +
-        "a KEK of the cluster. Use the same command for each later start.",
+      "Starts a node like `serve`, as a member of the group identified by the token. The node " +
+        "needs one of the cluster's KEKs. Use the same command for every later start.",
     )
     .argument("<token>", "from `cluster token`");
   const example = "$ strongroom cluster join TOKEN --data-dir rooms --kek file:/etc/strongroom/kek";
@@ -104,7 +104,7 @@ function addServeFlags(command: Command, examples: string): void {
     .option("--config <path>", "configuration file")
     .option(
       "--default-key-file",
-      "without --kek: use ~/.strongroom/kek; created for a new database",
+      "without --kek: use ~/.strongroom/kek, and create it for a new database",
     );
   addSettingFlags(command);
   command.addHelpText("after", `\n${sourcesHelp}\n${examples}`);
@@ -136,7 +136,8 @@ function addKeygen(program: Command, context: CliContext): void {
     .action(({ out }: { out: string }) => {
       makeKeyFile(context.disk, context.random, out);
       context.out(
-        `wrote ${out}; keep a copy in another place: without this key, nobody can read the data`,
+        `wrote ${out}; keep a copy in a safe place, because the data cannot be read without ` +
+          "this key",
       );
     });
 }
@@ -188,12 +189,15 @@ function addVerify<Node extends ServedNode>(
     .summary("check all stored data; search for plaintext")
     .description(
       "Decrypts every record and log entry, and reports corruption. Changes no data. If a node " +
-        "uses the directory, it runs the check while it serves. Otherwise the KEKs come from " +
+        "is using the directory, that node runs the check online. Otherwise the KEKs come from " +
         "--kek, the environment or --config, or else from the default key file.",
     )
     .option("--kek <spec...>", kekForms)
-    .option("--scan <text...>", "search every file for these texts, in several encodings")
-    .option("--follow-links", "follow symbolic links in the directory; only if you made them")
+    .option("--scan <text...>", "search every file for these strings, in several encodings")
+    .option(
+      "--follow-links",
+      "follow symbolic links in the directory; use only if you created them",
+    )
     .option("--json", "print JSON")
     .addHelpText("after", verifyExamples)
     .action(async (options: Options) => {
@@ -272,7 +276,7 @@ export async function run<Node extends ServedNode>(
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitStatus.usage;
     if (error instanceof StrongroomError) {
       on.context.err(error.explain());
-      // The unit of the Debian package does not restart after this status.
+      // The Debian package's systemd unit does not restart the node after this status.
       const isFinal = isService(on.context.environment) && ofSettings.test(error.code);
       return isFinal && !error.retryable ? exitStatus.misconfigured : exitStatus.refused;
     }

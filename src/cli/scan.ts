@@ -1,16 +1,16 @@
 /**
- * Searches files for plaintext: each text as it is and in common encodings. A match proves that
- * there is plaintext. No match does not prove the opposite: the text could be compressed, for
- * example.
+ * Searches files for plaintext, trying each string as it is and in common encodings. A match proves
+ * that plaintext is present. The absence of a match proves nothing, because the string could be
+ * compressed, for example.
  * @module
  */
 import { join, relative } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 
-/** One text in one encoding. */
+/** One search string in one encoding. */
 export interface Pattern {
-  /** Number of the text, starting at 1. The text itself is never printed. */
+  /** Number of the search string, starting at 1. The string itself is never printed. */
   readonly text: number;
   readonly form: string;
   readonly bytes: Buffer;
@@ -25,7 +25,7 @@ export interface Finding {
   readonly offset: number;
 }
 
-/** Shorter texts would match random bytes. */
+/** Shorter strings would match random bytes. */
 const textBytesMin = 4;
 const chunkBytes = 2 ** 20;
 
@@ -106,7 +106,7 @@ export function scanFile(
 
 /**
  * All regular files below a directory, sorted. If the disk follows symbolic links, each directory
- * is visited once. Skips files that disappear meanwhile.
+ * is visited once. Skips files that disappear during the walk.
  */
 function filesBelow(disk: Disk, directory: string): string[] {
   const files: string[] = [];

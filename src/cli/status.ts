@@ -19,14 +19,14 @@ function backupFacts(backup: BackupStatus): string[][] {
   const restores = `restores ${renderTime(oldestMs)} to ${renderTime(newestMs)}`;
   const behind = `${(lagMs / 1000).toFixed(1)} s behind`;
   const progress = {
-    starting: "NOT READY: it has no base yet, or the node could not read it",
+    starting: "NOT READY: it has no base backup yet, or the node could not read it",
     current: `${restores}; ${behind}`,
-    gap: `GAP: ${restores}; later writes only after the next base`,
+    gap: `GAP: ${restores}; later writes only after the next base backup`,
   }[state];
   return [
     place,
     ["", progress],
-    ...(baseBytesLeft > 0 ? [["", `a base has ${renderBytes(baseBytesLeft)} left`]] : []),
+    ...(baseBytesLeft > 0 ? [["", `the base backup has ${renderBytes(baseBytesLeft)} left`]] : []),
     ...(backup.problem === "" ? [] : [["", `FAILS: ${backup.problem}`]]),
     drill,
   ];

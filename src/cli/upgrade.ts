@@ -1,6 +1,6 @@
 /**
- * `upgrade` raises the feature level of a node or of all groups of a cluster, after all nodes run a
- * build that supports it. docs/operations/upgrade.md.
+ * `upgrade` raises the feature level of a node or of all groups of a cluster, once all nodes are
+ * running a build that supports it. See docs/operations/upgrade.md.
  * @module
  */
 import type { Command } from "commander";
@@ -35,7 +35,7 @@ async function askNodes(context: CliContext, options: Options) {
   const all = found.map(({ nodeId, group, featureLevel, featureLevelMax }): NodeLevels => {
     return { nodeId, group, level: featureLevel, levelMax: featureLevelMax };
   });
-  // The list may still have the last process of a node that has just restarted.
+  // The list may still include the previous process of a node that has just restarted.
   const isOld = (one: NodeLevels): boolean =>
     one.level === 0 && all.some((other) => other.nodeId === one.nodeId && other.level > 0);
   return { nodes: all.filter((one) => !isOld(one)), inCluster };
@@ -50,9 +50,9 @@ function render({ nodes, level, changed }: Outcome): string[] {
   const table = renderTable([["node", "group", "level", "supports up to"], ...rows]);
   const older = nodes.filter((one) => one.levelMax < Math.max(...nodes.map((n) => n.levelMax)));
   const lines = [
-    changed && `the feature level is now ${level}; older builds cannot start any more`,
+    changed && `the feature level is now ${level}; older builds can no longer start`,
     !changed && nodes.some((one) => one.level < level) && `\`upgrade\` would raise it to ${level}`,
-    older.length > 0 && `a higher level needs a newer build at: ${older.map((n) => n.nodeId)}`,
+    older.length > 0 && `a higher level needs a newer build on: ${older.map((n) => n.nodeId)}`,
   ].filter((line) => line !== false);
   return [...table, "", ...(lines.length > 0 ? lines : [`level ${level} is the newest one`])];
 }
@@ -79,11 +79,12 @@ async function upgrade(context: CliContext, options: Options): Promise<void> {
 
 export function addUpgrade(program: Command, context: CliContext): void {
   addTarget(program.command("upgrade"))
-    .summary("turn on the features of a new version, after all nodes run it")
+    .summary("enable a new version's features once all nodes are running it")
     .description(
       "Asks every node which feature levels its build supports, and raises the level of all " +
-        "groups to the newest one. Until then the old build can return; afterwards it cannot. " +
-        "Refused while a node has an older build or does not answer. It is safe to repeat.",
+        "groups to the newest one. Until then you can return to the old build; afterwards you " +
+        "cannot. Refused while a node has an older build or does not answer. It is safe to " +
+        "repeat.",
     )
     .option("--check", "only show the levels")
     .addHelpText("after", "\nExample:\n  $ strongroom upgrade --check --data-dir rooms")

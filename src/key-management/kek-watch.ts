@@ -72,7 +72,7 @@ export function reportMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], ala
   const named = new Set(usable.flatMap((row) => row.wrappedKeys.map((wrap) => wrap.kekId)));
   for (const kekId of named)
     if (!keks.some((kek) => kek.id === kekId))
-      alarm("kek-not-configured", `${kekId} wrapped keys data keys, but the node cannot use it`);
+      alarm("kek-not-configured", `${kekId} wraps data keys, but the node cannot use it`);
   for (const kek of keks) {
     const lacking = usable.filter((row) => !isWrappedBy(row, kek.id)).map((row) => row.id);
     if (lacking.length > 0)

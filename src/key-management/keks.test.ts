@@ -119,7 +119,7 @@ test("rotation: the spare KEK opens the new key, unless an operator leaves it ou
   await node.node.close();
 });
 
-test("rotation: a KEK that was configured but never added wrapped keys no new key", async () => {
+test("rotation: a KEK that was configured but never added wraps no new key", async () => {
   const disk = new MemoryDisk();
   const keks = new Missing();
   await (await start(disk, keks, ["test:a"])).node.close();

@@ -1,5 +1,5 @@
 /**
- * Lists, verifies and restores a backup for the library. The caller has checked the options.
+ * Lists, verifies and restores a backup for the library. The caller has checked the options. See
  * docs/operations/backup.md.
  * @module
  */
@@ -30,12 +30,18 @@ export interface BackupOptions {
   readonly backup: string;
   readonly backupEndpoint?: string;
   readonly kek: string | readonly string[];
-  /** How long an outage of the destination may last, in ms or as a text. Default: `"10m"`. */
+  /**
+   * How long to keep retrying while the destination is unavailable, in ms or as a string. Default:
+   * `"10m"`.
+   */
   readonly retryFor?: string | number;
 }
 
 interface TimelineOptions extends BackupOptions {
-  /** Its id, or the first 8 digits. A restore needs it if the backup has several. */
+  /**
+   * The timeline's id, or its first 8 digits. Required for a restore if the backup has several
+   * timelines.
+   */
   readonly timeline?: string;
   /** A head from `db.backup()` or from the audit log. A backup without it is refused. */
   readonly expect?: string;
@@ -49,30 +55,33 @@ export interface VerifyOptions extends TimelineOptions {
 export interface RestoreOptions
   extends TimelineOptions,
     Partial<Pick<NodeOptions, "stateDir" | "cacheBytes" | "compress">> {
-  /** New or empty. */
+  /** Must be new or empty. */
   readonly dataDir: string;
-  /** A Date, milliseconds since 1970, or an ISO text with a zone. Default: the newest state. */
+  /**
+   * A Date, milliseconds since 1970, or an ISO 8601 string with a time zone. Default: the newest
+   * state.
+   */
   readonly time?: Date | number | string;
-  /** Other timelines whose erasures the restore repeats, and those whose erasures it ignores. */
+  /** Other timelines whose erasures the restore applies, and those whose erasures it ignores. */
   readonly applyErasures?: readonly string[];
   readonly ignoreErasures?: readonly string[];
   /** The deviations that do not fail the restore with RESTORE_DIFFERS. */
   readonly accept?: readonly Deviation[];
 }
 
-/** One history of a database. A restored database begins another one. */
+/** One history of a database. A restored database starts a new timeline. */
 export interface BackupTimeline {
   readonly timeline: string;
   /** 0, unless a cluster with several groups has written the backup. */
   readonly group: number;
-  /** Each time in these periods can be restored. */
+  /** Any point in time within these periods can be restored. */
   readonly periods: { readonly from: Date; readonly to: Date }[];
-  /** The times of the bases. */
+  /** The times of the base backups. */
   readonly bases: Date[];
-  /** Size of the newest base. */
+  /** Size of the newest base backup. */
   readonly bytes: number;
   readonly head: string;
-  /** The timeline from which its data came; null for the first one of a database. */
+  /** The timeline that its data came from. Null for a database's first timeline. */
   readonly origin: string | null;
   /** The node, host and directory that wrote it last. */
   readonly writer: string;
@@ -85,9 +94,9 @@ export interface BackupTimeline {
 export interface Verification {
   /** True if there are no problems. */
   readonly ok: boolean;
-  /** The objects that are changed, missing or exchanged. */
+  /** The objects that were modified, are missing or were swapped. */
   readonly problems: Problem[];
-  /** Numbers of the checked records and parts. */
+  /** Number of records and parts that were checked. */
   readonly records: number;
   readonly parts: number;
 }

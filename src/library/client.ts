@@ -61,12 +61,12 @@ function settle(call: Call, value: RawValue): void {
 }
 
 /**
- * After so many calls that need no disk, the event loop turns. Otherwise a loop that awaits reads
- * would keep timers and the clients of listeners waiting for ever.
+ * Number of calls without disk access after which the client yields to the event loop. Otherwise a
+ * loop that awaits reads would starve timers and socket clients.
  */
 const quickCallsMax = 1000;
 
-/** The methods that take the place of commands which need a connection. */
+/** The methods that replace commands which need a connection. */
 const methods: readonly [commands: RegExp, method: string][] = [
   [/^(multi|exec|discard)$/, "transaction"],
   [/^(un)?watch$/, "watch"],
@@ -99,15 +99,17 @@ export class LibraryClient implements Client {
   private readonly users: UserDirectory;
   private readonly waiting = new Queue<Call>();
   private readonly inFlight = new Queue<Call>();
-  /** Submitted blocking commands that have no reply and do not wait yet. */
+  /** Submitted blocking commands that have neither been answered nor blocked yet. */
   private readonly blocking = new Set<Call>();
-  /** True while a call runs alone, such as the change of a user. Later calls may depend on it. */
+  /**
+   * True while a call runs exclusively, such as a change to a user. Later calls may depend on it.
+   */
   private isAlone = false;
   private readonly diskWait = new DiskWait(
     () => this.pump(),
     () => this.upcoming(),
   );
-  /** Calls that needed no disk, since the event loop last turned for this client. */
+  /** Calls without disk access since this client last yielded to the event loop. */
   private quickCalls = 0;
   private isPumping = false;
   private isClosing = false;
@@ -155,7 +157,7 @@ export class LibraryClient implements Client {
     return result as T;
   }
 
-  /** @param user - Null: everything is allowed. */
+  /** @param user - Null allows everything. */
   call(user: string | null, db: number, words: readonly Argument[]): Promise<RawValue> {
     const command = this.prepared(words);
     if ("entry" in command) return this.alone(() => this.askServer(user, command));
@@ -210,7 +212,7 @@ export class LibraryClient implements Client {
     const all = commands.map((words) => this.prepared(words));
     const specs = all.flatMap((each) => ("entry" in each ? [] : [each.spec]));
     const writes = specs.some(isWrite);
-    // The estimate of a copy must see the earlier writes.
+    // The size estimate for a copy must take the earlier writes into account.
     const copies = specs.some(({ changes }) => changes === "copies");
     return this.enqueue((call) => {
       if ((writes && engine.busy) || ((!writes || copies) && !this.idle)) return false;
@@ -220,7 +222,10 @@ export class LibraryClient implements Client {
     });
   }
 
-  /** This client under the name of a user, who takes the blame if a write fails its log entry. */
+  /**
+   * This client acting as a user, to whom the failure is attributed if a write breaks its log
+   * entry.
+   */
   private clientOf(user: string | null): Client {
     if (user === null) return this;
     return {
@@ -260,7 +265,7 @@ export class LibraryClient implements Client {
     return { args, spec: withoutContainer(spec, args), user: null };
   }
 
-  /** @throws ReplyError also for a command that the user may not run. */
+  /** @throws ReplyError, including for a command that the user may not run. */
   private permitted(user: string | null, found: Prepared): Prepared {
     if (user === null) return found;
     const rules = this.users.get(latin1(user));
@@ -335,7 +340,7 @@ export class LibraryClient implements Client {
     return true;
   }
 
-  /** @returns false if the call waits for the disk. */
+  /** @returns false if the call is waiting for the disk. */
   private submit(call: Call, send: () => void): boolean {
     this.inFlight.push(call);
     try {
@@ -388,7 +393,8 @@ export class LibraryClient implements Client {
   }
 
   /**
-   * Refuses later calls. Resolves when each earlier call has its reply, or waits for an element.
+   * Rejects later calls. Resolves when every earlier call has been answered or is blocked waiting
+   * for an element.
    */
   async close(): Promise<void> {
     const drained = this.enqueue((call) => {

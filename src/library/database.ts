@@ -7,12 +7,16 @@ import type { LibraryClient } from "./client.ts";
 import type { Argument, Command, RepliesOf, Reply, ReplyOf } from "./replies.ts";
 import type { OnMessage, Subscription } from "./subscription.ts";
 
-/** A reply with bulk strings as bytes. The keys of a Map are texts with one character per byte. */
+/**
+ * A reply with bulk strings as bytes. The keys of a Map are strings with one character per byte.
+ */
 export type BytesReply = Value;
 
 /** The state of some keys at the time of `watch`. It holds no resources. */
 export interface Watch {
-  /** As `Database.transaction`. Runs nothing and returns null if one of the keys has changed. */
+  /**
+   * Like `Database.transaction`, but runs nothing and returns null if any of the keys has changed.
+   */
   transaction<const Commands extends readonly Command[]>(
     commands: Commands,
   ): Promise<RepliesOf<Commands> | null>;
@@ -54,8 +58,8 @@ export class Database {
 
   /**
    * Runs a data command, or PUBLISH, SPUBLISH, PUBSUB, CONFIG, INFO, PING, ECHO or TIME. Commands
-   * take effect in the order of the calls. JavaScript limits the number of arguments of a call: for
-   * tens of thousands, use `transaction`, which takes arrays.
+   * take effect in the order of the calls. JavaScript limits the number of arguments in a call, so
+   * for tens of thousands, use `transaction`, which takes arrays.
    * @throws ReplyError for an error reply; StrongroomError if the node refuses the command.
    */
   async execute<Name extends string, const Args extends readonly Argument[]>(
@@ -66,7 +70,7 @@ export class Database {
     return textOf(reply) as ReplyOf<Name, Args>;
   }
 
-  /** As `execute`, but returns bulk strings as bytes. */
+  /** Like `execute`, but returns bulk strings as bytes. */
   async executeBytes(name: string, ...args: Argument[]): Promise<BytesReply> {
     return this.#session.call(this.#user, this.#db, [name, ...args]);
   }
@@ -82,9 +86,9 @@ export class Database {
   }
 
   /**
-   * WATCH: notes the state of keys after the earlier calls. Each call has its own result, so
-   * concurrent tasks do not disturb each other.
-   * @throws ReplyError without keys, or without permission.
+   * WATCH: records the state of keys after the earlier calls. Each call has its own result, so
+   * concurrent tasks do not interfere with each other.
+   * @throws ReplyError if no keys are given or permission is denied.
    */
   async watch(...keys: Argument[]): Promise<Watch> {
     const session = this.#session;
@@ -106,10 +110,10 @@ export class Database {
   }
 
   /**
-   * Calls `onMessage` for each later message of the channels, in order: those of the library, of
-   * clients and of scripts, and keyspace events. A subscription keeps the process alive. An
-   * exception of `onMessage` is an uncaught exception of the process.
-   * @throws ReplyError without channels, or without permission.
+   * Calls `onMessage`, in order, for every later message on the channels, whether it comes from the
+   * library, a client, a script or a keyspace event. A subscription keeps the process alive. An
+   * exception thrown by `onMessage` becomes an uncaught exception.
+   * @throws ReplyError if no channels are given or permission is denied.
    */
   async subscribe(
     channels: Argument | readonly Argument[],
@@ -118,7 +122,7 @@ export class Database {
     return this.#session.subscribe(this.#user, "subscribe", channels, onMessage);
   }
 
-  /** As `subscribe`, for all channels that fit glob patterns such as `news.*`. */
+  /** Like `subscribe`, but for all channels that match glob patterns such as `news.*`. */
   async psubscribe(
     patterns: Argument | readonly Argument[],
     onMessage: OnMessage,

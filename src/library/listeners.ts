@@ -8,17 +8,19 @@ import { TurnQueue } from "../base/turn-queue.ts";
 import { listenOn, type Sockets } from "../servers/net/listen.ts";
 import { type EmbeddedServer, latin1 } from "./server.ts";
 
-/** Give either `path` or `port`. */
+/** Specify either `path` or `port`. */
 export interface ListenOptions {
   /** A Unix socket with mode 0600. It replaces the socket of a dead process. */
   readonly path?: string | undefined;
-  /** A TCP port. 0: the system chooses a free one. */
+  /** A TCP port, or 0 to let the system choose a free one. */
   readonly port?: number | undefined;
-  /** Default: 127.0.0.1. Clients of other machines are refused while no password is needed. */
+  /** Default: 127.0.0.1. Clients on other machines are refused unless a password is set. */
   readonly host?: string | undefined;
-  /** The password of the user `default`, on all listeners, until the database is closed. */
+  /**
+   * The password of the `default` user. It applies to all listeners until the database is closed.
+   */
   readonly password?: string | undefined;
-  /** Paths of PEM files, for `port`. With `ca`, clients need a certificate of that authority. */
+  /** Paths of PEM files, for `port`. With `ca`, clients need a certificate issued by that CA. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca?: string } | undefined;
 }
 
@@ -40,7 +42,7 @@ export interface TcpListener extends Listener {
   readonly url: string;
 }
 
-/** The longest path of a Unix socket on Linux and on macOS. Node may cut a longer one. */
+/** Maximum length of a Unix socket path on Linux and macOS. Node may truncate a longer one. */
 const pathBytesMax = process.platform === "linux" ? 107 : 103;
 
 const isText = (value: unknown): boolean => typeof value === "string" && value !== "";
@@ -52,18 +54,18 @@ function problemOf(options: ListenOptions): string | null {
     return `listen has no option ${unknown}; it has path, port, host, password, tls`;
   if ((path === undefined) === (port === undefined)) return "listen needs either path or port";
   for (const [name, value] of Object.entries({ path, host, password }))
-    if (value !== undefined && !isText(value)) return `${name} must be a string that is not empty`;
+    if (value !== undefined && !isText(value)) return `${name} must be a non-empty string`;
   if (path !== undefined) {
     if (host !== undefined || tls !== undefined) return "host and tls need port instead of path";
     const fits = Buffer.byteLength(resolve(path)) <= pathBytesMax;
-    return fits ? null : `the absolute path of a socket has at most ${pathBytesMax} bytes`;
+    return fits ? null : `the absolute path of a socket must be at most ${pathBytesMax} bytes long`;
   }
   if (!Number.isInteger(port) || Number(port) < 0 || Number(port) > 65535)
     return "port must be an integer from 0 to 65535";
   if (tls === undefined) return null;
   const { cert, key, ca, ...more } = tls ?? {};
   const files = [cert, key, ...(ca === undefined ? [] : [ca])];
-  // An error about a file names its path, which must not be a key.
+  // An error about a file includes its path, so the path must not be key material.
   const isPath = (file: string): boolean => isText(file) && !file.includes("\n");
   const isValid = files.every(isPath) && Object.keys(more).length === 0;
   return isValid ? null : "tls takes the paths of PEM files as cert, key and optionally ca";
@@ -118,7 +120,7 @@ export class Listeners {
     });
   }
 
-  /** CONFIG GET and INFO name the oldest open listener of each kind. */
+  /** CONFIG GET and INFO report the oldest open listener of each kind. */
   private show(): void {
     const { settings } = this.server.redis;
     const tcp = [...this.open].filter((one) => "url" in one);

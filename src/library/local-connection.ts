@@ -9,7 +9,7 @@ import { Connection } from "../servers/redis/connection/connection.ts";
 import type { Transport } from "../servers/redis/connection-api.ts";
 import type { RedisServer } from "../servers/redis/server/server.ts";
 
-/** The ids of clients begin with 1. */
+/** Client ids start at 1. */
 export const localId = 0;
 
 const noSocket: Transport = {
@@ -27,7 +27,7 @@ const noSocket: Transport = {
 };
 
 export class LocalConnection extends Connection {
-  /** Takes each message of a subscription. It must not run commands. */
+  /** Receives each message of a subscription. It must not run commands. */
   onPush: (message: Value) => void = () => {};
   onKill: () => void = () => {};
   private readonly pushes = new ValueReply();

@@ -1,6 +1,6 @@
 /**
  * The types of the library's replies. They follow RESP3: scores are numbers, and maps and sets are
- * Map and Set. `replies.test.ts` lets the compiler compare them with real replies.
+ * Map and Set. `replies.test.ts` makes the compiler check them against real replies.
  * @module
  */
 import type { ReplyError } from "../resp/values.ts";
@@ -28,16 +28,18 @@ type Integer = number | bigint;
 type Scored = [member: string, score: number];
 type Page = [cursor: string, items: string[]];
 type Entry = [id: string, fieldsAndValues: string[]];
-/** An entry that a consumer has not acknowledged has no fields if it was deleted. */
+/** A pending entry has no fields if it was deleted. */
 type PendingEntry = [id: string, fieldsAndValues: string[] | null];
 /** With CLAIM: also the time since the last delivery in ms, and the number of deliveries. */
 type ClaimedEntry = [...PendingEntry, idleMs: Integer, deliveries: Integer];
 type Position = [longitude: number, latitude: number];
-/** The distance, the hash and the position follow the member, as far as they were asked for. */
+/** The distance, the hash and the position follow the member, if they were requested. */
 type Place = [member: string, ...details: (string | number | Position)[]];
 type Info = Map<string, Reply>;
 
-/** True if the word is one of `Option` in any case; boolean if that shows only at run time. */
+/**
+ * True if the word is one of `Option`, ignoring case. `boolean` if that is known only at run time.
+ */
 type Is<Word, Option extends string> = Word extends number | bigint
   ? false
   : Word extends string
@@ -114,7 +116,7 @@ interface StringReplies<A extends Words>
     All<"MSET" | "PSETEX" | "SETEX" | "PFMERGE" | "PFSELFTEST", Done> {
   BITFIELD: (Integer | null)[];
   BITFIELD_RO: Integer[];
-  /** Texts with BYFLOAT. */
+  /** Strings with BYFLOAT. */
   INCREX: [value: Integer | string, added: Integer | string];
   LCS: If<Has<A, "IDX", 2>, Info, If<Has<A, "LEN", 2>, number, string>>;
   MGET: Text[];
@@ -128,7 +130,7 @@ interface KeyReplies<A extends Words>
     All<"FLUSHALL" | "FLUSHDB" | "RENAME" | "RESTORE" | "RESTORE-ASKING" | "SWAPDB", Done>,
     // A bigint only for a key that expires in more than 280,000 years.
     All<"TTL" | "PTTL" | "EXPIRETIME" | "PEXPIRETIME", number> {
-  /** Use `executeBytes`: the payload is no text. */
+  /** Use `executeBytes`, because the payload is binary. */
   DUMP: Text;
   KEYS: string[];
   OBJECT: Sub<A, { ENCODING: Text } & All<"FREQ" | "IDLETIME" | "REFCOUNT", number | null>>;
@@ -247,7 +249,9 @@ interface ServerReplies<A extends Words>
   TIME: [seconds: string, microseconds: string];
 }
 
-/** The reply of each command for the arguments `A`. Without them, it has all forms. */
+/**
+ * The reply of each command for the arguments `A`. Without arguments, the union of all its forms.
+ */
 export interface Replies<A extends Words = Argument[]>
   extends StringReplies<A>,
     KeyReplies<A>,

@@ -20,24 +20,24 @@ import { arityFits, arityText } from "../state/commands/errors.ts";
 import { commands } from "../state/commands/table.ts";
 import { LocalConnection, localId } from "./local-connection.ts";
 
-/** A command of the server. `args` begin after its name and subcommand. */
+/** A server command. `args` start after its name and subcommand. */
 export interface ServerCall {
   readonly entry: TableEntry;
   readonly args: Args;
 }
 
-/** The commands of the server that `execute` runs. The others need a connection. */
+/** The server commands that `execute` can run. The others need a connection. */
 export const executedByServer: readonly string[] = [
   ...["publish", "spublish", "pubsub"],
   ...["config", "info", "ping", "echo", "time"],
 ];
 
-export const noUser = "NOPERM this user does not exist any more";
+export const noUser = "NOPERM this user no longer exists";
 
-/** Names and rules of users have one character per byte. */
+/** User names and rules have one character per byte. */
 export const latin1 = (text: string): string => Buffer.from(text, "utf8").toString("latin1");
 
-/** The message of an error may quote data, so the warning has only its kind and place. */
+/** An error's message may quote data, so the warning contains only its type and location. */
 function reportBug(error: unknown): void {
   const { name = "Error", stack = "" } = error instanceof Error ? error : {};
   const detail = stack.match(/^ {4}at .*/gm)?.join("\n") ?? "";
@@ -45,13 +45,13 @@ function reportBug(error: unknown): void {
 }
 
 function refuseRenewal(): never {
-  throw new Error("the application has to close its listener, and to listen again");
+  throw new Error("the application must close its listener and call listen again");
 }
 
 export class EmbeddedServer {
   private readonly engine: Engine;
   private readonly audit: Audit;
-  /** May do everything. No ACL user has a name with a space. */
+  /** Has all permissions. No ACL user name can contain a space. */
   private readonly owner = User.parse("the application", "on ~* &* +@all") as User;
   private started: { redis: RedisServer; connection: LocalConnection } | null = null;
 
@@ -93,13 +93,15 @@ export class EmbeddedServer {
     return this.parts.redis;
   }
 
-  /** Sets a parameter of CONFIG for an option of `open`. @throws CONFIG_INVALID. */
+  /** Sets a CONFIG parameter from an option of `open`. @throws CONFIG_INVALID. */
   configure(name: string, value: string): void {
     const refusal = this.redis.settings.set(name, value);
     if (refusal !== null) throw new StrongroomError("CONFIG_INVALID", `${name}: ${refusal}`);
   }
 
-  /** @param name - Null: the application itself. @throws ReplyError if the user does not exist. */
+  /**
+   * @param name - Null for the application itself. @throws ReplyError if the user does not exist.
+   */
   userNamed(name: string | null): User {
     const user = name === null ? this.owner : this.engine.users.get(latin1(name));
     if (user === undefined) throw new ReplyError(noUser);

@@ -1,6 +1,7 @@
 /**
- * A subscription of the application to channels or patterns. Hazard: messages arise while a log
- * entry is applied. The application's function runs later, so it may run commands and throw.
+ * A subscription of the application to channels or patterns. Hazard: messages are published while a
+ * log entry is being applied. The application's callback therefore runs later, so that it can
+ * safely run commands and throw.
  * @module
  */
 import { keepingAlive } from "../platform/process/scheduler.ts";
@@ -10,21 +11,21 @@ import type { EmbeddedServer, ServerCall } from "./server.ts";
 
 export interface Message {
   readonly channel: string;
-  /** The pattern that the channel fits; null after `subscribe`. */
+  /** The pattern that the channel matched. Null for `subscribe`. */
   readonly pattern: string | null;
-  /** The message as UTF-8 text, and unchanged. */
+  /** The message as UTF-8 text and as raw bytes. */
   readonly text: string;
   readonly bytes: Buffer;
 }
 
 export interface Subscription {
   /**
-   * Resolves when the subscription has ended: with null after `close` of it or of the database,
-   * else with the reason. The node ends it if its user loses the permission, or if its patterns
-   * take seconds to match.
+   * Resolves when the subscription has ended: with null if it or the database was closed, otherwise
+   * with the reason. The node ends it if its user loses the permission, or if its patterns take
+   * seconds to match.
    */
   readonly closed: Promise<ReplyError | null>;
-  /** The function gets no message after this call. */
+  /** The callback receives no messages after this call. */
   close(): void;
   [Symbol.dispose](): void;
 }

@@ -1,6 +1,6 @@
 /**
- * The folder and the KEK of a temporary database. The KEK exists only in memory, so nobody can read
- * the files that a killed process leaves.
+ * The directory and KEK of a temporary database. The KEK exists only in memory, so files left
+ * behind by a killed process cannot be read.
  * @module
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -40,7 +40,7 @@ export class TemporaryPlace {
     folders.delete(this);
     if (folders.size === 0) process.off("exit", removeAll);
     this.key.fill(0);
-    // At an exit, a thread of the node may still create a file.
+    // During exit, one of the node's threads may still create a file.
     rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
   }
 }

@@ -2,7 +2,7 @@
  * Limits for the input of one client. The values are those of Redis (PROTO_INLINE_MAX_SIZE,
  * PROTO_MAX_QUERYBUF_LEN and proto-max-bulk-len in server.h; networking.c for unauthenticated
  * clients), except for the number of arguments: Redis allows 2^31 - 1, but each argument takes
- * memory beside its bytes.
+ * memory beyond its own bytes.
  * @module
  */
 
@@ -18,7 +18,7 @@ export interface RespLimits {
   queryBytesMax: number;
   /** Maximum size of the long incomplete commands of several clients together. */
   totalBytesMax: number;
-  /** Their present size. The parsers count it. */
+  /** Their current total size, which the parsers maintain. */
   totalBytes: number;
   /** Maximum size of the commands that wait because a client does not read its replies. */
   readonly waitingBytesMax: number;

@@ -7,7 +7,7 @@ import { shortDigits } from "./short-digits.ts";
 const digitsMax = 17;
 /** Multiples of 1 / 1024 below this number have at most 15 digits. */
 const shortMax = 1e5;
-/** Only multiples of 2^-25 can be exactly between two numbers of 17 digits. */
+/** Only multiples of 2^-25 can lie exactly halfway between two 17-digit numbers. */
 const halfwayUnit = 2 ** 25;
 
 /** Redis prints whole numbers up to this size as integers. */
@@ -64,8 +64,8 @@ function withPoint(digits: string, at: number): string {
 }
 
 /**
- * C rounds a number exactly between two others to the even one, JavaScript rounds it up. Returns
- * the digits if this makes a difference.
+ * C rounds halfway cases to even, while JavaScript rounds them up. Returns the digits if this makes
+ * a difference.
  */
 function roundsToEven(n: number): string | null {
   if (n > Number.MAX_SAFE_INTEGER || !Number.isInteger(n * halfwayUnit)) return null;

@@ -26,7 +26,7 @@ const heldBytesKept = 16 * 1024;
 /** Longer arrays of offsets are freed after their command. */
 const offsetsKept = 4096;
 
-/** Only longer buffers count for the limit of all clients. */
+/** Only buffers longer than this count toward the limit for all clients. */
 const longBytesMin = 1 << 20;
 const countedBytes = ({ length }: Buffer): number => (length > longBytesMin ? length : 0);
 
@@ -86,7 +86,7 @@ export class RespParser {
     return this.chunkEnd;
   }
 
-  /** Number of received bytes that belong to no returned command yet. */
+  /** Number of received bytes that are not yet part of a returned command. */
   get pendingBytes(): number {
     return this.heldEnd + this.chunkEnd - this.chunkAt;
   }
@@ -124,7 +124,7 @@ export class RespParser {
     this.chunkEnd = end;
   }
 
-  /** Copies the unparsed rest of the chunk, so that its memory can be reused at once. */
+  /** Copies the unparsed rest of the chunk, so that its memory can be reused immediately. */
   detach(): void {
     if (this.chunkAt === this.chunkEnd) return;
     this.chunk = Buffer.from(this.chunk.subarray(this.chunkAt, this.chunkEnd));
@@ -132,7 +132,7 @@ export class RespParser {
     this.chunkAt = 0;
   }
 
-  /** Releases all memory at once, without waiting for the garbage collector. */
+  /** Releases all memory immediately, without waiting for the garbage collector. */
   close(): void {
     this.error ??= "ERR closed";
     this.replaceHeld(nothing);
@@ -226,7 +226,9 @@ export class RespParser {
     this.held = buffer;
   }
 
-  /** True if a long command must not grow, because those of other clients fill the memory. */
+  /**
+   * True if a long command must not grow, because other clients' commands have filled the memory.
+   */
   private isCrowdedOut(bytes: number): boolean {
     if (bytes <= this.held.length || bytes <= longBytesMin) return false;
     const others = this.limits.totalBytes - countedBytes(this.held);

@@ -1,9 +1,9 @@
 /**
- * Reuses output memory. Writers share a chunk one after the other, and each writes a region of it.
- * A chunk is reused after all of its regions were sent. The replies of many connections therefore
- * lie side by side, in memory that is still in the CPU cache, and one call can send them all.
- * Hazard: a region must not be overwritten before it is sent, so its holder returns it exactly
- * once, afterwards.
+ * Reuses output memory. Writers share a chunk in turn, and each writes one region of it. A chunk is
+ * reused after all of its regions have been sent. The replies of many connections therefore lie
+ * side by side, in memory that is still in the CPU cache, and one call can send them all. Hazard: a
+ * region must not be overwritten before it is sent, so its holder returns it exactly once,
+ * afterwards.
  * @module
  */
 import { detachBuffer } from "../base/bytes.ts";
@@ -29,7 +29,7 @@ export class Chunk {
 /** A writer that holds a chunk. */
 export interface ChunkHolder {
   /**
-   * Ends the current region and releases the chunk, so that another writer can continue behind it.
+   * Ends the current region and releases the chunk, so that another writer can continue after it.
    */
   endRegion(): void;
 }
@@ -58,7 +58,7 @@ export class BufferPool {
     return this.slab;
   }
 
-  /** Returns a chunk with `bytes` bytes free from its `at` on. Their contents are undefined. */
+  /** Returns a chunk with `bytes` free bytes starting at its `at`. Their contents are undefined. */
   take(holder: ChunkHolder, bytes: number): Chunk {
     if (bytes > chunkBytes) return lend(new Chunk(Buffer.allocUnsafeSlow(bytes), -1));
     this.holder?.endRegion();

@@ -25,10 +25,10 @@ export class ReplyReader {
   private rest: Buffer = Buffer.alloc(0);
   private parts: Buffer[] = [];
   private partBytes = 0;
-  /** Bytes of `rest` and `parts` with which parsing can continue. */
+  /** Number of bytes needed in `rest` and `parts` before parsing can continue. */
   private needed = 1;
 
-  /** @throws ReplyFormatError. The connection cannot be used any more. */
+  /** @throws ReplyFormatError. The connection can no longer be used. */
   feed(bytes: Buffer): void {
     this.parts.push(bytes);
     this.partBytes += bytes.length;
@@ -52,7 +52,7 @@ export class ReplyReader {
     this.needed = data.length - at + 1;
     const end = data.indexOf("\r\n", at);
     if (end < 0 && data.length - at > lineBytesMax)
-      throw new ReplyFormatError("a reply has no end");
+      throw new ReplyFormatError("a reply is not terminated");
     if (end < 0) return 0;
     const text = data.toString("latin1", at + 1, end);
     const { values } = this;
@@ -64,7 +64,7 @@ export class ReplyReader {
         values.error(text);
         return end + 2;
       case 0x3a: // :
-        if (!/^-?\d{1,19}$/.test(text)) throw new ReplyFormatError("a reply is no integer");
+        if (!/^-?\d{1,19}$/.test(text)) throw new ReplyFormatError("a reply is not an integer");
         values.integer(text.length < 16 ? Number(text) : BigInt(text));
         return end + 2;
       case 0x24: // $
@@ -77,7 +77,7 @@ export class ReplyReader {
         return end + 2;
       }
       default:
-        throw new ReplyFormatError("the other server does not reply like Redis");
+        throw new ReplyFormatError("the other server does not speak the Redis protocol");
     }
   }
 

@@ -11,14 +11,14 @@ export interface Reply {
    * True after HELLO 3. Only for the few commands whose structure differs between the protocols.
    */
   readonly resp3: boolean;
-  /** The present position, for `retract`. */
+  /** The current position, for `retract`. */
   readonly mark?: number;
   /** Discards the incomplete value that was begun after `mark`, in the same tick. */
   retract?(mark: number): void;
   /**
    * While a limit is set, any method may throw REPLY_TOO_LARGE, and `retract` must follow. Only a
-   * read can end like that.
-   * @param bytesMax - For a reply that has no limit of its own. Null: nothing is refused.
+   * read can fail this way.
+   * @param bytesMax - For a reply that has no limit of its own. Null disables the limit.
    */
   refuseAbove?(bytesMax: number | null): void;
   /** `+OK` */
@@ -46,11 +46,13 @@ export interface Reply {
   /** RESP2 `*-1`, RESP3 `_`. */
   nilArray(): void;
   array(count: number): void;
-  /** Then write `pairs` keys and values. RESP2: an array of twice that length. */
+  /** Must be followed by `pairs` keys and values. RESP2: an array of twice that length. */
   map(pairs: number): void;
   /** RESP2: an array. */
   set(count: number): void;
-  /** RESP3 only. Then write `pairs` keys and values, then the reply that they describe. */
+  /**
+   * RESP3 only. Must be followed by `pairs` keys and values, then by the reply that they describe.
+   */
   attribute(pairs: number): void;
   /** Out-of-band data. RESP2: an array. */
   push(count: number): void;

@@ -47,7 +47,7 @@ test("listen: several listeners share the data, and each closes alone", async ()
   expect([await second.get("k"), await db.execute("GET", "k")]).toEqual(["v", "v"]);
   const shown = (name: string) => second.configGet(name).then((all) => all[name]);
   expect([await shown("port"), await shown("unixsocket")]).toEqual([`${tcp.port}`, path]);
-  await expect(first.shutdown()).rejects.toThrow(/part of an application/);
+  await expect(first.shutdown()).rejects.toThrow(/embedded in an application/);
   await expect(first.call("DEBUG", "SLEEP", 0)).rejects.toThrow(/not allowed/);
   for (const taken of [{ path }, { port: tcp.port }])
     expect(await codeOf(db.listen(taken))).toBe("SERVER_LISTEN_FAILED");

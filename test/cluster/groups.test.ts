@@ -125,7 +125,7 @@ test("groups: a lockout replaces the keys of all groups, once the KEK is out of 
   const asked = cluster.named("node-2") as ListedProcess;
   const lockout = (kek: string) => administer(asked, "keys", "lockout", "--leaked", kek);
   const inUse = `file:${join(cluster.folder, "state/kek")}`;
-  await expect(lockout(inUse)).rejects.toThrow(/LOCKOUT_REFUSED.* wrapped keys key/);
+  await expect(lockout(inUse)).rejects.toThrow(/LOCKOUT_REFUSED.* wraps key/);
   const [accessKey] =
     /SRAK\w+/.exec(await administer(asked, "access-keys", "create", "default")) ?? [];
   const output = await lockout("local:0123456789abcdef");
@@ -321,8 +321,8 @@ test("groups: a group is removed only after its slots have moved to an equal one
   expect(await run("remove-group", "1", "--force")).toMatch(/do not own all slots/);
   expect(await run(...move)).toMatch(/SLOTS_GROUPS_DIFFER.*ACL users and functions/);
   expect(await run(...move, "--force")).toMatch(/group 0 now owns/);
-  await until(async () => /is removed/.test(await run("remove-group", "1")));
+  await until(async () => /has been removed/.test(await run("remove-group", "1")));
   await until(async () => !/^ +1 /m.test(await run("slots")));
   expect(await run("move", "--from", "0", "--to", "1", "--count", "1")).toMatch(/GROUP_UNKNOWN/);
-  expect(await run("remove-group", "1")).toMatch(/is removed/);
+  expect(await run("remove-group", "1")).toMatch(/has been removed/);
 });

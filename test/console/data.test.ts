@@ -87,7 +87,7 @@ test("queues: an operator alone sees counts, but no message", async () => {
   await visitor.go("Queues");
   await visitor.sees(/^Dead letters2$/);
   await visitor.press("orders-dead");
-  await visitor.sees("An operator sees no key names or values.");
+  await visitor.sees("Operators cannot see key names or values.");
   expect(await page.content()).not.toContain("paid");
   const peeked = await root.call("AdminService/PeekMessages", { queue: "orders" });
   expect(peeked).toContain("QUEUE_FORBIDDEN");
@@ -102,8 +102,8 @@ test("activity: an operator alone sees no data, and can end a client", async () 
   const victim = await server.client();
   const id = String(await victim.call("CLIENT", "ID"));
   await visitor.go("Activity");
-  await visitor.press(`End client ${id}`);
-  await root.confirm(id, "End client");
+  await visitor.press(`Disconnect client ${id}`);
+  await root.confirm(id, "Disconnect client");
   await expect(victim.call("PING")).rejects.toThrow();
   const views = { Clients: "ioredis", "Slow log": "HSET", "Audit log": "EndClient", Users: "~?" };
   for (const [view, text] of Object.entries(views)) {
@@ -115,10 +115,10 @@ test("activity: an operator alone sees no data, and can end a client", async () 
   await visitor.press("Log in to edit");
   await visitor.logIn("root", "root-password");
   await visitor.sees("~order:*");
-  await visitor.press("Leave user");
+  await visitor.press("Switch user");
   await visitor.sees("ioredis");
   await visitor.go("Data");
-  await visitor.sees("An operator sees no key names or values.");
+  await visitor.sees("Operators cannot see key names or values.");
   await visitor.logIn("root", "root-password");
 });
 
@@ -156,7 +156,7 @@ test("data: an edit keeps digits and the TTL, and never overwrites another one",
   await redis.set("order:1002", "newer");
   await root.value.fill("{}");
   await visitor.press("Save");
-  await visitor.sees("another client has changed it");
+  await visitor.sees("another client has changed the data");
   expect(await redis.get("order:1002")).toBe("newer");
 });
 
@@ -231,7 +231,7 @@ test("data: the keyboard reaches each key, and a deletion needs the typed name",
   await visitor.sees(/^130$/, page.locator(".entry.key"));
   await root.search("Prefix or pattern", "session:1?");
   await visitor.sees("Found: 10 keys");
-  await visitor.press("Delete the found keys");
+  await visitor.press("Delete the matching keys");
   await root.confirm("session:1?");
   expect(await redis.keys("session:*")).toHaveLength(120);
   await page.getByLabel("Database").selectOption("Database 3");
@@ -338,10 +338,10 @@ test("data: a restricted user gets only his keys, and learns when the node is go
   expect(await shop.run("hgetall user:7")).toContain("NOPERM");
   await server.kill();
   await shop.choose("1003");
-  await visitor.sees("The node does not answer.");
+  await visitor.sees("The node is not responding.");
   for (const title of ["Queues", "Activity"]) {
     await visitor.go(title);
-    await visitor.sees("The node does not answer.");
+    await visitor.sees("The node is not responding.");
   }
   expect([...visitor.faults, ...root.visitor.faults]).toEqual([]);
 });

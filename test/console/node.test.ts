@@ -116,10 +116,10 @@ test("backups: a gap is shown, a point in time is restored, corruption is found"
   await operator.go("Backups");
   await operator.sees("Gap of");
   const [{ fromMs }] = (await admin.listBackup()).timelines[0].gaps;
-  await page.getByLabel("Moment in UTC").fill(new Date(fromMs + 1).toISOString());
-  await operator.sees("The backup does not have this moment.");
+  await page.getByLabel("Time in UTC").fill(new Date(fromMs + 1).toISOString());
+  await operator.sees("The backup does not cover this time.");
   await operator.inspect("backups");
-  await operator.press("Take the nearest");
+  await operator.press("Use the nearest");
   const command = await page.getByRole("figure", { name: "the restore command" }).innerText();
   const script = `strongroom() { "${process.execPath}" "${program}" "$@"; }; ${command}`;
   const { status, output } = await new Process(["sh", "-c", script], { folder: server.folder })
@@ -167,7 +167,7 @@ test("cluster: an upgrade needs its name, and the dialog shows a refusal", async
     { times: 1 },
   );
   await operator.go("Cluster");
-  await operator.sees("This node runs alone");
+  await operator.sees("This is a single node");
   await operator.press("Upgrade");
   await operator.dialog.getByRole("textbox").fill("level 999");
   await operator.press("Upgrade", operator.dialog);
@@ -230,7 +230,7 @@ test("login: a used address is refused, and a user has the pages of the rules", 
   await ann.inspect("login");
   await ann.logIn("ann", "secret");
   await ann.go("Encryption");
-  await ann.sees("Your user may not see this page.");
+  await ann.sees("Your user is not allowed to see this page.");
   await redis.call("ACL", "SETUSER", "ann", "+info");
   await ann.page.reload();
   expect(await ann.page.getByRole("button", { name: "Rotate key" }).first().isDisabled()).toBe(
@@ -246,7 +246,7 @@ test("states: a page says so if the node does not answer", async () => {
   await operator.go("Overview");
   await operator.sees("Is it healthy?");
   await server.kill();
-  await operator.sees("The values below are old.");
+  await operator.sees("The values below are out of date.");
   await operator.go("Backups");
-  await operator.sees("The node does not answer.");
+  await operator.sees("The node is not responding.");
 });

@@ -6,5 +6,5 @@ import { wireError } from "../../src/servers/admin/errors.ts";
 
 test("console: without a leader, it says so", () => {
   const { what, todo } = problemOf(wireError(new StrongroomError("NODE_NOT_LEADER")));
-  expect([what, todo]).toEqual(["The node reaches no leader.", expect.stringContaining("Cluster")]);
+  expect([what, todo]).toEqual(["The node cannot reach a leader.", expect.stringContaining("Cluster")]);
 });

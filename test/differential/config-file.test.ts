@@ -88,7 +88,7 @@ unixsocket ${socket}\nunixsocketperm 660\nmaxmemory 1gb\n`;
   const output = server.process?.output ?? "";
   const reports = output.split("\n").filter((line) => line.includes("have no effect"));
   expect(reports).toEqual([expect.stringMatching(/appendonly, .*appendfsync, .*databases \(the/)]);
-  expect(output).toContain("maxmemory limits the data");
+  expect(output).toContain("maxmemory limits the size");
   expect(output).not.toMatch(/of-app|of-primary/);
 
   const changes = Object.entries({
@@ -163,7 +163,7 @@ test("rewrite: a file that had a password never starts a database without one", 
   const again = await restart();
   expect(await again("PING")).toContain("NOAUTH");
   for (const password of ["first", "second"]) expect(await again("AUTH", password)).toBe("OK");
-  await expect(started(path)).rejects.toThrow("would admit everybody");
+  await expect(started(path)).rejects.toThrow("would let anyone in");
 });
 
 test("maxmemory: the flags of scripts count as in Redis", { tags: "redis8" }, async () => {

@@ -57,7 +57,7 @@ test("start: creates a key once, keeps the data, and needs the key afterwards", 
   await client.call("SET", "greeting", "hello");
   client.close();
   expect(first.printed).toMatch(new RegExp(`redis-cli -p ${port}`));
-  expect(first.printed).toMatch(/Created a new key file[\s\S]*Keep a copy in another place/);
+  expect(first.printed).toMatch(/Created a new key file[\s\S]*Keep a copy in a safe place/);
   expect([statSync(key).size, statSync(key).mode & 0o777]).toEqual([32, 0o600]);
   expect(statSync(join(tree, "data")).mode & 0o777).toBe(0o700);
   first.signal("SIGTERM");

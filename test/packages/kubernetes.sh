@@ -57,7 +57,7 @@ keeps_data
 chmod g-s volumes/*
 replace $name-0
 keeps_data
-prints 'removed the access of the group' kubectl logs $name-0
+prints 'removed group access' kubectl logs $name-0
 deploy "$NEW" backup.existingClaim=backup
 prints "Strongroom $NEW is ready.*backup " kubectl logs $name-0
 step "uninstall, install an older version on the same volume"

@@ -1,5 +1,5 @@
 /**
- * The page Activity: the clients, slow commands, audit log and ACL users of one node.
+ * The Activity page: a node's clients, slow commands, audit log and ACL users.
  * @module
  */
 import { useMemo, useState } from "preact/hooks";

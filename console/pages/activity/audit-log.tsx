@@ -15,7 +15,7 @@ import { dataService } from "../data/redis.ts";
 /** The fields of a line as text. */
 type Line = Readonly<Record<string, string | undefined>>;
 
-/** Anybody who can write the file can put anything into a line. */
+/** Anyone with write access to the file can put anything in a line. */
 function lineOf(json: string, n: number): Line {
   const shown = (value: unknown): string =>
     typeof value === "object" && value !== null && !Array.isArray(value)
@@ -80,7 +80,7 @@ export function AuditLog({ nodeId }: { nodeId: string }) {
     </div>
   );
   return (
-    <Card title="Audit log" note="It has no key names, values or passwords." actions={search}>
+    <Card title="Audit log" note="It contains no key names, values or passwords." actions={search}>
       <Loaded poll={poll}>
         {({ enabled, lines }) => (
           <Table

@@ -68,7 +68,7 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   const button = (client: ClientInfo) => (
     <Button
       small
-      label={`End client ${client.id}`}
+      label={`Disconnect client ${client.id}`}
       disabled={!mayEnd}
       onClick={() => setEnding(client)}
     >
@@ -78,7 +78,7 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   const end = async ({ id, address }: ClientInfo) => {
     const { ended } = await dataService.endClient({ nodeId, id, address });
     poll.reload();
-    return ended ? `Client ${id} was disconnected.` : `Client ${id} was gone already.`;
+    return ended ? `Client ${id} was disconnected.` : `Client ${id} had already disconnected.`;
   };
   const part = rows.length < total ? `${count(rows.length)} of ` : "";
   const search = (
@@ -99,19 +99,19 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
             rowKey={({ id }) => String(id)}
             rows={rows}
             columns={[...columns, { title: "Actions", kind: "actions", cell: button }]}
-            empty={total === 0 ? "No client is connected." : "No client fits the filter."}
+            empty={total === 0 ? "No clients are connected." : "No client matches the filter."}
           />
         )}
       </Loaded>
       {ending !== null && (
         <ChangeDialog
-          title={`End client ${ending.id}`}
-          verb="End client"
+          title={`Disconnect client ${ending.id}`}
+          verb="Disconnect client"
           typed={String(ending.id)}
           run={() => end(ending)}
           onClose={() => setEnding(null)}
         >
-          <p>The node closes the connection from {ending.address}. The client may connect again.</p>
+          <p>The node will close the connection from {ending.address}. The client can reconnect.</p>
         </ChangeDialog>
       )}
     </Card>

@@ -33,7 +33,7 @@ export function SlowLog({ nodeId }: { nodeId: string }) {
   const { thresholdMicroseconds: least = 0n, hasArguments } = poll.data ?? {};
   const note = [
     least < 0n ? "The slow log is off." : `Commands that took at least ${micro(least)}.`,
-    hasArguments ? "" : "Only an ACL user who may read all keys and this log sees the arguments.",
+    hasArguments ? "" : "Arguments are shown only to ACL users who can read all keys and this log.",
   ];
   return (
     <Card title="Slow log" note={poll.data && note.join(" ")}>
@@ -44,7 +44,7 @@ export function SlowLog({ nodeId }: { nodeId: string }) {
             rowKey={({ id }) => String(id)}
             columns={columns}
             rows={rows}
-            empty="No command was slow."
+            empty="No slow commands."
           />
         )}
       </Loaded>

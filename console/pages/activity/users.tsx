@@ -1,6 +1,6 @@
 /**
- * The ACL users. A change goes to every group, as the logged-in user: an operator alone could
- * otherwise create a user for himself, and read all data.
+ * The ACL users. Changes are applied to every group as the logged-in user; otherwise an operator
+ * could create a new user and read all data with it.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -26,13 +26,13 @@ const resets = ["resetkeys", "resetchannels", "clearselectors", "-@all"];
 
 const nameOf = ({ name }: UserInfo): string => shortened(fromArray(name), 60);
 
-/** This node's group comes last, because a change of one's own user may end the session. */
+/** This node's group comes last, because changing one's own user may end the session. */
 async function inAllGroups(redis: Redis, words: Words): Promise<void> {
   const done: number[] = [];
   for (const group of redis.info.groups.toReversed()) {
     await redis.one(words, { group, confirmed: true }).catch((error) => {
       if (done.length === 0) throw error;
-      throw new Error(`Only these groups have the change: ${done}. ${problemOf(error).what}`);
+      throw new Error(`The change reached only these groups: ${done}. ${problemOf(error).what}`);
     });
     done.push(group);
   }
@@ -40,7 +40,7 @@ async function inAllGroups(redis: Redis, words: Words): Promise<void> {
 
 interface EditProps {
   redis: Redis;
-  /** Null: a new one. */
+  /** Null when creating a new user. */
   user: UserInfo | null;
   all: readonly UserInfo[];
   onDone: () => void;
@@ -53,7 +53,8 @@ function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
   const [first] = useState(user && { isOn: user.enabled, rules: escaped(fromArray(user.rules)) });
   const [isOn, setOn] = useState(first?.isOn ?? true);
   const [rules, setRules] = useState(first?.rules ?? "");
-  // Only edited parts are sent, so that a new password restores no right that was taken meanwhile.
+  // Only edited fields are sent, so that setting a password does not restore a permission that was
+  // revoked in the meantime.
   const state = isOn === first?.isOn ? [] : [isOn ? "on" : "off"];
   const words = rules.split(/\s+/).filter(Boolean).map(unescaped);
   const rights = rules === first?.rules ? [] : [...resets, ...words];
@@ -63,7 +64,7 @@ function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
   const run = async () => {
     const named = user === null ? unescaped(name) : fromArray(user.name);
     if (user === null && all.some((one) => fromArray(one.name) === named))
-      throw new Error("A user with this name exists already");
+      throw new Error("A user with this name already exists");
     const secret = password === "" ? [] : ["resetpass", `>${utf8(password)}`];
     const changes = [...state, ...rights, ...secret];
     await inAllGroups(redis, ["ACL", "SETUSER", named, ...changes]).finally(onDone);
@@ -86,7 +87,7 @@ function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
         value={password}
         onValue={setPassword}
         required={user === null}
-        hint={user !== null && "It replaces all passwords of the user. Empty: they stay."}
+        hint={user !== null && "Replaces all of the user's passwords. Leave empty to keep them."}
       />
       <Field
         mono
@@ -98,7 +99,7 @@ function EditUser({ redis, user, all, onDone, onClose }: EditProps) {
         hint="As for ACL SETUSER: ~pattern for keys, &pattern for channels, +get or -@admin."
       />
       <Select label="State" value={isOn} onValue={setOn} options={states} />
-      {locksOut && <p>This is your own user. You may lose the right to undo the change.</p>}
+      {locksOut && <p>This is your own user. You may lose the permission to undo the change.</p>}
     </ChangeDialog>
   );
 }
@@ -133,7 +134,7 @@ function UserActions(props: Omit<EditProps, "onClose"> & { user: UserInfo; mayEd
             run={run}
             onClose={onClose}
           >
-            <p>All connections of the user are closed. This cannot be undone.</p>
+            <p>All of the user's connections will be closed. This cannot be undone.</p>
           </ChangeDialog>
         )}
       >
@@ -191,8 +192,9 @@ export function Users({ redis, nodeId }: { redis: Redis; nodeId: string }) {
     <Button onClick={() => setLogsIn(true)}>Log in to edit</Button>
   );
   const note = mayEdit
-    ? redis.info.groups.length > 1 && "Each group has its own users. A change goes to all groups."
-    : "A change needs an ACL user who may run ACL SETUSER. A ? stands for a hidden pattern.";
+    ? redis.info.groups.length > 1 &&
+      "Each group has its own users. Changes are applied to all groups."
+    : "Changes require an ACL user who can run ACL SETUSER. A ? stands for a hidden pattern.";
   const cell = (user: UserInfo) => <UserActions {...shared} user={user} mayEdit={mayEdit} />;
   if (logsIn) return <UserLogin />;
   return (

@@ -1,5 +1,5 @@
 /**
- * The continuous backup: how far it is behind, its timelines, and its check.
+ * The continuous backup: its lag, its timelines and its verification.
  * @module
  */
 import { useEffect, useRef } from "preact/hooks";
@@ -26,7 +26,10 @@ const verify = (full: boolean) =>
     }
   };
 
-/** The destination is read rarely. The leader tells how far its timeline has grown since. */
+/**
+ * The destination is read only rarely. The leader reports how far its timeline has advanced since
+ * then.
+ */
 function extended(timeline: Omit<Timeline, "isWritten">, statuses: readonly Status[]): Timeline {
   const status = statuses.find((one) => one.timeline === timeline.timeline);
   const { periods, problem } = timeline;
@@ -43,7 +46,7 @@ function Totals({ statuses }: { statuses: readonly Status[] }) {
   const sum = (values: number[]) => values.reduce((total, one) => total + one, 0);
   const isKnown = statuses.every(({ state }) => state !== "standby");
   const oldestMs = Math.min(...all("oldestMs")) && Math.max(...all("oldestMs"));
-  // A drill restores all groups, but only the nodes of its machine know of it.
+  // A drill restores all groups, but only the nodes on the same machine know about it.
   const drillMs = Math.max(...statuses.map((one) => one.drillMs));
   const left = sum(all("baseBytesLeft"));
   return (
@@ -51,7 +54,7 @@ function Totals({ statuses }: { statuses: readonly Status[] }) {
       <Stat
         label="Behind by"
         value={isKnown ? duration(Math.max(...all("lagMs"))) : "–"}
-        note="writes that a restore would lack"
+        note="writes not yet backed up"
       />
       <Stat
         label="Reaches back"
@@ -71,7 +74,7 @@ function Totals({ statuses }: { statuses: readonly Status[] }) {
       <Stat
         label="Uploaded"
         value={bytes(sum(all("uploadedBytes")))}
-        note="since the leader has started"
+        note="since the leader started"
       />
     </div>
   );
@@ -132,8 +135,8 @@ export function Backups() {
             <div class="card">
               <Empty icon="history" title="There is no backup">
                 <p>
-                  Add one of these flags to each node, and restart it. From then on, you can restore
-                  any moment.
+                  Add one of these flags to each node and restart it. You can then restore to any
+                  later point in time.
                 </p>
                 <div class="row">
                   <Copyable label="the flag for a directory" text="--backup /mnt/backup" />

@@ -1,5 +1,5 @@
 /**
- * Shows the times that can be restored, and writes the command that restores one of them.
+ * Shows the restorable time ranges, and builds the command for point-in-time recovery.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -26,8 +26,8 @@ const quoted = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 /**
- * For each group, the timeline that has the moment; null if one of them has none.
- * @param ms - Null: the newest state.
+ * For each group, the timeline that covers the given time, or null if any group has none.
+ * @param ms - Null selects the newest state.
  */
 function timelinesAt({ timelines }: Backup, groups: readonly number[], ms: number | null) {
   const chosen: Timeline[] = [];
@@ -133,7 +133,7 @@ function Tracks({
         ))}
         <input
           type="range"
-          aria-label="Moment on the timeline"
+          aria-label="Point on the timeline"
           aria-valuetext={time(at)}
           min={first}
           max={last}
@@ -176,34 +176,39 @@ export function Restore(props: { backup: Backup; groups: readonly number[]; inCl
   return (
     <Card
       title="Restore"
-      note="Pick a moment. The command writes a new data directory. This database stays as it is."
+      note={
+        "Pick a point in time. The command writes a new data directory and leaves this " +
+        "database unchanged."
+      }
     >
       <Tracks backup={backup} ms={ms} pick={pick} />
       <div class="row moment">
         <Field
-          label="Moment in UTC"
+          label="Time in UTC"
           mono
           placeholder="YYYY-MM-DD HH:MM:SS"
           value={text}
           onValue={setText}
         />
         {text === "" ? (
-          <span class="muted">Without one, you get the newest state.</span>
+          <span class="muted">Leave empty to restore the newest state.</span>
         ) : (
           <Button onClick={() => setText("")}>Newest state</Button>
         )}
       </div>
       {isInvalid ? (
-        <Banner tone="info" title="Write the moment as `YYYY-MM-DD HH:MM:SS`." />
+        <Banner tone="info" title="Enter the time as `YYYY-MM-DD HH:MM:SS`." />
       ) : chosen === null ? (
         <Banner
           tone="warn"
-          title={ms === null ? "A group has no base yet." : "The backup does not have this moment."}
+          title={
+            ms === null ? "A group has no base backup yet." : "The backup does not cover this time."
+          }
           actions={
-            nearest !== undefined && <Button onClick={() => pick(nearest)}>Take the nearest</Button>
+            nearest !== undefined && <Button onClick={() => pick(nearest)}>Use the nearest</Button>
           }
         >
-          {nearest !== undefined && `The nearest one is ${time(nearest)}.`}
+          {nearest !== undefined && `The nearest available time is ${time(nearest)}.`}
         </Banner>
       ) : (
         <Copyable label="the restore command" text={commandOf(backup, chosen, ms, inCluster)} />

@@ -1,5 +1,5 @@
 /**
- * The groups, nodes and slots of a cluster. A single node has only its feature level here.
+ * The groups, nodes and slots of a cluster. For a single node, only the feature level is shown.
  * @module
  */
 import { admin } from "../../api/client.ts";
@@ -17,11 +17,11 @@ function SingleNode() {
   return (
     <>
       <div class="card">
-        <Empty icon="cluster" title="This node runs alone">
+        <Empty icon="cluster" title="This is a single node">
           <p>
-            If it stops, clients have to wait for it. In a cluster, another node takes over within
-            seconds. docs/operations/attach-detach.md shows how this node becomes the first one of a
-            cluster.
+            If it stops, clients must wait until it restarts. In a cluster, another node takes over
+            within seconds. See docs/operations/attach-detach.md for how to turn this node into the
+            first node of a cluster.
           </p>
         </Empty>
       </div>

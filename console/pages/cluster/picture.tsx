@@ -1,5 +1,5 @@
 /**
- * The picture of a cluster: each group with its leader above its followers, and etcd below all.
+ * The cluster diagram: each group with its leader above its followers, and etcd at the bottom.
  * @module
  */
 import { admin, inGroup } from "../../api/client.ts";
@@ -23,18 +23,18 @@ function Failover({ member, close, done }: { member: Member; close(): void; done
   const run = async (requestId: string) => {
     const { leader } = await admin.failover({ nodeId, requestId }, inGroup(group));
     done();
-    return `Node ${leader} leads group ${group}.`;
+    return `Node ${leader} is now the leader of group ${group}.`;
   };
   return (
     <ChangeDialog
-      title={`Let ${clientAddress} lead group ${group}?`}
+      title={`Make ${clientAddress} the leader of group ${group}?`}
       verb="Fail over"
       run={run}
       onClose={close}
     >
       <p>
-        The leader finishes the writes in progress, and hands over. Clients wait for a moment, and
-        no write is lost.
+        The leader finishes the writes in flight, then hands over. Clients pause briefly, and no
+        write is lost.
       </p>
     </ChangeDialog>
   );
@@ -82,8 +82,8 @@ function JoinToken({ group, close }: { group: number; close(): void }) {
   return (
     <Dialog title={`Add a node to group ${group}`} onClose={close}>
       <p>
-        Run this on the new machine. The token is no secret: the node proves with a KEK of the
-        cluster that it may join.
+        Run this on the new machine. The token is not confidential, because the node needs one of
+        the cluster's KEKs to join.
       </p>
       <Loaded poll={poll}>
         {({ joinToken }) => (
@@ -128,7 +128,7 @@ function GroupBox({ group, done }: { group: Group; done(): void }) {
         </Opener>
       </header>
       <div class="ranks">
-        <ul>{leaders.length > 0 ? leaders : <li class="node vacant">No node leads</li>}</ul>
+        <ul>{leaders.length > 0 ? leaders : <li class="node vacant">No leader</li>}</ul>
         {followers.length > 0 && (
           <ul class={followers.length > 2 ? "many" : "followers"}>{followers}</ul>
         )}
@@ -147,7 +147,7 @@ function Etcd({ etcd }: Pick<Health, "etcd">) {
       <ul>
         {etcd?.endpoints.map(({ endpoint, name, failure, usedBytes, quotaBytes }) => (
           <li key={endpoint} class={`node ${failure === "" ? "good" : "bad"}`}>
-            <strong>{name || "no answer"}</strong>
+            <strong>{name || "no response"}</strong>
             <small class="muted mono">{endpoint}</small>
             <div class="row">
               <Badge tone={failure === "" ? "good" : "bad"}>
@@ -158,7 +158,7 @@ function Etcd({ etcd }: Pick<Health, "etcd">) {
               )}
             </div>
           </li>
-        )) ?? <li class="node vacant">No answer yet</li>}
+        )) ?? <li class="node vacant">No response yet</li>}
       </ul>
     </section>
   );

@@ -1,5 +1,5 @@
 /**
- * The slots of a cluster: a heat map of their keys, and moves between groups.
+ * The slots of a cluster: a heat map of their keys, and slot migrations between groups.
  * @module
  */
 import type { CallOptions } from "@connectrpc/connect";
@@ -51,7 +51,9 @@ function HeatMap({ groups, round }: { groups: readonly SlotGroup[]; round: numbe
     return `slots ${first}-${first + cellSlots - 1} of ${owner}, ${about}${plural(keys, "key")}`;
   };
   const found = fullest.keys > 0 ? `Fullest: ${describe(fullest)}.` : "No keys were found.";
-  const note = poll.data ? `${found}${isPartial ? " A group has not answered." : ""}` : "Counting…";
+  const note = poll.data
+    ? `${found}${isPartial ? " A group has not responded." : ""}`
+    : "Counting…";
   return (
     <figure class="heat">
       <div role="img" aria-label={`Heat map of the slots. ${note}`}>
@@ -66,13 +68,13 @@ function HeatMap({ groups, round }: { groups: readonly SlotGroup[]; round: numbe
       </div>
       <figcaption class="row between muted">
         <small>{note}</small>
-        <small>A cell has {cellSlots} slots. A stronger colour means more keys.</small>
+        <small>Each cell covers {cellSlots} slots. A stronger colour means more keys.</small>
       </figcaption>
     </figure>
   );
 }
 
-/** The slots that would make two groups equal, or else one cell. */
+/** The slots that would balance the two groups, or else a single cell. */
 function proposal(source: SlotGroup, target: SlotGroup): string {
   const table = parseSlots(source.slots);
   let kept = sum(table) - Math.max(cellSlots, (sum(table) - sizeOf(target.slots)) >> 1);
@@ -111,11 +113,11 @@ function MoveDialog({
       slots: slots.replaceAll(" ", ""),
     });
     done();
-    return `The move to group ${to.group} has begun.`;
+    return `The migration to group ${to.group} has started.`;
   };
   return (
     <ChangeDialog title="Move slots" verb="Move" run={run} onClose={close}>
-      <p>The keys move with their slots, while clients use them.</p>
+      <p>The keys migrate with their slots and stay available to clients.</p>
       <Select label="From" value={source} onValue={setSource} options={options(groups)} />
       <Select label="To" value={to.group} onValue={setTarget} options={options(others)} />
       <Field
@@ -151,7 +153,7 @@ const columns: readonly Column<SlotGroup>[] = [
   { title: "Group", cell: ({ group }) => <span class={`swatch ${colourOf(group)}`}>{group}</span> },
   { title: "Count", kind: "number", cell: ({ slots }) => count(sizeOf(slots)) },
   { title: "Slots", cell: ({ slots }) => <code>{slots.replaceAll(",", ", ")}</code> },
-  { title: "Last move", cell: lastMove },
+  { title: "Last migration", cell: lastMove },
 ];
 
 export function Slots({ health }: { health: Health }) {
@@ -197,18 +199,18 @@ export function Slots({ health }: { health: Health }) {
             {groups.filter(isMoving).map((one) => (
               <Progress
                 key={one.group}
-                label={`Moving slots ${one.move?.slots} to group ${one.move?.target}`}
+                label={`Migrating slots ${one.move?.slots} to group ${one.move?.target}`}
                 part={shareOf(one)}
                 note={shareOf(one) !== null && `${Math.floor(100 * (shareOf(one) ?? 0))} %`}
               />
             ))}
             <HeatMap groups={groups} round={round} />
             <Table
-              label="Slots of the groups"
+              label="Slots by group"
               columns={columns}
               rows={groups}
               rowKey={({ group }) => group}
-              empty="No group is known."
+              empty="No groups found."
             />
           </>
         )}

@@ -1,12 +1,12 @@
 /**
- * Raises the feature level once all nodes support a newer one. docs/operations/upgrade.md.
+ * Raises the feature level once all nodes support a newer one. See docs/operations/upgrade.md.
  * @module
  */
 import { admin, drawRequestId, inGroup } from "../../api/client.ts";
 import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { Card } from "../../ui/layout.tsx";
 
-/** Both levels are 0 for a node that does not answer. */
+/** Both levels are 0 for a node that does not respond. */
 export interface Levels {
   readonly nodeId: string;
   /** Null for a single node. */
@@ -22,9 +22,10 @@ export function Upgrade({ nodes, done }: { nodes: readonly Levels[]; done(): voi
   const present = Math.min(level, ...behind.map((one) => one.featureLevel));
   const state =
     behind.length === 0
-      ? "It is the newest one of this version. Upgrade here after all nodes run a new version."
+      ? "This is the highest level that this version supports. Return here after all nodes are " +
+        "running a new version."
       : late.length > 0
-        ? `Level ${level} needs these nodes to run the new version: ${late.join(", ")}.`
+        ? `Level ${level} requires the new version on these nodes: ${late.join(", ")}.`
         : `All nodes support level ${level}.`;
   const run = async () => {
     for (const group of new Set(behind.map((one) => one.group)))
@@ -41,8 +42,8 @@ export function Upgrade({ nodes, done }: { nodes: readonly Levels[]; done(): voi
       onClose={close}
     >
       <p>
-        This turns on the features of the new version. Older versions cannot start afterwards, and
-        this cannot be undone.
+        This enables the new version's features. Older versions will no longer start, and this
+        cannot be undone.
       </p>
     </ChangeDialog>
   );

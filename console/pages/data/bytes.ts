@@ -1,6 +1,7 @@
 /**
- * Shows bytes as text, and reads them back. Hazard: an editor that decodes or normalizes would
- * change bytes that nobody has touched. Each format gives back the same bytes, or refuses them.
+ * Converts bytes to text and back. Hazard: an editor that decodes or normalizes text would change
+ * bytes that the user never touched. Each format therefore either round-trips the bytes exactly or
+ * rejects them.
  * @module
  */
 
@@ -24,7 +25,7 @@ export const utf8 = (text: string): Bytes => fromArray(new TextEncoder().encode(
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Null if the bytes are no UTF-8. */
+/** Null if the bytes are not valid UTF-8. */
 function decoded(bytes: Bytes): string | null {
   try {
     return decoder.decode(toArray(bytes));
@@ -42,7 +43,10 @@ const hidden = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
 const notPlain =
   /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -[\]-~]/g;
 
-/** No language puts so many marks on one letter. They cover other text, or stop the browser. */
+/**
+ * No language puts this many combining marks on one letter. They would cover other text or hang the
+ * browser.
+ */
 const piledMarks = /\p{M}{12,}/gu;
 const inHex = (bytes: Bytes): string => bytes.replace(/./gs, (byte) => `\\x${hexOf(byte)}`);
 
@@ -56,20 +60,20 @@ export function escaped(bytes: Bytes): string {
   return shown.replace(piledMarks, (marks) => inHex(utf8(marks)));
 }
 
-/** The reverse of `escaped`. A backslash before any other character stays. */
+/** The inverse of `escaped`. A backslash before any other character is kept. */
 export function unescaped(text: string): Bytes {
   return utf8(text).replace(/\\(x[0-9a-fA-F]{2}|[nrt\\])/g, (_, code: string) =>
     code.length > 1 ? byteOf(code.slice(1)) : shortBytes[code],
   );
 }
 
-/** As `escaped`, with at most so many bytes. */
+/** Like `escaped`, but limited to the given number of bytes. */
 export function shortened(bytes: Bytes, bytesMax = 200): string {
   if (bytes.length <= bytesMax) return bytes === "" ? '""' : escaped(bytes);
   return `${escaped(bytes.slice(0, bytesMax).replace(/[\xc2-\xf4][\x80-\xbf]{0,3}$/, ""))}…`;
 }
 
-/** The words of a command line, quoted as for redis-cli. @throws if a quote stays open. */
+/** Splits a command line into words, with redis-cli's quoting. @throws if a quote is not closed. */
 export function wordsOf(line: string): Bytes[] {
   const word = /\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\'|[^'])*)'|([^\s"']\S*))(?=\s|$)/y;
   const words: Bytes[] = [];
@@ -79,17 +83,17 @@ export function wordsOf(line: string): Bytes[] {
     if (double !== undefined)
       words.push(unescaped(double.replace(/\\./g, (pair) => (pair === '\\"' ? '"' : pair))));
     else if (text !== undefined) words.push(utf8(text));
-    else throw new Error("A quote is not closed, or no space follows it.");
+    else throw new Error("A quote is not closed, or is not followed by a space.");
   }
   return words;
 }
 
-/** A word as `wordsOf` reads it. */
+/** Quotes a word so that `wordsOf` can parse it. */
 export const quoted = (bytes: Bytes): string => `"${escaped(bytes).replaceAll('"', '\\"')}"`;
 
 const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:]|[^\s"{}[\],:]+/g;
 const indentMax = 32;
-/** A browser needs many seconds for a text field with far more lines. */
+/** Browsers take many seconds to render a text field with far more lines than this. */
 export const linesMax = 20_000;
 
 const hasFewLines = (text: string): boolean => text.split("\n", linesMax + 1).length <= linesMax;
@@ -112,9 +116,9 @@ function indented(json: string): string {
 export interface Format {
   readonly name: string;
   shows(bytes: Bytes): boolean;
-  /** Only for bytes that it `shows`. */
+  /** Only valid for bytes that `shows` accepts. */
   show(bytes: Bytes): string;
-  /** @param before - The bytes that were shown. @throws with a text for the user. */
+  /** @param before - The bytes that were shown. @throws with a message for the user. */
   read(text: string, before: Bytes): Bytes;
 }
 
@@ -144,7 +148,7 @@ const json: Format = {
 
 const notText = /[^\P{Cc}\n\t]|\p{Bidi_Control}|\ufeff|[\p{M}\p{Cf}]{12}/u;
 
-/** A browser changes the line ends in a text field, so a text with CR is none. */
+/** Browsers normalize line endings in a text field, so a value with CR does not count as text. */
 const plain: Format = {
   name: "Text",
   shows: (bytes) => hasFewLines(bytes) && !notText.test(decoded(bytes) ?? "\0"),
@@ -162,7 +166,7 @@ const hex: Format = {
   read(text) {
     const digits = text.replace(/\s+/g, "");
     if (/[^0-9a-f]/i.test(digits) || digits.length % 2 === 1)
-      throw new Error("Write each byte as two of the digits 0 to 9 and a to f.");
+      throw new Error("Enter each byte as two hexadecimal digits.");
     return digits.replace(/../g, byteOf);
   },
 };
@@ -176,6 +180,6 @@ export function formatOf(bytes: Bytes): Format {
   return [json, plain].find((format) => format.shows(bytes)) ?? (isBinary ? hex : escapes);
 }
 
-/** A browser stops while it wraps a very long word of joined letters, as in Arabic. */
+/** Browsers hang when wrapping a very long word of joined letters, as in Arabic. */
 export const mayWrap = (text: string): boolean =>
   !text.split(/\s/).some((word) => word.length > 20_000 && /[\u0590-\u1cff]/.test(word));

@@ -1,5 +1,5 @@
 /**
- * Describes a key with many elements as a table in pages.
+ * Presents a key with many elements as a paginated table.
  * @module
  */
 import type { Bytes } from "./bytes.ts";
@@ -9,17 +9,17 @@ import { literally } from "./tree.ts";
 
 export interface Row {
   readonly id: string;
-  /** A reply is data of the user; a string is a text of the page, in one or two lines. */
+  /** A reply is user data. A string is the page's own text, on one or two lines. */
   readonly cells: readonly (Reply | string)[];
   readonly actions: readonly Action[];
-  /** The elements of this one, such as the consumers of a group. */
+  /** The nested elements, such as the consumers of a group. */
   readonly inner?: readonly Collection[];
 }
 
 export interface PageRequest {
-  /** `next` of the page before; null for the first page. */
+  /** The previous page's `next`, or null for the first page. */
   readonly from: Bytes | null;
-  /** The text of the field `Collection.search`. */
+  /** The contents of the `Collection.search` field. */
   readonly search: Bytes;
   readonly size: number;
   readonly isReversed: boolean;
@@ -33,7 +33,7 @@ export interface Rows {
 
 export interface Collection {
   readonly title: string;
-  /** A title that ends with `#` is that of numbers. */
+  /** A title that ends with `#` marks a numeric column. */
   readonly columns: readonly string[];
   /** The label of the search field. */
   readonly search?: string;
@@ -43,10 +43,10 @@ export interface Collection {
   readonly add?: Action;
 }
 
-/** A type of key. */
+/** A key type. */
 export interface KeyType {
   readonly title: string;
-  /** The command that counts the elements, and the word for one of them. */
+  /** The command that counts the elements, and the singular noun for an element. */
   readonly length: readonly [command: string, noun: string];
   /** The inputs for a new key, and its commands. */
   readonly inputs: readonly Input[];
@@ -55,7 +55,7 @@ export interface KeyType {
   collections(redis: Redis, key: Bytes): readonly Collection[];
 }
 
-/** Lets all strings of a page fit into one response. */
+/** Small enough for all strings on a page to fit into one response. */
 export const limitsOf = ({ size }: PageRequest) => ({
   stringBytesMax: Math.floor(valueBytesMax / size),
 });
@@ -63,8 +63,8 @@ export const limitsOf = ({ size }: PageRequest) => ({
 const scanCallsMax = 20;
 
 /**
- * The next elements of HSCAN, SSCAN or ZSCAN. A search without a wildcard finds any part of a name.
- * After a bounded search the page may be empty, and have a next one.
+ * The next elements of HSCAN, SSCAN or ZSCAN. A search without a wildcard matches any part of a
+ * name. Because the search is bounded, a page may be empty and still have a successor.
  */
 export async function scanPage(redis: Redis, head: Words, request: PageRequest, tail: Words = []) {
   const { search, size } = request;
@@ -82,20 +82,24 @@ export async function scanPage(redis: Redis, head: Words, request: PageRequest, 
   return { items, next: cursor === "0" ? null : cursor };
 }
 
-/** Shows an element. It can be changed if the user may, and if the page has all its bytes. */
+/**
+ * Shows an element. It is editable if the user has permission and the page has loaded all its
+ * bytes.
+ */
 export function opening(redis: Redis, needs: string[], load: () => Promise<[Form, ...Reply[]]>) {
   const form = async (): Promise<Form> => {
     const [editable, ...shown] = await load();
-    if (shown.some(({ kind }) => kind === "nil")) throw new Error("The element is gone");
+    if (shown.some(({ kind }) => kind === "nil")) throw new Error("The element no longer exists");
     const cut = shown.some(isCut);
     if (!cut && editable.change !== undefined && redis.permits(...needs)) return editable;
     const inputs = editable.inputs.map((input) => ({ ...input, readOnly: true }));
-    const note = "This is only the beginning. Smaller pages show up to 1 MiB of an element.";
+    const note =
+      "Only the beginning is shown. With a smaller page size, up to 1 MiB of an element is shown.";
     return { title: editable.title, inputs, ...(cut && { note }) };
   };
   return { title: "Open", needs: [], form } satisfies Action;
 }
 
-/** The actions that need the whole name of an element. */
+/** The actions that need the element's full name. */
 export const ifWhole = (name: Reply, ...actions: Action[]): Action[] =>
   isCut(name) ? [] : actions;

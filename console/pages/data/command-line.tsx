@@ -1,5 +1,5 @@
 /**
- * A command line with hints. Its history and its replies are only in the memory of the page.
+ * A command line with hints. Its history and replies are kept only in the page's memory.
  * @module
  */
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -16,7 +16,7 @@ const historyMax = 100;
 const itemsShownMax = 1000;
 const stringBytesMax = 64 * 1024;
 const hintsShownMax = 5;
-/** The reply of these is a text in lines. */
+/** These commands reply with multi-line text. */
 const prose = /^(INFO|LOLWUT|CLIENT (LIST|INFO)|CLUSTER (INFO|NODES)|\w+ (DOCTOR|GRAPH))$/;
 
 interface Exchange {
@@ -41,7 +41,7 @@ function linesOf(reply: Reply): string[] {
   return length === 0 ? ["(empty array)"] : lines;
 }
 
-/** The command that these words name. A subcommand comes before its container. */
+/** The command that these words refer to. A subcommand takes precedence over its container. */
 function commandOf({ info }: Redis, words: readonly string[]): CommandHint | undefined {
   const named = (length: number) =>
     info.commands.find(({ name }) => name === words.slice(0, length).join(" ").toUpperCase());
@@ -51,7 +51,7 @@ function commandOf({ info }: Redis, words: readonly string[]): CommandHint | und
 const calledBy = (redis: Redis, line: string): CommandHint | undefined =>
   commandOf(redis, line.trim().replace(/["']/g, "").split(/\s+/));
 
-/** The commands that begin with the line, or else the one that it calls. */
+/** The commands that start with the typed text, or else the command that it calls. */
 function hintsOf(redis: Redis, line: string): CommandHint[] {
   const typed = line.trimStart().replace(/\s+/g, " ").toUpperCase();
   if (typed === "") return [];
@@ -112,7 +112,7 @@ function Prompt({ redis, onLine }: { redis: Redis; onLine: (line: string) => voi
               <strong>{name}</strong> {syntax}
             </code>{" "}
             <span class="muted">
-              {summary}.{permitted ? "" : " Your user may not run it."}
+              {summary}.{permitted ? "" : " Your user is not allowed to run it."}
             </span>
           </p>
         ))}
@@ -194,7 +194,7 @@ export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => v
             return "The command was sent.";
           }}
         >
-          <p>This command removes something, and cannot be undone.</p>
+          <p>This command deletes data and cannot be undone.</p>
           <code>{asked.line.slice(0, 400)}</code>
         </ChangeDialog>
       )}

@@ -1,5 +1,5 @@
 /**
- * The page Data: the keys of a database, the selected key, and a command line.
+ * The Data page: the keys of a database, the selected key, and a command line.
  * @module
  */
 import { useMemo, useState } from "preact/hooks";
@@ -24,7 +24,7 @@ async function countKeys(redis: Redis): Promise<string> {
   return `The database has ${plural(sum, "key")}.`;
 }
 
-const note = "You see the keys that the rules of your user permit.";
+const note = "Only the keys that your user's ACL rules permit are shown.";
 const noEdits: ReadonlyMap<Bytes, boolean> = new Map();
 
 function Browser({ info }: Pick<Redis, "info">) {

@@ -19,7 +19,7 @@ const cellBytesMax = 160;
 
 export interface Editing {
   redis: Redis;
-  /** Grows when the key must be loaded again. */
+  /** Incremented when the key must be reloaded. */
   version: number;
   onDone: () => void;
 }

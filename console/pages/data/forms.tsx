@@ -1,5 +1,5 @@
 /**
- * The dialogs that change data. A `Form` names its inputs, and turns their values into commands.
+ * The dialogs that change data. A `Form` declares its inputs and turns their values into commands.
  * @module
  */
 import type { ComponentChildren } from "preact";
@@ -29,7 +29,7 @@ export interface Form {
   /** The name of the thing that the change destroys. */
   readonly destroys?: Bytes;
   readonly verb?: string;
-  /** Gets one value for each input. Without it, the dialog only shows them. */
+  /** Receives one value per input. If absent, the dialog is read-only. */
   readonly change?: ((values: readonly Bytes[]) => Change | Promise<Change>) | undefined;
 }
 
@@ -40,7 +40,7 @@ export interface Action {
   form(): Form | Promise<Form>;
 }
 
-/** Seconds from an input; null if it is empty. @throws for any other text. */
+/** Parses seconds from an input. Returns null if it is empty. @throws for any other text. */
 export function secondsOf(text: Bytes): Bytes | null {
   if (/^([1-9]\d{0,11})?$/.test(text.trim())) return text.trim() || null;
   throw new Error("The time to live must be a whole number of seconds, at least 1");
@@ -50,14 +50,14 @@ export const timeToLive = (ms = -1): Input => ({
   label: "Time to live in seconds",
   kind: "line",
   initial: ms < 0 ? "" : String(Math.ceil(ms / 1000)),
-  hint: "Empty: it does not expire.",
+  hint: "Leave empty for no expiry.",
 });
 
-/** The text that confirms a deletion. Nobody can type a long or binary name. */
+/** The text that confirms a deletion. A long or binary name would be impractical to type. */
 export const typedFor = (name: Bytes): string =>
   /^[!-[\]-~]([ -[\]-~]{0,58}[!-[\]-~])?$/.test(name) ? name : "delete";
 
-/** An action that destroys something, after its name was typed. */
+/** A destructive action, which the user confirms by typing the name. */
 export function removal(
   what: string,
   name: Bytes,
@@ -101,7 +101,7 @@ interface FormProps {
 
 export function FormDialog({ redis, form, onDone, onClose, children }: FormProps) {
   const { title, note, inputs, destroys, verb = "Save", change } = form;
-  // By label, so that an input keeps its value when others come and go.
+  // Keyed by label, so that an input keeps its value when others are added or removed.
   const [edited] = useState(() => new Map<string, Bytes | Error>());
   const fields = [
     note && <p key="note">{note}</p>,

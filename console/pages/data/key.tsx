@@ -1,5 +1,5 @@
 /**
- * One key: its type, size and time to live, its value, and the changes of the whole key.
+ * One key: its type, size, time to live and value, and the actions that apply to the whole key.
  * @module
  */
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
@@ -25,8 +25,8 @@ import { type Change, checked, isCut, type Redis } from "./redis.ts";
 import { StringValue } from "./string.tsx";
 import { keyTypes } from "./types.ts";
 
-const nameInput: Input = { label: "Name", kind: "line", hint: "Write any byte as \\xff." };
-const taken = "A key with this name exists already";
+const nameInput: Input = { label: "Name", kind: "line", hint: "Enter any byte as \\xff." };
+const taken = "A key with this name already exists";
 
 export const typeOptions = Object.entries(keyTypes).map(
   ([name, type]) => [name, (type as KeyType).title] as const,
@@ -45,21 +45,22 @@ async function describe(redis: Redis, name: Bytes) {
   return { type, length, ttlMs: Number(ttl.text), memoryBytes: Number(memory.text) };
 }
 
-/** Between slots, the new key is written first. The old one goes only if it is still the same. */
+/** Across slots, the new key is written first. The old key is deleted only if it is unchanged. */
 async function rename(redis: Redis, from: Bytes, to: Bytes): Promise<Change> {
   const [both] = await redis.all([["EXISTS", from, to]]);
   const free = { expect: [["EXISTS", to], "0"], otherwise: taken } as const;
   if (!both.text.startsWith("CROSSSLOT")) return { commands: [["RENAME", from, to]], ...free };
   const [dump, ttl] = (await redis.all([["DUMP"], ["PTTL"]].map(([c]) => [c, from]))).map(checked);
-  if (dump.kind === "nil" || ttl.text === "-2") throw new Error("The key is gone");
+  if (dump.kind === "nil" || ttl.text === "-2") throw new Error("The key no longer exists");
   if (isCut(dump) || !redis.permits("DEL", "RESTORE"))
     throw new Error(
-      "The new name has another slot. That needs RESTORE and DEL, and a key of at most 1 MiB. " +
-        "Two names with the same {hash tag} have the same slot",
+      "The new name is in a different slot, which requires RESTORE and DEL and works only for " +
+        "keys of up to 1 MiB. Names with the same {hash tag} share a slot",
     );
   const ttlMs = ttl.text === "-1" ? 0 : Math.max(1, Number(ttl.text));
   await redis.change({ commands: [["RESTORE", to, ttlMs, dump.text]], ...free });
-  const otherwise = "The key has changed meanwhile. It was kept, and the new key is an older copy";
+  const otherwise =
+    "The key changed during the rename. It was kept, and the new key is an older copy";
   return { commands: [["DEL", from]], expect: [["DUMP", from], dump.text], otherwise };
 }
 
@@ -98,10 +99,10 @@ function factsOf({ type, length, ttlMs, memoryBytes }: Awaited<ReturnType<typeof
 interface KeyProps {
   redis: Redis;
   name: Bytes;
-  /** Grows when something may have changed the key. */
+  /** Incremented when the key may have changed. */
   version: number;
   onChange: () => void;
-  /** The key has another name now; null: it is deleted. */
+  /** Called with the key's new name, or with null if it was deleted. */
   onMoved: (to: Bytes | null) => void;
 }
 
@@ -113,7 +114,7 @@ export function KeyView({ redis, name, version, onChange: onDone, onMoved }: Key
   const type = data?.type ?? "none";
   const collections = useMemo(() => keyTypes[type]?.collections(redis, name) ?? [], [type]);
   const card = useRef<HTMLElement>(null);
-  // In a narrow window, the key stands below the list.
+  // In a narrow window, the key is shown below the list.
   useEffect(() => void card.current?.scrollIntoView({ block: "nearest" }), [type]);
   const editing = { redis, version, onDone };
   return (
@@ -151,7 +152,7 @@ export function KeyView({ redis, name, version, onChange: onDone, onMoved }: Key
           if (type === "string") return <StringValue {...editing} name={name} length={length} />;
           if (collections.length > 0)
             return <Elements key={type} {...editing} collections={collections} />;
-          return <Empty title="This key does not exist any more." />;
+          return <Empty title="This key no longer exists." />;
         }}
       </Loaded>
     </section>

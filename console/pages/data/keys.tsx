@@ -17,7 +17,7 @@ import type { Redis } from "./redis.ts";
 import { firstScan, type Scan, type Search, scanOn } from "./scan.ts";
 import { literally, rowsPerStep, sortedNames, type TreeRow, treeRows } from "./tree.ts";
 
-/** The page keeps no more names. */
+/** Maximum number of names that the page keeps. */
 const namesMax = 100_000;
 
 interface KeysProps {
@@ -26,9 +26,9 @@ interface KeysProps {
   onSelect: (name: Bytes) => void;
   /** The keys that this page has created (true) or deleted. */
   edits: ReadonlyMap<Bytes, boolean>;
-  /** Grows when something may have changed the selected key. */
+  /** Incremented when the selected key may have changed. */
   version: number;
-  /** Grows when the search must begin again. */
+  /** Incremented when the search must restart. */
   round: number;
   onRefresh: () => void;
 }
@@ -52,7 +52,7 @@ function useFacts({ redis, selected, version }: KeysProps, rows: readonly TreeRo
   return known;
 }
 
-/** The arrows move the focus, and open or close a folder. */
+/** The arrow keys move the focus, and open or close a folder. */
 function moveFocus(event: KeyboardEvent): void {
   const list = event.currentTarget as HTMLElement;
   const entries = [...list.querySelectorAll<HTMLElement>(".entry")];
@@ -71,7 +71,7 @@ interface TreeProps extends KeysProps {
   /** See `treeRows`. */
   shown: ReadonlyMap<Bytes, number>;
   setShown: (shown: ReadonlyMap<Bytes, number>) => void;
-  /** Searches for a pattern; null if all keys were found. */
+  /** Searches for a pattern. Null if all keys have been found. */
   narrow: ((pattern: Bytes) => void) | null;
 }
 
@@ -81,7 +81,7 @@ function Tree(props: TreeProps) {
   const rows = useMemo(() => treeRows(names, shown, isFlat), [names, shown, isFlat]);
   const facts = useFacts(props, rows);
   const idOf = ({ kind, path }: TreeRow) => `${kind} ${path}`;
-  // The whole tree is one stop of the Tab key.
+  // The whole tree is a single tab stop.
   const stop = rows.find((row) => idOf(row) === focused) ?? rows[0];
   const press = ({ kind, path, isOpen }: TreeRow) => {
     const more = (shown.get(path) || rowsPerStep) + rowsPerStep;
@@ -130,7 +130,7 @@ function Tree(props: TreeProps) {
   );
 }
 
-/** Searches one step at first, and one more at each `reload`. */
+/** Runs one search step initially, and another on each `reload`. */
 function useScan({ redis, round }: KeysProps, search: Search) {
   const state = useMemo(() => ({ scan: undefined as Scan | undefined }), [search, round]);
   const [isBusy, setBusy] = useState(true);
@@ -172,7 +172,7 @@ function DeleteFound(props: KeysProps & { search: Search; names: readonly Bytes[
   const title = `Delete ${plural(asked?.length ?? 0, "key")}`;
   return (
     <>
-      <Button small icon="trash" label="Delete the found keys" onClick={() => setAsked(names)} />
+      <Button small icon="trash" label="Delete the matching keys" onClick={() => setAsked(names)} />
       {asked !== null && (
         <ChangeDialog
           title={title}
@@ -181,7 +181,7 @@ function DeleteFound(props: KeysProps & { search: Search; names: readonly Bytes[
           typed={typedFor(search.text)}
           onClose={() => setAsked(null)}
         >
-          <p>The keys that the search has found will be deleted. This cannot be undone.</p>
+          <p>The keys found by this search will be deleted. This cannot be undone.</p>
         </ChangeDialog>
       )}
     </>
@@ -223,7 +223,7 @@ export function Keys(props: KeysProps) {
       </div>
       <div class="toolbar">
         <Select
-          label="Type of keys"
+          label="Key type"
           value={search.type}
           onValue={(type) => change({ type })}
           options={[["", "All types"], ...typeOptions]}

@@ -1,5 +1,5 @@
 /**
- * Small parts that the pages about data share.
+ * Small components shared by the data pages.
  * @module
  */
 import type { ComponentChildren } from "preact";
@@ -7,7 +7,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { Button, Field } from "../../ui/controls.tsx";
 import { type Bytes, unescaped } from "./bytes.ts";
 
-/** Loads again when `version` changes, and keeps the data meanwhile. */
+/** Reloads when `version` changes, and keeps showing the old data in the meantime. */
 export function useReload(poll: { reload(): void }, version: number): void {
   const loaded = useRef(version);
   useEffect(() => {
@@ -22,7 +22,7 @@ interface SearchProps {
   onSearch: (text: Bytes) => void;
 }
 
-/** Searches at Enter, and when the field is emptied. */
+/** Searches when Enter is pressed or the field is cleared. */
 export function SearchField({ label, initial = "", onSearch }: SearchProps) {
   const [text, setText] = useState(initial);
   useEffect(() => setText(initial), [initial]);
@@ -43,7 +43,7 @@ export function SearchField({ label, initial = "", onSearch }: SearchProps) {
 }
 
 interface PagerProps {
-  /** The positions of the pages after the first, up to the shown one. */
+  /** The cursors of the pages after the first, up to the current page. */
   path: readonly string[];
   setPath: (path: string[]) => void;
   next: string | null;

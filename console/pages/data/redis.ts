@@ -1,5 +1,5 @@
 /**
- * Runs Redis commands through the data service, as the user of the session.
+ * Runs Redis commands through the data service, as the session's user.
  * @module
  */
 import * as proto from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
@@ -8,7 +8,7 @@ import { type Bytes, escaped, fromArray, toArray } from "./bytes.ts";
 
 export const dataService = clientOf(proto.DataService);
 
-/** The node answers within 16 s, also while it waits for a leader. */
+/** The node responds within 16 s, even while it is waiting for a leader. */
 const callOptions = { timeoutMs: 30_000 };
 
 export type Words = readonly (Bytes | number)[];
@@ -24,9 +24,9 @@ export interface Reply {
 /** Commands that belong together. */
 export interface Change {
   readonly commands: readonly Words[];
-  /** A read, and the reply that it must still have. */
+  /** A read command, and the reply that it must still return. */
   readonly expect?: readonly [Words, Bytes];
-  /** The error for the user if it has another one. */
+  /** The error shown to the user if the reply differs. */
   readonly otherwise?: string;
 }
 
@@ -36,7 +36,7 @@ export interface RunOptions {
   readonly confirmed?: boolean;
 }
 
-/** The longest string that the node returns whole. */
+/** The longest string that the node returns in full. */
 export const valueBytesMax = 2 ** 20;
 
 export const isCut = ({ kind, text, length }: Reply): boolean =>
@@ -63,12 +63,12 @@ export class Redis {
     this.database = database;
   }
 
-  /** True if the rules of the user contain all of these commands, such as "XGROUP CREATE". */
+  /** True if the user's rules allow all of these commands, such as "XGROUP CREATE". */
   permits(...names: string[]): boolean {
     return names.every((name) => this.info.commands.some((c) => c.permitted && c.name === name));
   }
 
-  /** Runs independent commands. Errors are replies. */
+  /** Runs independent commands. Errors are returned as replies. */
   async all(commands: readonly Words[], options: RunOptions = {}): Promise<Reply[]> {
     const replies: Reply[] = [];
     for (let at = 0; at < commands.length; at += 1000) {
@@ -104,12 +104,12 @@ export class Redis {
   }
 }
 
-/** A reply of names and values in turn, by name. */
+/** Converts a reply of alternating names and values into a map. */
 export function fieldsOf({ items }: Reply): Map<Bytes, Reply> {
   return new Map(pairsOf(items).map(([name, value]) => [name.text, value]));
 }
 
-/** Leaves out a last item without its partner, as in an array that was cut. */
+/** Ignores an unpaired last item, as in a truncated array. */
 export function pairsOf(items: readonly Reply[]): [Reply, Reply][] {
   return items.flatMap((item, n) => (n % 2 === 1 ? [[items[n - 1], item] as [Reply, Reply]] : []));
 }

@@ -1,5 +1,5 @@
 /**
- * Searches the keys of all groups, a bounded part at a time.
+ * Scans the keys of all groups in bounded steps.
  * @module
  */
 import type { Bytes } from "./bytes.ts";
@@ -21,12 +21,12 @@ export interface Scan {
 }
 
 const keysPerCall = 1000;
-/** One step ends after so many new names, or so many calls. */
+/** A step ends after this many new names or this many calls. */
 const namesPerStep = 5000;
 const callsPerStep = 100;
 const nameBytesMax = 64 * 1024;
 
-/** A key with exactly the searched name is found at once, also among billions. */
+/** A key that matches the search exactly is found immediately, even among billions. */
 export async function firstScan(redis: Redis, { text, type }: Search): Promise<Scan> {
   const [found] = text === "" ? [] : await redis.all([["TYPE", text]]);
   const fits = found?.kind === "status" && found.text !== "none" && ["", found.text].includes(type);
@@ -48,8 +48,8 @@ async function scanGroup(redis: Redis, search: Search, scan: Scan, group: number
 }
 
 /**
- * Yields the state after each call. The groups take turns.
- * @throws the error of a group, after the others have had their turns.
+ * Yields the state after each call. The groups are scanned round-robin.
+ * @throws a group's error, after the other groups have been scanned.
  */
 export async function* scanOn(redis: Redis, search: Search, from: Scan): AsyncGenerator<Scan> {
   const failures = new Map<number, unknown>();

@@ -8,14 +8,14 @@ import { type Collection, type KeyType, limitsOf, opening, type Row } from "./co
 import { type Action, type Form, type Input, removal } from "./forms.tsx";
 import { fieldsOf, pairsOf, type Redis, type Reply, type Words } from "./redis.ts";
 
-/** The dialog of an entry shows so many fields, and the table the first of them. */
+/** Number of fields shown in an entry's dialog. The table shows only the first few. */
 const fieldsShownMax = 50;
-/** An ID outside of the years 2001 to 9999 is no time. */
+/** An ID outside the years 2001 to 9999 is not treated as a timestamp. */
 const timeMsMin = 1e12;
 const timeMsMax = 253_402_300_799_999;
 
 const entryInputs: Input[] = [
-  { label: "ID", kind: "line", initial: "*", hint: "With * the server chooses it." },
+  { label: "ID", kind: "line", initial: "*", hint: "Enter * to let the server choose." },
   { label: "Fields and values", kind: "words", hint: 'For example: item 7 note "two words"' },
 ];
 const position: Input = {
@@ -26,8 +26,9 @@ const position: Input = {
 };
 
 function addEntry(key: Bytes, [id, fields]: readonly Bytes[]): Words[] {
-  // Other words would be options of XADD, such as MAXLEN.
-  if (!/^(\*|\d+(-(\d+|\*))?)$/.test(id)) throw new Error("An ID is *, or looks like 1700-0");
+  // Any other word would be parsed as an XADD option, such as MAXLEN.
+  if (!/^(\*|\d+(-(\d+|\*))?)$/.test(id))
+    throw new Error("The ID must be * or have the form 1700-0");
   return [["XADD", key, id, ...wordsOf(fields)]];
 }
 
@@ -42,7 +43,7 @@ function entryRow(redis: Redis, key: Bytes, entry: Reply): Row {
   const [id, fields] = entry.items;
   const open = opening(redis, [], async () => {
     const [found] = (await redis.one(["XRANGE", key, id.text, id.text])).items;
-    if (found === undefined) throw new Error("The entry is gone");
+    if (found === undefined) throw new Error("The entry no longer exists");
     const pairs = pairsOf(found.items[1].items).slice(0, fieldsShownMax);
     const inputs = pairs.map(([name, { text }], n): Input => {
       return { label: `${n + 1}. ${shortened(name.text, 24)}`, kind: "value", initial: text };
@@ -88,7 +89,7 @@ const entries = (redis: Redis, key: Bytes): Collection => ({
   }),
 });
 
-/** The pages of a reply of XINFO, which has no cursor. */
+/** Paginates an XINFO reply, which has no cursor. */
 function infoPages(redis: Redis, words: Words, rowOf: (fields: Map<Bytes, Reply>) => Row) {
   return (async ({ from, size }) => {
     const all = (await redis.one(words)).items.map(fieldsOf).filter((one) => one.has("name"));

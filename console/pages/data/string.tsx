@@ -1,5 +1,5 @@
 /**
- * The value of a string. A long one is shown and edited in parts.
+ * The value of a string. A long value is shown and edited in chunks.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -60,7 +60,7 @@ export function StringValue(props: Editing & { name: Bytes; length: number }) {
   const poll = usePoll(() => redis.one(read), [isLong, isLong && offset, version], null);
   const save = (old: Bytes) => async (value: Bytes) => {
     if (isLong && value.length !== old.length)
-      throw new Error(`A part of a long value must keep its ${count(old.length)} bytes`);
+      throw new Error(`This chunk of a long value must stay ${count(old.length)} bytes long`);
     const write = isLong ? ["SETRANGE", name, offset, value] : ["SET", name, value, "KEEPTTL"];
     await redis.change({ commands: [write], expect: [read, old] });
     onDone();

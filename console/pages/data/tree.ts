@@ -8,7 +8,7 @@ export interface TreeRow {
   readonly kind: "folder" | "key" | "more";
   /** The name of a key, or the prefix of a folder with its colon. */
   readonly path: Bytes;
-  /** The part of `path` behind the folder above. */
+  /** The part of `path` after the parent folder. */
   readonly label: Bytes;
   readonly depth: number;
   /** The keys in a folder, or the rows that `more` stands for. */
@@ -16,15 +16,15 @@ export interface TreeRow {
   readonly isOpen: boolean;
 }
 
-/** The rows that a folder shows at first, and that each click on "more" adds. */
+/** Number of rows that a folder shows initially, and that each click on "more" adds. */
 export const rowsPerStep = 100;
 const depthMax = 12;
 
 /**
- * The visible rows. A folder that is alone in its parent is open unless `shown` closes it.
- * Below the top, a key takes the place of a folder in which it is alone.
+ * The visible rows. A folder that is alone in its parent is open unless `shown` closes it. Below
+ * the top level, a folder with a single key is replaced by that key.
  * @param names - Sorted.
- * @param shown - The number of visible rows by prefix; 0: closed. "" is the top.
+ * @param shown - The number of visible rows by prefix, or 0 if closed. "" is the top level.
  */
 export function treeRows(
   names: readonly Bytes[],
@@ -62,7 +62,7 @@ const collator = new Intl.Collator("en", { numeric: true });
 /** Sorts `user:2` before `user:10`. */
 export const sortedNames = (names: Iterable<Bytes>): Bytes[] => [...names].sort(collator.compare);
 
-/** A pattern that fits only these bytes. */
+/** A pattern that matches only these bytes. */
 export const literally = (bytes: Bytes): Bytes => bytes.replace(/[*?[\]\\]/g, "\\$&");
 
 /** A search without a wildcard looks for a prefix. */

@@ -1,6 +1,6 @@
 /**
- * The types of keys, with the commands that read and change their elements. An edit names the
- * value that it replaces, so that it never overwrites the change of another client.
+ * The key types, with the commands that read and change their elements. An edit includes the value
+ * that it replaces, so that it never overwrites another client's change.
  * @module
  */
 import { drawRequestId } from "../../api/client.ts";
@@ -24,7 +24,7 @@ const value: Input = { label: "Value", kind: "value" };
 const field: Input = { label: "Field", kind: "line" };
 const member: Input = { label: "Member", kind: "value" };
 const score: Input = { label: "Score", kind: "line", initial: "0" };
-/** A page of a hash loads no longer values. */
+/** Maximum length of the values that are loaded for a page of a hash. */
 const previewBytesMax = 256 * 1024;
 
 function adding(noun: string, needs: string, inputs: Input[], change: Form["change"]): Action {
@@ -52,7 +52,7 @@ function fieldActions(redis: Redis, key: Bytes, name: Reply): Action[] {
     });
     const inputs = [{ ...field, initial: name.text, readOnly: true }];
     const form = {
-      title: "Field of the hash",
+      title: "Hash field",
       inputs: [...inputs, { ...value, initial: old.text }, lifetime],
     };
     return [{ ...form, change }, old];
@@ -61,7 +61,7 @@ function fieldActions(redis: Redis, key: Bytes, name: Reply): Action[] {
   return ifWhole(name, open, removal("field", name.text, ["HDEL"], remove));
 }
 
-/** In ms; negative: none, or the user may not know. */
+/** In milliseconds. Negative if there is none or the user is not allowed to see it. */
 async function fieldTimes(redis: Redis, key: Bytes, names: readonly Reply[]): Promise<number[]> {
   const replies = await redis.all(names.map(({ text }) => ["HPTTL", key, "FIELDS", 1, text]));
   return replies.map(({ items }) => Number(items[0]?.text ?? -1));
@@ -92,7 +92,7 @@ const hashFields = (redis: Redis, key: Bytes): Collection => ({
   add: adding("field", "HSET", [field, value, timeToLive()], ([name, text, ttl]) => ({
     commands: setField(key, name, text, ttl),
     expect: [["HEXISTS", key, name], "0"],
-    otherwise: "The hash has this field already",
+    otherwise: "The hash already has this field",
   })),
 });
 
@@ -111,7 +111,7 @@ function elementActions(redis: Redis, key: Bytes, index: number, shown: Reply): 
     const inputs = [{ ...value, initial: old.text }];
     return [{ title: `Element ${count(index)}`, inputs, change }, old];
   });
-  // No command deletes by index, so the element first gets a value that no other one has.
+  // No command deletes by index, so the element is first set to a unique value.
   const remove = async (): Promise<Change> => {
     const mark = `deleted ${drawRequestId()}`;
     const old = await whole();
@@ -131,7 +131,7 @@ const listElements = (redis: Redis, key: Bytes): Collection => ({
   async page(request) {
     const length = Number((await redis.one(["LLEN", key])).text);
     const asked = Number(request.from ?? request.search);
-    if (!Number.isSafeInteger(asked)) throw new Error("An index is a whole number, such as -10");
+    if (!Number.isSafeInteger(asked)) throw new Error("The index must be an integer, such as -10");
     const first = asked < 0 ? Math.max(0, length + asked) : asked;
     const end = first + request.size;
     const { items } = await redis.one(["LRANGE", key, first, end - 1], limitsOf(request));
@@ -215,7 +215,7 @@ const scoredMembers = (redis: Redis, key: Bytes): Collection => ({
   })),
 });
 
-/** By the reply of TYPE. */
+/** Keyed by the reply to TYPE. */
 export const keyTypes: Readonly<Record<string, KeyType | undefined>> = {
   string: {
     title: "String",

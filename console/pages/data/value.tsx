@@ -11,7 +11,9 @@ interface ValueProps {
   label: string;
   /** Later changes have no effect. */
   initial: Bytes;
-  /** Gets the bytes, or the reason why the text has none. Without it, nothing can be edited. */
+  /**
+   * Receives the bytes, or the reason why the text is invalid. If absent, the value is read-only.
+   */
   onValue?: ((value: Bytes | Error) => void) | undefined;
   rows?: number;
 }

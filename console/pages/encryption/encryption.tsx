@@ -45,12 +45,12 @@ function Keks({ ring: { keyring, group, done } }: { ring: Ring }) {
     const { keks } = await admin.probeKeks({}, inGroup(group));
     done();
     if (keks.some(({ healthy }) => !healthy)) throw new Error("a KEK has failed its check");
-    return "Each KEK opens its data keys.";
+    return "Every KEK can unwrap its data keys.";
   };
   return (
     <Card
       title="Key-encryption keys"
-      note="Each KEK wraps the data keys. Without any KEK, nobody can read the data."
+      note="Each KEK wraps the data keys. The data cannot be read without one of them."
       actions={
         <Button
           needs="operator"
@@ -92,7 +92,8 @@ async function* verify(signal: AbortSignal): AsyncGenerator<Step> {
     const read = plural(one.records + one.entries, "record");
     yield {
       part: Math.min(1, Number(one.bytes) / Math.max(1, Number(one.bytesTotal))),
-      checked: one.phase === "done" ? `The node has decrypted ${read} of store and log.` : null,
+      checked:
+        one.phase === "done" ? `The node decrypted ${read} from the store and the log.` : null,
       failures: Number(one.failures),
       findings: one.findings,
     };
@@ -134,7 +135,7 @@ export function Encryption() {
               {group === null && (
                 <Verification
                   title="Stored data"
-                  note="Decrypts every record of this node while it serves."
+                  note="Decrypts every record on this node without interrupting service."
                   checks={{ Verify: verify }}
                 />
               )}

@@ -1,5 +1,5 @@
 /**
- * The erasures of a group, and their certificates. docs/operations/erasure.md.
+ * The erasures of a group, and their certificates. See docs/operations/erasure.md.
  * @module
  */
 import type { Erasure } from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
@@ -19,7 +19,7 @@ const toneOf = (state: string) => (state === "erased" ? "good" : "info");
 const save = (id: string) =>
   attempt(async () => {
     download(`certificate-${id}.json`, (await admin.getCertificate({ id })).certificate);
-    return "The certificate is saved.";
+    return "The certificate was saved.";
   });
 
 const columns: readonly Column<Erasure>[] = [
@@ -55,7 +55,7 @@ export function Erasures({ group }: { group: number | null }) {
   );
   const isCertified = (poll.data?.certificate ?? 0) > 0;
   const note = isCertified
-    ? `No file has data that was deleted before ${time(poll.data?.erasedBeforeMs ?? 0)}.`
+    ? `No file contains data that was deleted before ${time(poll.data?.erasedBeforeMs ?? 0)}.`
     : "An erasure removes deleted keys from every file, and ends with a signed certificate.";
   return (
     <Card
@@ -78,7 +78,7 @@ export function Erasures({ group }: { group: number | null }) {
             rows={erasures
               .toSorted((one, other) => Number(other.requestedMs - one.requestedMs))
               .slice(0, shownMax)}
-            empty="Nobody has requested one with “strongroom erase”."
+            empty="None has been requested with “strongroom erase”."
           />
         )}
       </Loaded>

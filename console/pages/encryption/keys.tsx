@@ -1,5 +1,5 @@
 /**
- * The data keys of a group. A key is rotated, its data is rewritten, and then it is retired.
+ * The data keys of a group. A key is rotated, its data is re-encrypted, and then it is retired.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -14,9 +14,9 @@ import { type Column, Table } from "../../ui/table.tsx";
 
 export interface Ring {
   readonly keyring: Keyring;
-  /** Null: that of this node. */
+  /** Null means this node's group. */
   readonly group: number | null;
-  /** Call it after a change. */
+  /** Call after a change. */
   readonly done: () => void;
 }
 
@@ -43,7 +43,7 @@ function Rotate({ ring, subject: { id, purpose }, close }: KeyDialog) {
   return (
     <ChangeDialog title={`Rotate the ${purpose} key?`} verb="Rotate" run={run} onClose={close}>
       <p>
-        A new key takes the place of key {id} at once. Clients do not wait, and all data stays
+        A new key replaces key {id} immediately. Clients are not blocked, and all data stays
         readable.
       </p>
     </ChangeDialog>
@@ -56,13 +56,13 @@ function StartRewrite({ ring, subject, close }: KeyDialog) {
     const request = { requestId, keyId: subject.id, bytesPerSecond: BigInt(mib * 2 ** 20) };
     await admin.startRewrite(request, inGroup(ring.group));
     ring.done();
-    return `The rewrite of ${nameOf(subject.id)} has begun.`;
+    return `Re-encryption of ${nameOf(subject.id)} has started.`;
   };
   return (
     <ChangeDialog title={`Rewrite ${nameOf(subject.id)}?`} verb="Rewrite" run={run} onClose={close}>
       <p>
-        The node encrypts these {bytes(subject.bytes)} under the active key while it serves. It
-        continues after a restart.
+        The node re-encrypts these {bytes(subject.bytes)} under the active key in the background,
+        and resumes after a restart.
       </p>
       <Select label="Speed" value={mib} onValue={setMib} options={speeds} />
     </ChangeDialog>
@@ -84,8 +84,8 @@ function Retire({ ring, subject: { id }, close }: KeyDialog) {
       onClose={close}
     >
       <p>
-        This destroys the key, and cannot be undone. The node refuses while any of its data is still
-        under the key.
+        This destroys the key and cannot be undone. The node refuses as long as any data is still
+        encrypted under it.
       </p>
     </ChangeDialog>
   );
@@ -97,7 +97,7 @@ async function saveProof({ group }: Ring, keyId: number): Promise<string> {
   const left = proof?.counted.filter(({ count }) => count > 0).map(({ surface }) => surface);
   return proof?.clean
     ? `The proof is clean: nothing is left of ${nameOf(keyId)}.`
-    : `The proof is saved, but not clean. It has found: ${left?.join(", ") || "an active key"}.`;
+    : `The proof was saved, but it is not clean. It found: ${left?.join(", ") || "an active key"}.`;
 }
 
 function Actions({ ring, subject }: Omit<KeyDialog, "close">) {
@@ -193,7 +193,7 @@ function columnsOf(ring: Ring): Column<Key>[] {
       cell: (key) =>
         key.purpose === "index" || key.purpose === "peer" ? (
           <span class="muted">
-            {key.purpose === "index" ? "hides key names" : "links the nodes"}
+            {key.purpose === "index" ? "hides key names" : "authenticates the nodes"}
           </span>
         ) : (
           <span class="amount">
@@ -240,7 +240,7 @@ export function Keys({ ring }: { ring: Ring }) {
         columns={columnsOf(ring)}
         rows={rows}
         rowKey={({ id }) => id}
-        empty={retired ? "No key was retired yet." : "The database has no keys."}
+        empty={retired ? "No keys have been retired yet." : "The database has no keys."}
       />
     </Card>
   );

@@ -1,5 +1,5 @@
 /**
- * A chart of lines over time. Its legend has the newest values, or those under the pointer.
+ * A line chart over time. Its legend shows the latest values, or those under the pointer.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -15,20 +15,20 @@ export interface ChartSpec<Sample> {
   readonly format: (value: number) => string;
   /** 1024 for bytes. */
   readonly base?: number;
-  /** The top of the axis; default: above the highest value. */
+  /** The top of the axis. Defaults to just above the highest value. */
   readonly top?: number;
-  /** By name: the value of a sample; undefined if it has none. */
+  /** Extracts each series' value from a sample, or undefined if it is missing. */
   readonly lines: Readonly<Record<string, (sample: Sample) => number | undefined>>;
 }
 
 type Point = readonly [timeMs: number, value: number];
 
 const pointsMax = 150;
-/** A line is interrupted if so many points are missing. */
+/** A line is broken when this many points are missing. */
 const missingMax = 5;
 const stepMsMin = 2000;
 
-/** The mean value of each step of time. The steps are fixed, so the past keeps its shape. */
+/** The mean value in each time bucket. The buckets are fixed, so past data keeps its shape. */
 function pointsOf<Sample extends Timed>(
   samples: readonly Sample[],
   read: (sample: Sample) => number | undefined,
@@ -42,7 +42,7 @@ function pointsOf<Sample extends Timed>(
   ]);
 }
 
-/** A round number that is not below the value. */
+/** The value, rounded up to a round number. */
 function roundUp(value: number, base: number): number {
   if (value <= 0) return 2;
   const unit = base ** Math.floor(Math.log(value) / Math.log(base));
@@ -51,7 +51,7 @@ function roundUp(value: number, base: number): number {
   return top >= 1000 * unit ? base * unit : top;
 }
 
-/** The parts of a line without interruptions. */
+/** The continuous segments of a line. */
 function runsOf(points: readonly Point[], stepMs: number): Point[][] {
   const runs: Point[][] = [];
   for (const [n, point] of points.entries())

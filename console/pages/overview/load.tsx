@@ -60,7 +60,7 @@ const charts: readonly ChartSpec<Sample>[] = [
 
 function Charts({ samples, spanMs }: { samples: readonly Sample[]; spanMs: number }) {
   const toMs = samples.at(-1)?.timeMs ?? Date.now();
-  // The samples of a young node fill the chart, too.
+  // The samples of a recently started node are stretched to fill the chart.
   const fromMs = Math.max(toMs - spanMs, Math.min(samples[0]?.timeMs ?? toMs, toMs - minuteMs));
   const shown = samples.filter(({ timeMs }) => timeMs >= fromMs);
   return (

@@ -23,10 +23,10 @@ function headline(health: Health): string {
   const needs = `${plural(alarms.length, "alarm")} need${alarms.length === 1 ? "s" : ""}`;
   if (alarms.length === 0) return "The database is healthy, encrypted and backed up.";
   if (toneOf(alarmsIn(health, "service")) === "bad")
-    return `The database does not work properly: ${needs} you now.`;
+    return `The database is not working properly: ${needs} you now.`;
   return toneOf(alarms) === "bad"
-    ? `The database serves its clients, but its data is at risk: ${needs} you now.`
-    : `The database serves its clients, but ${needs} your attention.`;
+    ? `The database is serving clients, but its data is at risk: ${needs} you now.`
+    : `The database is serving clients, but ${needs} your attention.`;
 }
 
 interface AnswerProps {
@@ -75,7 +75,7 @@ function backupFacts({ groups }: Health): string {
   const all = groups.flatMap(({ backup }) => backup ?? []);
   if (all.length === 0) return "The node has no --backup";
   if (all.length < groups.length || all.some(({ oldestMs }) => oldestMs === 0))
-    return "No restorable time is known";
+    return "No known restore point";
   const lagMs = Math.max(...all.map((one) => one.lagMs));
   const sinceMs = Math.max(...all.map((one) => one.oldestMs));
   const lag = lagMs < 1000 ? "< 1 s" : duration(lagMs);
@@ -119,7 +119,7 @@ function Answers({ health, status }: { health: Health; status: Status }) {
         answer={
           hasBackup
             ? {
-                good: isKnown ? "Backed up" : "Not known",
+                good: isKnown ? "Backed up" : "Unknown",
                 warn: "Needs attention",
                 bad: "At risk",
               }[backup]

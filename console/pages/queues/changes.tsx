@@ -9,7 +9,7 @@ import { Field } from "../../ui/controls.tsx";
 import { ChangeDialog } from "../../ui/dialog.tsx";
 import { plural } from "../../ui/format.ts";
 
-/** A request to the admin port has at most 64 KiB. */
+/** A request to the admin port is limited to 64 KiB. */
 const bodyBytesMax = 60 * 1024;
 
 export const messagesIn = ({ visible, inFlight, delayed }: Queue): bigint =>
@@ -26,7 +26,7 @@ export function Send({ queue: { name, fifo }, onDone, onClose }: QueueChange) {
   const [group, setGroup] = useState("");
   const run = async (requestId: string) => {
     if (new Blob([body]).size > bodyBytesMax)
-      throw new Error("The console sends at most 60 KiB. Use a client for SQS");
+      throw new Error("The console can send at most 60 KiB. Use an SQS client");
     await admin.sendMessage({ requestId, queue: name, body, group });
     onDone();
     return "The message was sent.";
@@ -49,8 +49,8 @@ export function Purge({ queue, onDone, onClose }: QueueChange) {
   return (
     <ChangeDialog title={`Purge ${name}`} verb="Purge" typed={name} run={run} onClose={onClose}>
       <p>
-        The queue has {plural(messagesIn(queue), "message")}. All will be deleted, also those in
-        flight. This cannot be undone.
+        The queue has {plural(messagesIn(queue), "message")}. All of them will be deleted, including
+        those in flight. This cannot be undone.
       </p>
     </ChangeDialog>
   );
@@ -60,7 +60,7 @@ export function Redrive({ queue: { name }, onDone, onClose }: QueueChange) {
   const [destination, setDestination] = useState("");
   const [rate, setRate] = useState("");
   const run = async (requestId: string) => {
-    if (!/^\d{0,3}$/.test(rate)) throw new Error("The rate is a whole number up to 500");
+    if (!/^\d{0,3}$/.test(rate)) throw new Error("The rate must be a whole number up to 500");
     const { count } = await admin.redriveQueue({
       requestId,
       queue: name,
@@ -68,21 +68,21 @@ export function Redrive({ queue: { name }, onDone, onClose }: QueueChange) {
       rate: +rate,
     });
     onDone();
-    return `The redrive of ${plural(count, "message")} has begun.`;
+    return `The redrive of ${plural(count, "message")} has started.`;
   };
   return (
     <ChangeDialog title={`Redrive ${name}`} verb="Redrive" run={run} onClose={onClose}>
       <Field
         mono
         label="Destination"
-        hint="Empty: each message returns to the queue that it came from."
+        hint="Leave empty to return each message to its source queue."
         value={destination}
         onValue={setDestination}
       />
       <Field
         type="number"
         label="Messages per second"
-        hint="Up to 500. Empty: no limit."
+        hint="Up to 500. Leave empty for no limit."
         value={rate}
         onValue={setRate}
       />

@@ -78,7 +78,7 @@ function Messages({ queue, version }: { queue: string; version: number }) {
   return (
     <Card
       title="Messages"
-      note={`Up to ${peekedMax}, the oldest first. They stay in the queue.`}
+      note={`Up to ${peekedMax}, oldest first. Viewing does not remove them from the queue.`}
       actions={<Button small icon="refresh" label="Refresh messages" onClick={poll.reload} />}
     >
       <Loaded poll={poll}>
@@ -97,7 +97,10 @@ function Messages({ queue, version }: { queue: string; version: number }) {
 }
 
 const taskColumns: Column<QueueMoveTask>[] = [
-  { title: "Redrive began", cell: ({ startedMs }) => <span class="whole">{time(startedMs)}</span> },
+  {
+    title: "Redrive started",
+    cell: ({ startedMs }) => <span class="whole">{time(startedMs)}</span>,
+  },
   {
     title: "State",
     cell: ({ status, failure }) => (

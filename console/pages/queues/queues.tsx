@@ -1,5 +1,5 @@
 /**
- * The page Queues: the SQS queues with their counts, and the selected one.
+ * The Queues page: the SQS queues with their message counts, and the selected queue.
  * @module
  */
 import { useEffect, useState } from "preact/hooks";
@@ -47,7 +47,7 @@ function columnsOf(selected: string, select: (name: string) => void): Column<Que
       {isDead(queue) && (
         <Badge tone={messagesIn(queue) > 0n ? "warn" : "neutral"}>dead letters</Badge>
       )}
-      {queue.tasks[0]?.status === "RUNNING" && <Badge tone="info">redrive runs</Badge>}
+      {queue.tasks[0]?.status === "RUNNING" && <Badge tone="info">redrive in progress</Badge>}
     </div>
   );
   return [
@@ -65,8 +65,8 @@ function NoQueues() {
     <div class="card">
       <Empty icon="queue" title="No queues">
         <p>
-          There are none that you may see. Any client for Amazon SQS can create one, if the node
-          runs with a flag such as <code class="whole">--sqs-port 9324</code>.
+          There are no queues visible to you. Any Amazon SQS client can create one if the node is
+          started with a flag such as <code class="whole">--sqs-port 9324</code>.
         </p>
       </Empty>
     </div>
@@ -87,9 +87,9 @@ export function Queues() {
     setPrefix(text);
     setPath([]);
   };
-  const actions = <SearchField label="Prefix of the name" onSearch={search} />;
+  const actions = <SearchField label="Name prefix" onSearch={search} />;
   return (
-    <Page title="Queues" note="Queues for clients of Amazon SQS." actions={actions}>
+    <Page title="Queues" note="Queues for Amazon SQS clients." actions={actions}>
       <Loaded poll={poll}>
         {({ queues, next }) => {
           const isPaged = after !== "" || next !== "";
@@ -98,7 +98,7 @@ export function Queues() {
             <>
               <Totals queues={queues} note={isPaged || prefix ? "in the queues below" : ""} />
               <Card
-                title={prefix === "" ? "All queues" : "Found queues"}
+                title={prefix === "" ? "All queues" : "Matching queues"}
                 note="Choose a queue to see its messages."
               >
                 <Table

@@ -1,5 +1,5 @@
 /**
- * Error codes of the admin service: authentication, preconditions of key changes, and timeouts.
+ * Error codes for the admin service: authentication, preconditions of key changes, and timeouts.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -27,15 +27,15 @@ export const adminErrors = {
   },
   ADMIN_HOST_REFUSED: {
     retryable: false,
-    what: "the Host header of the request does not name this server",
+    what: "the request's Host header does not match this server",
     kept: "nothing was changed or returned",
     todo: "use an IP address, localhost, the name in --admin-bind or one in --admin-tls-cert",
   },
   ADMIN_ORIGIN_REFUSED: {
     retryable: false,
-    what: "the request comes from a web page that this port did not serve",
+    what: "the request came from a web page that this port did not serve",
     kept: "nothing was changed or returned",
-    todo: "open the console at the address of the admin port; a proxy must keep host and scheme",
+    todo: "open the console at the admin port's address; a proxy must preserve the host and scheme",
   },
   ADMIN_NOT_PERMITTED: {
     retryable: false,
@@ -45,33 +45,33 @@ export const adminErrors = {
   },
   CONSOLE_TOKEN_INVALID: {
     retryable: false,
-    what: "the address of the console was used before, or it has expired",
-    kept: "nobody was logged in by this request",
-    todo: "get a new address with `strongroom console`; the audit log shows each login",
+    what: "the console login link has already been used or has expired",
+    kept: "this request did not create a session",
+    todo: "get a new link with `strongroom console`; the audit log records every login",
   },
   CONSOLE_LOGIN_REFUSED: {
     retryable: false,
-    what: "the name or the password is wrong, or the user is disabled or has no password",
-    kept: "nobody was logged in",
+    what: "the user name or password is wrong, or the user is disabled or has no password",
+    kept: "no session was created",
     todo: "try again, or log in as an operator with `strongroom console`",
   },
   CONSOLE_LOGIN_LIMIT: {
     retryable: true,
-    what: "too many logins have failed",
+    what: "there have been too many failed logins",
     kept: "the password was not checked",
     todo: "wait a minute, or log in as an operator with `strongroom console`",
   },
   CONSOLE_NOT_BUILT: {
     retryable: false,
-    what: "the files of the web console are missing",
+    what: "the web console's files are missing",
     kept: "the node and the command line work without them",
-    todo: "install the package again; in a clone, run `npm run build` and restart the node",
+    todo: "reinstall the package; in a source checkout, run `npm run build` and restart the node",
   },
   ADMIN_REQUEST_INVALID: {
     retryable: false,
     what: "the admin request is not valid",
     kept: "nothing was changed",
-    todo: "use the command line of the version that runs the node",
+    todo: "use the same version of the command-line tool as the node",
   },
   ADMIN_REQUEST_ID_REUSED: {
     retryable: false,
@@ -89,13 +89,13 @@ export const adminErrors = {
     retryable: true,
     what: "too many requests of this kind are running",
     kept: "nothing was changed",
-    todo: "wait until one of them has finished, then try again",
+    todo: "wait for one of them to finish, then try again",
   },
   ADMIN_OUTCOME_UNKNOWN: {
     retryable: true,
     what: "the request timed out, and the change may still complete",
     kept: "all acknowledged writes are durable, and the change happens at most once",
-    todo: "repeat the command with the same request id to learn the result",
+    todo: "repeat the command with the same request id to find out the result",
   },
   ADMIN_STREAM_BROKEN: {
     retryable: true,
@@ -113,7 +113,7 @@ export const adminErrors = {
   },
   ADMIN_TLS_REQUIRED: {
     retryable: false,
-    what: "the admin port needs TLS on an address other than loopback",
+    what: "the admin port requires TLS unless it is bound to a loopback address",
     kept: "nothing was opened or written",
     todo: "set --admin-tls-cert and --admin-tls-key, or bind the port to 127.0.0.1",
   },
@@ -121,7 +121,7 @@ export const adminErrors = {
     retryable: false,
     what: "the TLS certificate, key or CA of the admin port cannot be used",
     kept: "nothing was changed",
-    todo: "correct the files of --admin-tls-cert, --admin-tls-key and --admin-tls-ca",
+    todo: "check the files given in --admin-tls-cert, --admin-tls-key and --admin-tls-ca",
   },
   ADMIN_GATE_ENCRYPTION_OFF: {
     retryable: false,
@@ -137,7 +137,7 @@ export const adminErrors = {
   },
   ADMIN_GATE_SIDECAR_UNUSABLE: {
     retryable: true,
-    what: "the directory of the keyring file cannot be written, so a key change could not be saved",
+    what: "the keyring file's directory is not writable, so a key change could not be saved",
     kept: "nothing was changed",
     todo: "free disk space and correct the permissions of <data>/encryption, then try again",
   },

@@ -1,5 +1,5 @@
 /**
- * Error codes of the keyring, the writer registry and the checks at startup.
+ * Error codes for the keyring, the writer registry and the checks at startup.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -10,20 +10,20 @@ export const controlErrors = {
     what: "no KEK is configured, but the data is encrypted or will be",
     kept: "no data was created or changed",
     todo:
-      "start with --kek file:PATH or --kek env:NAME; for new data " +
-      "`strongroom keygen --out PATH` makes a key file",
+      "start with --kek file:PATH or --kek env:NAME; for a new database, `strongroom keygen " +
+      "--out PATH` creates a key file",
   },
   KEY_WRAP_DAMAGED: {
     retryable: false,
-    what: "a wrapped key cannot be unwrapped by the KEK that it names",
+    what: "a wrapped key cannot be unwrapped with the KEK recorded for it",
     kept: "nothing was changed",
-    todo: "restore encryption/keys.json and the store from one backup, or start with another KEK",
+    todo: ("restore encryption/keys.json and the store from the same backup, or start with another " + "KEK"),
   },
   ENCRYPTION_OFF_OVER_SEALED: {
     retryable: false,
     what: "encryption is set to off, but the data directory is encrypted",
     kept: "the data directory was not changed",
-    todo: "start without --encryption off and with the KEK of this data",
+    todo: "start without --encryption off, using the KEK that encrypted this data",
   },
   ENCRYPTION_ON_OVER_CLEAR: {
     retryable: false,
@@ -45,7 +45,7 @@ export const controlErrors = {
   },
   DATA_DIR_IN_USE: {
     retryable: true,
-    what: "another process uses the data directory",
+    what: "another process is using the data directory",
     kept: "the other process and its data were not affected",
     todo: "stop the other process, or use another --data-dir",
   },
@@ -88,7 +88,7 @@ export const controlErrors = {
   },
   NODE_ID_CHANGED: {
     retryable: false,
-    what: "the data directory belongs to a node with another id",
+    what: "the data directory belongs to a node with a different id",
     kept: "nothing was written",
     todo: "start with the original node id, or with an empty directory",
   },
@@ -100,7 +100,7 @@ export const controlErrors = {
   },
   EPOCH_EXHAUSTED: {
     retryable: false,
-    what: "this node has used all its incarnation numbers (one for each start) under a key",
+    what: "this node has run out of incarnation numbers (one per start) under a key",
     kept: "no nonce was reused",
     todo: "rotate the key from another node, or restore from a backup into a new cluster",
   },
@@ -120,7 +120,7 @@ export const controlErrors = {
     retryable: true,
     what: "the random session id of this start is already in use",
     kept: "this process encrypted nothing",
-    todo: "start the node again: it draws a new session id",
+    todo: "restart the node, which will generate a new session id",
   },
   WRITER_SUPERSEDED: {
     retryable: false,
@@ -142,9 +142,9 @@ export const controlErrors = {
   },
   SIDECAR_DISK_FULL: {
     retryable: true,
-    what: "the disk is full: encryption/keys.json cannot be written",
+    what: "the disk is full, so encryption/keys.json cannot be written",
     kept: "nothing was changed, and the current keys stay in use",
-    todo: "free disk space; waiting operations then continue, and refused ones can be repeated",
+    todo: ("free some disk space; pending operations will then resume, and rejected ones can be " + "retried"),
   },
   SIDECAR_UNREADABLE: {
     retryable: false,
@@ -160,9 +160,9 @@ export const controlErrors = {
   },
   SIDECAR_FOREIGN: {
     retryable: false,
-    what: "encryption/keys.json belongs to another cluster than the store",
+    what: "encryption/keys.json and the store belong to different clusters",
     kept: "nothing was changed",
-    todo: "restore the file of this node, or rebuild it with `serve --rebuild-sidecar`",
+    todo: "restore this node's file, or rebuild it with `serve --rebuild-sidecar`",
   },
   SIDECAR_NEWER: {
     retryable: false,
@@ -174,7 +174,7 @@ export const controlErrors = {
   },
   SIDECAR_OLDER: {
     retryable: false,
-    what: "encryption/keys.json is an old copy: keys of the store are missing from it",
+    what: "encryption/keys.json is an old copy and lacks keys that the store uses",
     kept: "nothing was changed",
     todo: "restore the encryption/keys.json of this store from a backup",
   },
@@ -186,9 +186,9 @@ export const controlErrors = {
   },
   SIDECAR_OTHER_NODE: {
     retryable: false,
-    what: "encryption/keys.json belongs to another node than the store",
+    what: "encryption/keys.json and the store belong to different nodes",
     kept: "nothing was changed",
-    todo: "restore the file of this node, or rebuild it with `serve --rebuild-sidecar`",
+    todo: "restore this node's file, or rebuild it with `serve --rebuild-sidecar`",
   },
   CONTROL_RECORDS_DAMAGED: {
     retryable: false,
@@ -222,7 +222,7 @@ export const controlErrors = {
   },
   CONTROL_KEY_IDS_NOT_DISTINCT: {
     retryable: false,
-    what: "two keys of one entry have the same id",
+    what: "two keys in one log entry have the same id",
     kept: "the keyring was not changed",
     todo: "use a different id for each key",
   },
@@ -252,7 +252,7 @@ export const controlErrors = {
   },
   CONTROL_KEY_ACTIVE: {
     retryable: false,
-    what: "the key is the active one",
+    what: "the key is currently active",
     kept: "the keyring was not changed",
     todo: "rotate to a new key first",
   },
@@ -288,7 +288,7 @@ export const controlErrors = {
   },
   CONTROL_REGISTRATION_FOREIGN: {
     retryable: false,
-    what: "a writer registration names a key of another entry",
+    what: "a writer registration refers to a key from a different entry",
     kept: "nothing was changed",
     todo: "propose the registration in its own entry",
   },
@@ -332,13 +332,13 @@ export const controlErrors = {
     retryable: false,
     what: "the command needs a higher feature level than the database has",
     kept: "the command was not executed",
-    todo: "run `strongroom upgrade` once all nodes have the new version",
+    todo: "run `strongroom upgrade` once all nodes are running the new version",
   },
   UPGRADE_REFUSED: {
     retryable: true,
-    what: "not every node is known to support the new feature level",
-    kept: "the level of that node's group was not changed, and the old version can still return",
-    todo: "start the new version on that node, or remove it with `cluster remove`; then repeat",
+    what: "some nodes have not confirmed that they support the new feature level",
+    kept: "that node's group is still at the old level, so you can still return to the old version",
+    todo: "upgrade that node, or remove it with `cluster remove`, then repeat the command",
   },
   CONTROL_FEATURE_BACKWARDS: {
     retryable: false,
@@ -360,13 +360,13 @@ export const controlErrors = {
   },
   REWRITE_RATE: {
     retryable: false,
-    what: "the rate of a rewrite must be a whole number of bytes per second, or 0 for no limit",
+    what: "the rewrite rate must be a whole number of bytes per second, or 0 for no limit",
     kept: "nothing was changed",
     todo: "use a rate such as 33554432",
   },
   CLEARING_INCOMPLETE: {
     retryable: true,
-    what: "some files with data that must be removed could not be deleted",
+    what: "some files containing obsolete data could not be deleted",
     kept: "all current data is intact",
     todo: "repeat the command; if it fails again, check the log for corrupted files or a full disk",
   },

@@ -1,5 +1,5 @@
 /**
- * Error codes of the data service, with which the console reads and changes data.
+ * Error codes for the data service, with which the console reads and changes data.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -7,8 +7,8 @@ import type { ErrorRow } from "./row.ts";
 export const dataErrors = {
   DATA_FORBIDDEN: {
     retryable: false,
-    what: "the ACL rules do not permit this",
-    kept: "the refused part changed and returned nothing",
+    what: "the user's ACL rules do not permit this operation",
+    kept: "the denied operation changed nothing and returned nothing",
     todo: "log in as another user, or change the user with ACL SETUSER in each group",
   },
   DATA_UNCONFIRMED: {
@@ -19,20 +19,20 @@ export const dataErrors = {
   },
   DATA_CHANGED: {
     retryable: false,
-    what: "the data is not as expected any more, because another client has changed it",
+    what: "another client has changed the data since it was read",
     kept: "this call changed nothing",
     todo: "read the data again, then repeat the change",
   },
   DATA_UNAVAILABLE: {
     retryable: true,
-    what: "the node that has the data did not answer in time",
+    what: "the node that holds the data did not respond in time",
     kept: "nothing was changed there",
     todo: "check the nodes with `strongroom cluster status`, then try again",
   },
   DATA_OUTCOME_UNKNOWN: {
     retryable: false,
-    what: "a change got no reply, because its node failed or took too long",
+    what: "a write received no reply because its node failed or took too long",
     kept: "all acknowledged writes are durable, and the change happens at most once",
-    todo: "read the data to see whether the change has happened, before you repeat it",
+    todo: "check whether the write was applied before you repeat it",
   },
 } as const satisfies Record<string, ErrorRow>;

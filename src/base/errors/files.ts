@@ -1,5 +1,5 @@
 /**
- * Error codes of file formats, the log and the store.
+ * Error codes for file formats, the log and the store.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -37,7 +37,7 @@ export const fileErrors = {
   },
   FILE_FRAME_DAMAGED: {
     retryable: false,
-    what: "a data file is corrupted in a part that was already durable",
+    what: "a data file is corrupted in a region that was already durable",
     kept: "no file was changed",
     todo: "run `strongroom verify` and restore the data directory from a backup",
   },
@@ -97,7 +97,7 @@ export const fileErrors = {
   },
   LOG_ENTRY_FORGED: {
     retryable: false,
-    what: "the signature of a log entry that changes keys is not valid",
+    what: "a log entry that changes keys has an invalid signature",
     kept: "this entry and all later ones were not applied, and no data was changed",
     todo: "keep the directory as evidence, and restore the whole data directory from a backup",
   },
@@ -105,7 +105,7 @@ export const fileErrors = {
     retryable: false,
     what: "the requested entry is no longer in the log",
     kept: "nothing was changed, and later entries are available",
-    todo: "start from a newer commit, or copy the data of another node",
+    todo: "start from a newer commit, or copy the data from another node",
   },
   LOG_ENTRY_SIZE: {
     retryable: false,
@@ -128,11 +128,11 @@ export const fileErrors = {
   LOG_WRITE_FAILED: {
     retryable: false,
     what:
-      "the log could not be written or synced, so the state of the disk after the last durable " +
-      "entry is unknown",
+      "the log could not be written or synced, so anything after the last durable entry is in " +
+      "an unknown state",
     kept:
-      "all acknowledged writes are durable, except those of the last second with appendfsync " +
-      "everysec, and the node accepts no more writes",
+      "all acknowledged writes are durable (with appendfsync everysec, except the last second), " +
+      "and the node has stopped accepting writes",
     todo: "check the disk, then restart the node",
   },
   LOG_CLOSED: {
@@ -143,56 +143,62 @@ export const fileErrors = {
   },
   LOG_UNREACHABLE: {
     retryable: true,
-    what: "etcd does not answer",
+    what: "etcd is not responding",
     kept: "all acknowledged writes are durable",
-    todo: "check that most members of etcd run, and their addresses and certificates; try again",
+    todo:
+      "check that a majority of etcd members are running and that their addresses and " +
+      "certificates are correct, then try again",
   },
   LOG_NOT_TRUNCATED: {
     retryable: true,
-    what: "etcd is half full, and the group cannot delete its log entries there",
+    what: "etcd is half full, and the group cannot truncate its log there",
     kept: "this write was not executed, all acknowledged writes are durable, and reads work",
-    todo: "start or repair another node of the group; give a group of one node `--copies 1`",
+    todo: "start or repair another node in the group; for a single-node group, use `--copies 1`",
   },
   LOG_ETCD_SPACE: {
     retryable: true,
-    what: "etcd is short of space",
+    what: "etcd is running out of space",
     kept: "this write was not executed, all acknowledged writes are durable, and reads work",
     todo: "start the stopped nodes of all groups, delete other keys in etcd, or raise its quota",
   },
   LOG_ETCD_FULL: {
     retryable: true,
-    what: "etcd is full, and refuses all writes",
-    kept: "all acknowledged writes are durable, and the nodes end etcd's alarm once there is space",
-    todo: "if this lasts, delete other keys in etcd, or raise its `--quota-backend-bytes`",
+    what: "etcd is full and is rejecting all writes",
+    kept:
+      "all acknowledged writes are durable, and the nodes will clear etcd's alarm once there is " +
+      "space",
+    todo: "if this persists, delete other keys in etcd, or raise its `--quota-backend-bytes`",
   },
   LOG_ACCESS_DENIED: {
     retryable: false,
-    what: "etcd does not accept the node's user, or does not let it use the cluster's keys",
+    what: "etcd rejected the node's credentials or denied it access to the cluster's keys",
     kept: "nothing was changed",
-    todo: "check the user and the password, and let the user read and write all keys of the root",
+    todo:
+      "check the user name and password, and grant the user read and write access to all keys " +
+      "under the root",
   },
   LOG_LOST: {
     retryable: false,
     what: "the log in etcd has lost entries, or an operator has closed it",
     kept: "this node keeps its data and waits, and no node of its group accepts writes",
     todo:
-      "start all nodes that have data, then run `strongroom cluster recover --nodes N` with " +
-      "their number (see docs/operations/recovery.md)",
+      "start all nodes that have data, then run `strongroom cluster recover --nodes N`, where N " +
+      "is the number of those nodes (see docs/operations/recovery.md)",
   },
   LOG_REPLACED: {
     retryable: false,
-    what: "the log in etcd continues another history than the data of this node",
-    kept: "this node waits and keeps its data, which may have writes that the cluster lacks",
+    what: "the log in etcd has diverged from this node's history",
+    kept: ("this node is waiting and keeps its data, which may contain writes that " + "the cluster lacks"),
     todo:
       "check --etcd-root; then save those writes with `strongroom cluster detach` on a copy and " +
-      "empty the data directory, or continue with them instead of the cluster's with " +
-      "`strongroom cluster recover --from NODE` (see docs/operations/recovery.md)",
+      "empty the data directory, or make them replace the cluster's history with `strongroom " +
+      "cluster recover --from NODE` (see docs/operations/recovery.md)",
   },
   STORE_FILE_MISSING: {
     retryable: false,
     what: "a file that the store's manifest lists is missing",
     kept: "nothing was changed",
-    todo: "restore the file from a backup of the same moment, or restore the whole directory",
+    todo: "restore the file from a backup taken at the same time, or restore the whole directory",
   },
   STORE_FILE_UNKNOWN: {
     retryable: false,
@@ -208,7 +214,7 @@ export const fileErrors = {
   },
   STORE_DAMAGED: {
     retryable: false,
-    what: "a store segment is corrupted in a part that was already durable",
+    what: "a store segment is corrupted in a region that was already durable",
     kept: "nothing was changed",
     todo: "run `strongroom verify` and restore the corrupted file from a backup",
   },
@@ -222,7 +228,7 @@ export const fileErrors = {
     retryable: false,
     what: "the store contains plaintext although all its data must be encrypted",
     kept: "nothing was changed, and the plaintext was not used",
-    todo: "restore the directory from a backup: its files were replaced",
+    todo: "restore the directory from a backup, because its files have been replaced",
   },
   STORE_RECORD_DAMAGED: {
     retryable: false,
@@ -232,7 +238,7 @@ export const fileErrors = {
   },
   STORE_KEY_COLLISION: {
     retryable: false,
-    what: "two key names have the same physical key",
+    what: "two key names map to the same physical key",
     kept: "neither key was changed",
     todo: "keep the data directory and report this error: it cannot happen by accident",
   },
@@ -240,13 +246,13 @@ export const fileErrors = {
     retryable: true,
     what: "a stored record is not in the page cache",
     kept: "nothing was changed",
-    todo: "nothing: the node reads the record on another thread and runs the command again",
+    todo: "no action is needed: the node reads the record on another thread and reruns the command",
   },
   STORE_READ_FAILED: {
     retryable: true,
     what: "a stored record could not be read from the disk",
     kept: "nothing was changed and nothing was returned",
-    todo: "check the disk and the limit of open files, then try again",
+    todo: "check the disk and the open file limit, then try again",
   },
   STORE_RECORD_SIZE: {
     retryable: false,

@@ -1,5 +1,5 @@
 /**
- * Error codes of `strongroom import`.
+ * Error codes for `strongroom import`.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -7,7 +7,7 @@ import type { ErrorRow } from "./row.ts";
 export const importErrors = {
   IMPORT_DATA_DAMAGED: {
     retryable: false,
-    what: "the data of the source is corrupted or incomplete",
+    what: "the source data is corrupted or incomplete",
     kept: "the source was not changed, and the target keeps the keys that were already imported",
     todo:
       "check a file with redis-check-rdb or redis-check-aof and copy it again, then repeat the " +
@@ -15,9 +15,9 @@ export const importErrors = {
   },
   IMPORT_INEXACT: {
     retryable: false,
-    what: "the lines above name data that does not reach the target as it is in the source",
-    kept: "the source was not changed, and the target has all other data, unless you gave --check",
-    todo: "check whether these differences matter; with --skip-unsupported they count as success",
+    what: "the lines above list data that cannot be imported exactly as it is in the source",
+    kept: ("the source was not changed, and the target has all other data, unless " + "you passed --check"),
+    todo: "check whether these differences matter; pass --skip-unsupported to accept them",
   },
   IMPORT_DATA_UNSUPPORTED: {
     retryable: false,
@@ -25,7 +25,8 @@ export const importErrors = {
     kept: "the source was not changed, and the target keeps the keys that were already imported",
     todo:
       "--check lists all such keys. Remove them from the source, or repeat the command with " +
-      "--skip-unsupported to go on without them, and with --flush if it had loaded keys",
+      "--skip-unsupported to continue without them (add --flush if some keys were already " +
+      "loaded)",
   },
   IMPORT_FORMAT_UNKNOWN: {
     retryable: false,
@@ -37,42 +38,44 @@ export const importErrors = {
     retryable: false,
     what: "the import would not succeed",
     kept: "nothing was changed",
-    todo: "remove the obstacles that the command has listed, then check again",
+    todo: "fix the problems that the command listed, then run the check again",
   },
   IMPORT_DIFFERS: {
     retryable: false,
     what: "the target differs from the source",
-    kept: "the comparison has changed nothing",
+    kept: "the comparison changed nothing",
     todo:
-      "the output names the first 1000 differences. If a side has received writes since the " +
-      "import, they are the cause. Otherwise keep the source, and import again with --flush",
+      "the output lists the first 1000 differences. Writes to either side since the import " +
+      "would explain them. Otherwise keep the source and import again with --flush",
   },
   IMPORT_SLOTS_MOVED: {
     retryable: false,
-    what: "hash slots move between the masters of the source, so the target could miss keys",
+    what: ("hash slots are being migrated between the source's masters, so the target " + "could miss keys"),
     kept: "the source was not changed, and the target keeps what was already imported",
-    todo: "let the resharding end, then begin the import again with --flush",
+    todo: "wait for the resharding to finish, then restart the import with --flush",
   },
   IMPORT_CHANGES_MISSING: {
     retryable: false,
-    what: "the source no longer has the changes since the interruption, or is another server",
+    what:
+      "the source no longer has the changes made since the interruption, or it is a different " +
+      "server",
     kept: "the source was not changed, and the target has all changes up to the interruption",
     todo:
-      "check the address, and that the source still has its data after a restart. Then begin the " +
-      "import again with --flush",
+      "check the address, and that the source still has its data after a restart. Then restart " +
+      "the import with --flush",
   },
   IMPORT_DUMP_REFUSED: {
     retryable: true,
-    what: "the import must read some keys of the source again, and the source refuses that",
+    what: "the import needs to reread some keys, but the source denies access to them",
     kept: "the source was not changed, and the target keeps what was already imported",
     todo:
       "allow the import's user to read all keys with SELECT, MULTI, EXEC, DUMP and PEXPIRETIME " +
-      "(Redis 6: PTTL and TIME), then repeat the command to continue. If a value is above " +
-      "512 MiB, begin again with --flush",
+      "(Redis 6: PTTL and TIME), then repeat the command to continue. If a value is larger " +
+      "than 512 MiB, start over with --flush",
   },
   IMPORT_TARGET_LIMITED: {
     retryable: false,
-    what: "the target's maxmemory would lose or refuse keys of the import",
+    what: "the target's maxmemory setting would evict or reject imported keys",
     kept: "nothing was changed",
     todo:
       "run `CONFIG SET maxmemory 0` on each group of the target, repeat the command, and set the " +
@@ -82,19 +85,19 @@ export const importErrors = {
     retryable: true,
     what: "the source cannot be read",
     kept: "the source was not changed, and the target keeps what was already imported",
-    todo: "correct the cause, then repeat the command: it continues where it can",
+    todo: "fix the cause, then repeat the command, which resumes where possible",
   },
   IMPORT_TARGET_FAILED: {
     retryable: true,
     what: "the target did not accept the data",
     kept: "the source was not changed, and the target keeps what was already imported",
-    todo: "correct the cause, then repeat the command: it continues where it can",
+    todo: "fix the cause, then repeat the command, which resumes where possible",
   },
   IMPORT_TARGET_FOREIGN: {
     retryable: false,
-    what: "the target is not a node of Strongroom, and may be the old server",
+    what: "the target is not a Strongroom node; it may be the old server",
     kept: "nothing was changed",
-    todo: "name the node with --to redis://HOST:PORT",
+    todo: "specify the Strongroom node with --to redis://HOST:PORT",
   },
   IMPORT_TARGET_FILLED: {
     retryable: false,
@@ -106,14 +109,14 @@ export const importErrors = {
   },
   IMPORT_TAKEN_OVER: {
     retryable: false,
-    what: "another `strongroom import` works on the same target, or has finished this import",
+    what: ("another `strongroom import` is running against the same target or has finished this " + "import"),
     kept: "this command has stopped, and the target has all its changes",
     todo: "continue with the other command, or find out who started it",
   },
   IMPORT_SOURCE_CHANGES: {
     retryable: true,
-    what: "the source still receives writes, so the target cannot replace it yet",
-    kept: "the target has all writes up to this moment, and the import can continue",
+    what: "the source is still receiving writes, so the target cannot replace it yet",
+    kept: "the target has all writes so far, and the import can continue",
     todo:
       "stop the application or run `CLIENT PAUSE 300000 WRITE` on the source, then repeat the " +
       "command",

@@ -1,5 +1,5 @@
 /**
- * Error codes of data keys and KEKs.
+ * Error codes for data keys and KEKs.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -9,13 +9,13 @@ export const keyErrors = {
     retryable: false,
     what: "the node cannot change its keys in its current state",
     kept: "nothing was changed",
-    todo: "fix what the message names, then try again",
+    todo: "fix the problem described in the message, then try again",
   },
   KEY_OPERATION_TIMEOUT: {
     retryable: true,
     what: "the key change timed out",
-    kept: "the change happens once or not at all, and it does not block other requests",
-    todo: "repeat the command with the same request id to learn the result",
+    kept: "the change is applied at most once, and it does not block other requests",
+    todo: "repeat the command with the same request id to find out the result",
   },
   KEY_REQUEST_INVALID: {
     retryable: false,
@@ -31,13 +31,13 @@ export const keyErrors = {
   },
   KEY_NODE_DOWN: {
     retryable: true,
-    what: "a node of the cluster does not run, and its disk may still need the key",
+    what: "a node of the cluster is not running, and its data may still need the key",
     kept: "the key was kept, and all data stays readable",
     todo: "start the node, or remove it with `strongroom cluster remove NODE` if its data is gone",
   },
   KEY_LAST_WRAP: {
     retryable: false,
-    what: "without this KEK, the node could not open one of its keys",
+    what: "without this KEK, the node would be unable to unwrap one of its keys",
     kept: "no wrapped key was removed",
     todo: "add another working KEK, then remove this one",
   },
@@ -45,13 +45,13 @@ export const keyErrors = {
     retryable: false,
     what: "no key is wrapped by a KEK with this id",
     kept: "nothing was changed",
-    todo: "use an id that `strongroom keys status` shows",
+    todo: "use an id listed by `strongroom keys status`",
   },
   KEY_SKIP_REFUSED: {
     retryable: false,
     what: "the entry cannot be skipped",
     kept: "the applied index was not advanced",
-    todo: "pass the entry at which the node stopped; `strongroom keys status` shows it",
+    todo: ("pass the index of the entry at which the node stopped; `strongroom keys " + "status` shows it"),
   },
   KEY_POLICY_INVALID: {
     retryable: false,
@@ -81,7 +81,7 @@ export const keyErrors = {
   },
   CRYPTO_KEY_UNKNOWN: {
     retryable: true,
-    what: "this node does not have the key of the encrypted data",
+    what: "this node does not have the key needed to decrypt the data",
     kept: "nothing was decrypted or changed",
     todo: "wait until the node has applied the whole log, or restore the wrapped copies of the key",
   },
@@ -95,7 +95,7 @@ export const keyErrors = {
     retryable: false,
     what: "a subkey has reached its maximum number of writes",
     kept: "no nonce was reused",
-    todo: "rotate the key or restart the node: either one starts a new subkey",
+    todo: "rotate the key or restart the node; either creates a new subkey",
   },
   CRYPTO_KEY_ID_INVALID: {
     retryable: false,
@@ -117,7 +117,7 @@ export const keyErrors = {
   },
   KEK_NEEDED: {
     retryable: false,
-    what: "a KEK that wraps the active key cannot be used, so it could not open the new key",
+    what: ("a KEK that wraps the active key is unavailable, so it would be unable to open " + "the new key"),
     kept: "no new key was created, and the active key stays in use",
     todo:
       "make the KEK available again (`strongroom keys status` shows why it fails), or rotate " +
@@ -125,7 +125,7 @@ export const keyErrors = {
   },
   KEK_NOT_ALLOWED: {
     retryable: false,
-    what: "the configuration of the node does not contain this KEK",
+    what: "this KEK is not in the node's configuration",
     kept: "no key was sent to this KEK or wrapped by it",
     todo:
       "add the line `kek SPEC` to the node's configuration file, send SIGHUP to the node, and " +
@@ -135,11 +135,11 @@ export const keyErrors = {
     retryable: false,
     what: "a --kek value is not valid",
     kept: "no key was read, and the data directory was not changed",
-    todo: "use a form from docs/operations/keks.md, and name each KEK once",
+    todo: "use one of the forms in docs/operations/keks.md, and list each KEK only once",
   },
   KEK_MISSING: {
     retryable: false,
-    what: "the key file or environment variable of the KEK does not exist",
+    what: "the KEK's key file or environment variable does not exist",
     kept: "the data directory was not changed, and no new key was created",
     todo: "restore the key file or variable from your copy: without it the data cannot be read",
   },
@@ -148,22 +148,22 @@ export const keyErrors = {
     what: "other users can access the KEK file, or it is not a regular file",
     kept: "the key was not used, and the data directory was not changed",
     todo:
-      "make it a regular file that belongs to root or to the user of the node, with chmod 600 " +
-      "(or 640 for a group of the node)",
+      "make it a regular file owned by root or the node's user, with mode 600 (or 640 if the " +
+      "node is in the file's group)",
   },
   KEK_REPLACED: {
     retryable: false,
-    what: "the KEK file contains a different key than the one that the node uses",
-    kept: "the node still serves, and its data keys are still in memory",
+    what: "the KEK file no longer contains the key that the node is using",
+    kept: "the node is still serving, and its data keys are still in memory",
     todo:
       "before the node stops, restore the original key file, or add the new key: `strongroom " +
       "keys rewrap --add file:PATH`",
   },
   KEK_REVOKED: {
     retryable: false,
-    what: "no KEK has opened the data keys within --lock-without-kek, so the database is locked",
+    what: "no KEK could unwrap the data keys within --lock-without-kek, so the database is locked",
     kept: "all acknowledged writes are on disk",
-    todo: "start the node again: it waits, and serves as soon as one of its KEKs works",
+    todo: "start the node again; it will wait until one of its KEKs works, then resume serving",
   },
   KEK_SIZE: {
     retryable: false,
@@ -187,21 +187,21 @@ export const keyErrors = {
   },
   KEK_DRIVER_MISSING: {
     retryable: false,
-    what: "the package or library for this kind of KEK is not installed, or too old",
+    what: "the package or library for this kind of KEK is not installed or is too old",
     kept: "no key was requested, and the data directory was not changed",
-    todo: "install the package or library that the message names, or use another KEK",
+    todo: "install the package or library named in the message, or use another KEK",
   },
   KEK_CREDENTIALS: {
     retryable: false,
     what: "the credentials for the KMS are missing or not valid",
     kept: "no request was sent, and nothing was decrypted or changed",
-    todo: "set the credentials as docs/operations/keks.md describes for this kind of KEK",
+    todo: "set the credentials for this kind of KEK as described in docs/operations/keks.md",
   },
   KEK_DENIED: {
     retryable: false,
-    what: "the KMS does not permit these credentials to use the KEK",
+    what: "the KMS does not allow these credentials to use the KEK",
     kept: "nothing was decrypted or changed",
-    todo: "renew the credentials, or permit them to encrypt, decrypt and describe this key",
+    todo: ("renew the credentials, or grant them permission to encrypt, decrypt and " + "describe this key"),
   },
   KEK_NOT_FOUND: {
     retryable: false,
@@ -213,17 +213,17 @@ export const keyErrors = {
     retryable: false,
     what: "the KEK, or the version of it that wrapped the key, is disabled in the KMS",
     kept: "nothing was decrypted or changed",
-    todo: "enable the KEK or that version, or use another KEK of the data",
+    todo: "enable the KEK or that version, or use another KEK that wraps the data keys",
   },
   KEK_UNSUITABLE: {
     retryable: false,
     what: "this type of key does not support encryption with associated data",
-    kept: "the key wrapped nothing, and nothing was changed",
-    todo: "create a key of the type that docs/operations/keks.md names, and use it",
+    kept: "the key was not used, and nothing was changed",
+    todo: "create and use a key of the type specified in docs/operations/keks.md",
   },
   KEK_UNTRUSTED: {
     retryable: false,
-    what: "the TLS certificate of the KMS cannot be verified",
+    what: "the KMS's TLS certificate cannot be verified",
     kept: "no credentials were sent, and nothing was decrypted or changed",
     todo: "configure the certificate authority of the KMS, or correct its certificate",
   },
@@ -231,6 +231,6 @@ export const keyErrors = {
     retryable: false,
     what: "the KMS refused the request or sent an invalid response",
     kept: "nothing was decrypted or changed",
-    todo: "read the message of the KMS and its log",
+    todo: "check the error message from the KMS and its logs",
   },
 } as const satisfies Record<string, ErrorRow>;

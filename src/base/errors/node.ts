@@ -1,5 +1,5 @@
 /**
- * Error codes of the node, its servers and its command line.
+ * Error codes for the node, its servers and its command line.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -9,7 +9,7 @@ export const nodeErrors = {
     retryable: false,
     what: "the node stopped at a log entry that it cannot apply",
     kept: "the entry was not applied, and no data was changed",
-    todo: "read the cause in the node's log, fix it, then restart the node",
+    todo: "look up the cause in the node's log, fix it, then restart the node",
   },
   NODE_APPLY_DEFECT: {
     retryable: false,
@@ -17,19 +17,20 @@ export const nodeErrors = {
     kept: "the entry was not applied, and all acknowledged writes are in the log and the store",
     todo:
       "restart the node, which drops an entry that was never acknowledged; if it halts again, " +
-      "start a version without the bug, or give up the entry's writes with `strongroom keys skip`",
+      "start a version without the bug, or discard the entry's writes with `strongroom keys " +
+      "skip`",
   },
   NODE_DISK_FULL: {
     retryable: true,
     what: "the disk is almost full, so only commands that free space are executed",
     kept: "this write was not executed, all acknowledged writes are durable, and reads still work",
     todo:
-      "delete keys (DEL, UNLINK, GETDEL, FLUSHDB, FLUSHALL), messages of queues, or other " +
-      "files on the disk; writes then continue automatically",
+      "delete keys (DEL, UNLINK, GETDEL, FLUSHDB, FLUSHALL), queue messages, or other files on " +
+      "the disk; writes then resume automatically",
   },
   NODE_RECORD_NEEDED: {
     retryable: false,
-    what: "the write needs the old value of its key, but the stored record of it is corrupted",
+    what: "the write needs the key's old value, but its stored record is corrupted",
     kept: "the write was not logged, and no key was changed",
     todo:
       "restore the corrupted file from a backup (`strongroom verify` names it), or discard the " +
@@ -38,73 +39,75 @@ export const nodeErrors = {
   },
   SCRIPT_ENGINE_DAMAGED: {
     retryable: false,
-    what: "the Lua interpreter for scripts is missing or is another file than expected",
+    what: "the Lua interpreter is missing or does not match the expected file",
     kept: "the script was not executed, and no data was changed",
-    todo: "install Strongroom again; its dependency wasmoon-lua5.1 must have the version 1.18.10",
+    todo: "reinstall Strongroom; it requires version 1.18.10 of wasmoon-lua5.1",
   },
   SCRIPT_TOO_LONG: {
     retryable: false,
     what: "the script ran too long",
-    kept: "its changes up to this moment remain, as after any other error of a script",
+    kept: "the changes it has made so far remain, as with any other script error",
     todo: "split the work into several calls",
   },
   SCRIPT_TOO_DEEP: {
     retryable: false,
-    what: "the script nests too many calls or uses a text pattern with too many parts",
-    kept: "its changes up to this moment remain, as after any other error of a script",
+    what: "the script nests calls too deeply or uses a pattern that is too complex",
+    kept: "the changes it has made so far remain, as with any other script error",
     todo: "use loops instead of recursion, and shorter patterns",
   },
   SCRIPT_CRASHED: {
     retryable: false,
     what: "the script triggered a bug in the Lua interpreter",
-    kept: "its changes up to this moment remain, and nothing outside of the script was affected",
-    todo: "change the script, and report it",
+    kept: "the changes it has made so far remain, and nothing outside the script was affected",
+    todo: "work around it in the script, and report the bug",
   },
   SCRIPT_TOO_LARGE: {
     retryable: false,
-    what: "the script needs more memory than it may have: 128 MiB, or less on a small node",
-    kept: "its changes up to this moment remain, as after any other error of a script",
-    todo: "process the data in smaller parts",
+    what: "the script exceeded its memory limit of 128 MiB (less on a small node)",
+    kept: "the changes it has made so far remain, as with any other script error",
+    todo: "process the data in smaller batches",
   },
   NODE_STARTING: {
     retryable: true,
     what: "the node is still starting",
     kept: "the request had no effect, and all acknowledged writes are durable",
-    todo: "try again later; the log of the node shows its progress",
+    todo: "try again later; the node's log shows its progress",
   },
   NODE_ENTRY_HELD: {
     retryable: false,
-    what: "the node did not apply this log entry, because --skip-entry names it",
+    what: "the node did not apply this log entry because it was given in --skip-entry",
     kept: "nothing is lost yet",
     todo: "confirm with `strongroom keys skip INDEX`, or start the node without --skip-entry",
   },
   NODE_ENTRY_FAILED: {
     retryable: false,
-    what: "this node cannot get past a log entry by itself",
+    what: "this node cannot get past a log entry on its own",
     kept: "all acknowledged writes are in the log or on other nodes",
     todo:
-      "start the other nodes of the cluster, so that this one can copy their data; if none has " +
-      "got past the entry, see docs/operations/failed-entries.md",
+      "start the other nodes of the cluster, so that this one can copy their data; if none of " +
+      "them is past the entry, see docs/operations/failed-entries.md",
   },
   NODE_RESYNC_NEEDED: {
     retryable: true,
-    what: "the cluster has got past a log entry in another way than this node",
+    what: "this node handled a failed log entry differently from the rest of the cluster",
     kept: "all acknowledged writes are in the log and on the other nodes",
-    todo: "nothing: the node reloads its data or copies that of another node, and serves again",
+    todo:
+      "no action is needed: the node reloads its data or copies it from another node, then " +
+      "resumes serving",
   },
   REQUEST_OVERRAN: {
     retryable: false,
-    what: "a bug in Strongroom let a request go far beyond its work budget",
+    what: "a bug in Strongroom allowed a request to far exceed its work budget",
     kept: "its log entry was not applied, and no acknowledged write is lost",
-    todo: "restart the node, which drops the entry, and report the command that the log names",
+    todo: "restart the node, which drops the entry, and report the command shown in the log",
   },
   COMMAND_BLOCKED: {
     retryable: true,
     what: "this command is blocked for this user, because it has crashed the node repeatedly",
     kept: "the command was not executed",
     todo:
-      "find the request in the alarm `entry-dropped` and change it; then wait, or let an " +
-      "administrator run ACL UNBLOCK",
+      "find the request in the `entry-dropped` alarm and fix it; then wait for the block to " +
+      "expire, or ask an administrator to run ACL UNBLOCK",
   },
   NODE_STOPPING: {
     retryable: true,
@@ -114,21 +117,21 @@ export const nodeErrors = {
   },
   NODE_NOT_LEADER: {
     retryable: true,
-    what: "another node leads the cluster",
+    what: "this node is not the cluster's leader",
     kept: "the command was not executed on any node",
     todo: "send it again, to any node of the cluster; READONLY allows reads from this node",
   },
   NODE_LEFT_BEHIND: {
     retryable: false,
-    what: "this node was behind for too long to continue with its own data",
+    what: "this node has fallen too far behind to catch up from the log",
     kept: "all data is on the other nodes of the cluster",
-    todo: "nothing: the node copies the data of another one, and then serves again",
+    todo: "no action is needed: the node copies the data from another node, then resumes serving",
   },
   NODE_ID_TAKEN: {
     retryable: false,
-    what: "another running node of the cluster has the same node id",
-    kept: "no data was changed, and the other node continues",
-    todo: "start this node with an empty data directory and another --node-id",
+    what: "another running node in the cluster has the same node id",
+    kept: "no data was changed, and the other node is not affected",
+    todo: "start this node with an empty data directory and a different --node-id",
   },
   ENTRY_OPCODE_UNKNOWN: {
     retryable: false,
@@ -152,7 +155,7 @@ export const nodeErrors = {
     retryable: false,
     what: "the read, or its transaction or script, took longer than `busy-reply-threshold` allows",
     kept: "no data was changed",
-    todo: "read in smaller parts, for example with SCAN, or raise `busy-reply-threshold`",
+    todo: "read in smaller batches, for example with SCAN, or raise `busy-reply-threshold`",
   },
   REQUEST_TOO_LARGE: {
     retryable: false,
@@ -162,21 +165,21 @@ export const nodeErrors = {
   },
   REPLY_TOO_LARGE: {
     retryable: true,
-    what: "the reply does not fit into the memory for the replies of all clients",
+    what: "the reply would exceed the memory limit for client output buffers",
     kept: "no data was changed",
-    todo: "read in smaller parts, for example with GETRANGE or SCAN, or try again later",
+    todo: "read in smaller batches, for example with GETRANGE or SCAN, or try again later",
   },
   ENTRY_TOO_LONG: {
     retryable: true,
-    what: "the requests that arrived just before this one have used the work budget",
+    what: "the requests just ahead of this one have used up the work budget",
     kept: "this request was not executed",
     todo: "send it again",
   },
   ENTRY_CHANGES_TOO_MUCH: {
     retryable: true,
-    what: "the commands that were sent together change too many bytes of large values",
+    what: "the pipelined commands together modify too many bytes in large values",
     kept: "the earlier commands were executed, but this one was not",
-    todo: "send this command again alone, or in a smaller transaction",
+    todo: "send this command again on its own or in a smaller transaction",
   },
   COMMAND_CHANGES_TOO_MUCH: {
     retryable: false,
@@ -186,9 +189,9 @@ export const nodeErrors = {
   },
   STRING_TOO_LONG: {
     retryable: false,
-    what: "the string would become too long for the memory of this node",
+    what: "the string would be too large for this node's memory",
     kept: "the command was not executed",
-    todo: "divide the string among several keys, or start the node with a larger --value-bytes-max",
+    todo: "split the string across several keys, or start the node with a larger --value-bytes-max",
   },
   NODE_ENTRY_REFUSED: {
     retryable: true,
@@ -210,17 +213,20 @@ export const nodeErrors = {
     kept: "no write was accepted, all committed data is intact, and reads still work",
     todo:
       "correct the clock; if it is right now (it was ahead before), start with --clock trusted " +
-      "or run CONFIG SET clock trusted: EXPIREAT then acts early until the clock has caught up",
+      "or run CONFIG SET clock trusted: EXPIREAT will then expire keys early until the clock " +
+      "has caught up",
   },
   NODE_LOG_BEHIND: {
     retryable: false,
-    what: "the log ends before the state of the store",
+    what: "the log ends before the last entry applied to the store",
     kept: "nothing was changed",
     todo: "restore the log directory that belongs to this data directory, or a complete backup",
   },
   NODE_LOG_GAP: {
     retryable: false,
-    what: "the log begins after the state of the store: entries between them are missing",
+    what:
+      "the log starts after the last entry applied to the store, so the entries in between are " +
+      "missing",
     kept: "nothing was changed",
     todo: "restore the store directory that belongs to this data directory, or a complete backup",
   },
@@ -238,7 +244,7 @@ export const nodeErrors = {
   },
   SERVER_DESCRIPTORS_FEW: {
     retryable: false,
-    what: "the limit of open files is too low to serve even one client",
+    what: "the open file limit is too low to serve even one client",
     kept: "no data was changed, and no socket was opened",
     todo: "raise the limit to 1024 or more (ulimit -n, or LimitNOFILE in systemd)",
   },
@@ -246,6 +252,6 @@ export const nodeErrors = {
     retryable: false,
     what: "the TLS certificate or key cannot be used",
     kept: "no socket was opened",
-    todo: "set readable PEM files with --tls-cert, --tls-key and, to verify clients, --tls-ca",
+    todo: "provide readable PEM files with --tls-cert, --tls-key and, to verify clients, --tls-ca",
   },
 } as const satisfies Record<string, ErrorRow>;

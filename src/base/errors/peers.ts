@@ -1,5 +1,5 @@
 /**
- * Error codes of a cluster: its connections, its recovery and its groups.
+ * Error codes for a cluster: its connections, its recovery and its groups.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -7,29 +7,29 @@ import type { ErrorRow } from "./row.ts";
 export const peerErrors = {
   PEER_UNREACHABLE: {
     retryable: true,
-    what: "another node of the cluster does not answer",
-    kept: "acknowledged writes are in the log, but this request may have been executed or not",
+    what: "another node in the cluster is not responding",
+    kept: "acknowledged writes are in the log, but this request may or may not have been executed",
     todo:
-      "check that the node runs, that its --announce address is right, and that no firewall " +
-      "blocks its peer port",
+      "check that the node is running, that its --announce address is correct, and that no " +
+      "firewall blocks its peer port",
   },
   PEER_BEHIND: {
     retryable: true,
-    what: "another node of the cluster has not applied all entries yet",
+    what: "another node in the cluster has not applied all entries yet",
     kept: "nothing was changed",
-    todo: "wait: the node tries another one, or the same one again",
+    todo: "wait; the node will retry with the same peer or a different one",
   },
   PEER_REFUSED: {
     retryable: false,
-    what: "another node of the cluster does not accept the connection",
+    what: "another node in the cluster rejected the connection",
     kept: "no data was sent",
     todo:
-      "check that the address belongs to the right node, and that both nodes run versions that " +
-      "can work together",
+      "check that the address belongs to the right node, and that both nodes run compatible " +
+      "versions",
   },
   CLUSTER_CUT_OFF: {
     retryable: true,
-    what: "the node is no working leader, and has not reached one for 5 seconds",
+    what: "this node is not the leader and has not reached it for 5 seconds",
     kept: "all acknowledged writes are durable",
     todo: "send clients to another node, and run `strongroom cluster doctor`",
   },
@@ -37,33 +37,33 @@ export const peerErrors = {
     retryable: true,
     what: "the node has not caught up with its group yet",
     kept: "all acknowledged writes are durable",
-    todo: "wait, and if this lasts, read the log of the node and check its link to etcd",
+    todo: "wait; if this persists, check the node's log and its connection to etcd",
   },
   CLUSTER_NOT_COMPARED: {
     retryable: true,
     what: "the node cannot compute the digest of its data",
-    kept: "the node serves as before",
+    kept: "the node continues to serve normally",
     todo: "run `strongroom cluster doctor --deep` again when there are fewer writes",
   },
   CLUSTER_NO_SUCCESSOR: {
     retryable: false,
-    what: "the group has no such follower that runs and can lead",
+    what: "the group has no matching follower that is running and able to lead",
     kept: "the leader has not changed",
-    todo: "start another node of the group, or name a follower from `strongroom cluster status`",
+    todo: "start another node of the group, or choose a follower from `strongroom cluster status`",
   },
   CLUSTER_NO_LEADER: {
     retryable: true,
-    what: "no node leads the cluster at the moment",
+    what: "the cluster currently has no leader",
     kept: "the request was not executed, and all acknowledged writes are in the log",
     todo:
-      "try again, and if this lasts longer than a few seconds, check that most members of etcd " +
-      "and at least one node of Strongroom run and reach each other",
+      "try again; if this persists for more than a few seconds, check that a majority of etcd " +
+      "members and at least one Strongroom node are running and can reach each other",
   },
   CLUSTER_NODE_UNKNOWN: {
     retryable: false,
     what: "the cluster has no node with this id",
     kept: "nothing was changed",
-    todo: "pass an id that `strongroom cluster status` shows",
+    todo: "pass an id listed by `strongroom cluster status`",
   },
   CLUSTER_NONE: {
     retryable: false,
@@ -73,33 +73,35 @@ export const peerErrors = {
   },
   CLUSTER_OTHER: {
     retryable: false,
-    what: "this is not the cluster that the join token or --cluster-id names",
-    kept: "the node has not joined, and has created no keys",
+    what: "the cluster does not match the join token or --cluster-id",
+    kept: "the node has not joined and has not created any keys",
     todo: "check the data directory, and get a new token with `strongroom cluster token`",
   },
   CLUSTER_DOCUMENT_REFUSED: {
     retryable: false,
-    what: "the keyring document of a group in etcd is missing, not authentic or out of date",
-    kept: "the node has taken no key from it, and no data was changed",
+    what: "a group's keyring document in etcd is missing, not authentic or out of date",
+    kept: "the node has not accepted any key from it, and no data was changed",
     todo:
       "check --etcd-root and --group, and find out who can write to etcd; the leader of that " +
-      "group rewrites the document within seconds, so start a refused node again",
+      "group rewrites the document within seconds, so restart any node that failed to start",
   },
   CLUSTER_LIFE_REFUSED: {
     retryable: false,
     what: "a process in etcd claims to be a node of the group, but has no current peer key",
-    kept: "it gets no data, and no client is sent to it",
-    todo: "if it is a node of yours, restart it; otherwise find out who can write to etcd",
+    kept: "it receives no data, and no clients are redirected to it",
+    todo: "if it is one of your nodes, restart it; otherwise find out who can write to etcd",
   },
   CLUSTER_CLOCK_AHEAD: {
     retryable: false,
     what: "a process in etcd reports a clock that is more than five minutes ahead of this node's",
-    kept: "this node follows it by at most five minutes, so keys can expire that much too early",
+    kept:
+      "this node advances its time by at most five minutes, so keys may expire up to five " +
+      "minutes early",
     todo: "check the clocks of all nodes; if they are right, find out who can write to etcd",
   },
   LOCKOUT_REFUSED: {
     retryable: false,
-    what: "the leaked KEK could still open new keys, or a node could not be asked about it",
+    what: "the leaked KEK could still open new keys, or a node could not be reached to check",
     kept: "nothing was changed",
     todo:
       "add another KEK and run `strongroom keys rewrap --remove ID --yes`; then take the leaked " +
@@ -107,48 +109,48 @@ export const peerErrors = {
   },
   LOCKOUT_INCOMPLETE: {
     retryable: true,
-    what: "some nodes have not learned the new peer keys",
+    what: "some nodes have not received the new peer keys",
     kept: "all data is safe, but these nodes may still accept the old keys",
-    todo: "resolve the problems that `strongroom cluster doctor` names, and repeat the command",
+    todo: "resolve the problems reported by `strongroom cluster doctor`, then repeat the command",
   },
   CLUSTER_GROUPS_FAILED: {
     retryable: false,
-    what: "the command has failed in some groups of the cluster",
+    what: "the command failed in some of the cluster's groups",
     kept: "it was completed in the other groups",
     todo: "resolve the errors above, then repeat the command with --group for each of these groups",
   },
   CLUSTER_NOT_FOUNDED: {
     retryable: true,
-    what: "etcd has no database for this node's group, and this empty node does not create one yet",
-    kept: "the node has created nothing, and waits",
+    what: "etcd has no database for this node's group, and this empty node cannot create one yet",
+    kept: "the node has created nothing and is waiting",
     todo:
-      "for a new cluster, start all N nodes of the group with --founders N; if etcd has lost its " +
-      "data, start the nodes that have data and run `strongroom cluster recover`; else check " +
-      "--etcd-root and --group",
+      "for a new cluster, start all N nodes of the group with --founders N; if etcd has lost " +
+      "its data, start the nodes that have data and run `strongroom cluster recover`; " +
+      "otherwise check --etcd-root and --group",
   },
   NODE_NO_SENDER: {
     retryable: true,
     what: "the log no longer has this node's next entry, and no running node can send newer data",
-    kept: "this node keeps its data, and waits",
+    kept: "this node keeps its data and is waiting",
     todo:
       "start a node with newer data, and check that the peer ports can be reached; if that data " +
-      "is lost for good, `strongroom cluster recover --from NODE` continues without it",
+      "is permanently lost, `strongroom cluster recover --from NODE` continues without it",
   },
   RECOVERY_FORK: {
     retryable: false,
-    what: "the nodes have different histories, and none of them has the writes of all others",
+    what: "the nodes' histories have diverged, and no single node has all the writes",
     kept: "every node keeps its data, and the log stays closed",
     todo:
-      "choose the history that continues with `strongroom cluster recover --from NODE`; " +
-      "`strongroom cluster detach` makes a copy of any other node readable",
+      "choose the history to keep with `strongroom cluster recover --from NODE`; `strongroom " +
+      "cluster detach` makes a copy of any other node readable",
   },
   RECOVERY_LATER_ENTRIES: {
     retryable: false,
     what: "the log in etcd has entries that none of the running nodes has applied",
     kept: "every node keeps its data, and the log stays closed",
     todo:
-      "start the node that has them and repeat the command, or give them up with " +
-      "`strongroom cluster recover --from NODE`",
+      "start the node that has them and repeat the command, or discard them with `strongroom " +
+      "cluster recover --from NODE`",
   },
   RECOVERY_NO_DATA: {
     retryable: false,
@@ -158,7 +160,7 @@ export const peerErrors = {
   },
   RECOVERY_OTHER_DATABASE: {
     retryable: false,
-    what: "etcd has another database under this node's root and group",
+    what: "etcd holds a different database under this node's root and group",
     kept: "nothing was changed, and this node keeps its data",
     todo:
       "check --etcd, --etcd-root and --group; to continue with this node's data, start the " +
@@ -166,7 +168,7 @@ export const peerErrors = {
   },
   RECOVERY_OTHER_COPY: {
     retryable: false,
-    what: "this node's data and the group in etcd are different copies of one database",
+    what: "this node's data and the group in etcd are different copies of the same database",
     kept: "the group in etcd was not disturbed, and this node keeps its data",
     todo:
       "to continue with this node's data, start the nodes that have it with an --etcd-root that " +
@@ -175,19 +177,19 @@ export const peerErrors = {
   },
   RECOVERY_BACKUP_AHEAD: {
     retryable: false,
-    what: "the backup has writes that the node which would continue the log lacks",
+    what: "the backup contains writes that are missing from the node that would continue the log",
     kept: "every node keeps its data, the backup is unchanged, and the log stays closed",
     todo:
-      "start a node that has them and repeat the command, or get them with `strongroom backup " +
-      "restore --cluster`, or give them up with `strongroom cluster recover --ignore-backup`",
+      "start a node that has them and repeat the command, restore them with `strongroom backup " +
+      "restore --cluster`, or discard them with `strongroom cluster recover --ignore-backup`",
   },
   RECOVERY_BACKUP_UNCHECKED: {
     retryable: false,
     what: "the backup cannot be read, and may have newer writes than the nodes",
     kept: "every node keeps its data, and the log stays closed",
     todo:
-      "repair the destination and repeat the command, or go on without the comparison with " +
-      "`strongroom cluster recover --ignore-backup`",
+      "repair the destination and repeat the command, or skip the comparison with `strongroom " +
+      "cluster recover --ignore-backup`",
   },
   RECOVERY_INTERRUPTED: {
     retryable: true,
@@ -203,25 +205,25 @@ export const peerErrors = {
   },
   DATA_DIR_OF_MEMBER: {
     retryable: false,
-    what: "the data directory belongs to a member of a cluster, whose log is in etcd",
+    what: "the data directory belongs to a cluster member, whose log is in etcd",
     kept: "nothing was changed",
     todo: "start with --etcd, or convert a copy of the directory with `strongroom cluster detach`",
   },
   DATA_DIR_INCOMPLETE: {
     retryable: false,
-    what: "this member of a cluster has stopped while it replaced its data by that of another node",
+    what: ("this cluster member stopped while it was replacing its data with a copy " + "from another node"),
     kept: "nothing was changed, and the data is on the other nodes",
-    todo: "use the directory of another node, or start this one until it has joined",
+    todo: "use another node's directory, or start this node and let it finish joining",
   },
   DETACH_NOT_MEMBER: {
     retryable: false,
-    what: "the data directory does not belong to a member of a cluster",
+    what: "the data directory does not belong to a cluster member",
     kept: "nothing was changed",
     todo: "start it with `strongroom serve`, without --etcd",
   },
   DETACH_SEVERAL_GROUPS: {
     retryable: false,
-    what: "the node's group owns only a part of the hash slots, so it has only a part of the data",
+    what: "the node's group owns only some of the hash slots, so it holds only part of the data",
     kept: "nothing was changed",
     todo:
       "move all slots to one group with `strongroom cluster move`, and detach one of its nodes; " +
@@ -229,9 +231,9 @@ export const peerErrors = {
   },
   SLOTS_MOVE_RUNNING: {
     retryable: true,
-    what: "this group is already moving slots",
-    kept: "nothing was changed, and the other move continues",
-    todo: "wait for its end, which `strongroom cluster slots` shows, then try again",
+    what: "a slot migration is already in progress in this group",
+    kept: "nothing was changed, and the other migration continues",
+    todo: "wait for it to finish (see `strongroom cluster slots`), then try again",
   },
   SLOTS_NOT_OWNED: {
     retryable: false,
@@ -241,19 +243,19 @@ export const peerErrors = {
   },
   SLOTS_GROUP_UNKNOWN: {
     retryable: false,
-    what: "the cluster has no such group, or it is the source itself",
+    what: "the target group does not exist or is the same as the source",
     kept: "nothing was changed",
     todo: "start the nodes of the group first; `strongroom cluster slots` lists all groups",
   },
   SLOTS_VALUE_TOO_LARGE: {
     retryable: false,
-    what: "an element of a collection is too large to be moved: more than 63 MiB",
-    kept: "the slots stay at their group, which has served them all the time",
+    what: "a collection element is too large to migrate (more than 63 MiB)",
+    kept: "the slots remain with their current group, which has served them throughout",
     todo: "delete the element (`CLUSTER GETKEYSINSLOT` lists keys), or leave its slot out",
   },
   SLOTS_GROUPS_DIFFER: {
     retryable: false,
-    what: "clients could behave differently at the group that would get the slots",
+    what: "the target group is configured differently, so clients could see different behavior",
     kept: "no slot was moved",
     todo:
       "run the same ACL SETUSER, FUNCTION LOAD and CONFIG SET commands in both groups, or add " +
@@ -269,8 +271,8 @@ export const peerErrors = {
   },
   SLOTS_MOVE_FAILED: {
     retryable: true,
-    what: "the slots could not be moved",
-    kept: "they stay at their group with all data",
-    todo: "try again, with fewer slots at once if keys change too fast",
+    what: "the slot migration failed",
+    kept: "the slots and all their data remain with their current group",
+    todo: "try again, with fewer slots at a time if keys are changing too fast",
   },
 } as const satisfies Record<string, ErrorRow>;

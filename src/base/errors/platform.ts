@@ -1,5 +1,5 @@
 /**
- * Error codes of the operating system layer.
+ * Error codes for the operating system layer.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -7,39 +7,39 @@ import type { ErrorRow } from "./row.ts";
 export const platformErrors = {
   DESTINATION_INVALID: {
     retryable: false,
-    what: "the name of the backup's destination is not valid",
+    what: "the backup destination is not valid",
     kept: "nothing was read or written",
-    todo: "give --backup a directory or s3://BUCKET/PATH",
+    todo: "pass a directory or s3://BUCKET/PATH to --backup",
   },
   DESTINATION_DRIVER_MISSING: {
     retryable: false,
-    what: "the client for S3 is not installed, or too old",
+    what: "the S3 client package is not installed or is too old",
     kept: "nothing was read or written",
-    todo: "install the package next to Strongroom, with the command in the message",
+    todo: "install the package next to Strongroom, using the command in the message",
   },
   DESTINATION_UNREACHABLE: {
     retryable: true,
-    what: "the backup's destination does not answer",
+    what: "the backup destination is not responding",
     kept: "objects that were stored before are not affected",
     todo: "check the network and the service, or that the directory is mounted",
   },
   DESTINATION_REFUSED: {
     retryable: false,
-    what: "the backup's destination refuses the request",
+    what: "the backup destination rejected the request",
     kept: "objects that were stored before are not affected",
     todo:
-      "check that the bucket exists, and the credentials, the region and the endpoint, " +
-      "or the permissions of the directory",
+      "check that the bucket exists and that the credentials, region and endpoint are correct; " +
+      "for a directory, check its permissions",
   },
   DESTINATION_FULL: {
     retryable: true,
-    what: "the backup's destination has no space left",
+    what: "the backup destination is out of space",
     kept: "objects that were stored before are not affected",
     todo: "add space, or remove old backups with `strongroom backup prune`",
   },
   DESTINATION_UNSUITABLE: {
     retryable: false,
-    what: "the backup's destination cannot refuse to overwrite an object",
+    what: ("the backup destination does not support conditional writes, so objects could be " + "overwritten"),
     kept: "no backup was written there",
     todo: "use a service that supports `If-None-Match: *`, or a file system with hard links",
   },
@@ -47,7 +47,7 @@ export const platformErrors = {
     retryable: false,
     what: "the data directory cannot be locked against a second process",
     kept: "nothing was opened or changed",
-    todo: "install a C compiler, or install util-linux (it contains `flock`), then start again",
+    todo: "install a C compiler, or install util-linux (which provides `flock`), then start again",
   },
   DISK_PROC_MISSING: {
     retryable: false,
@@ -61,6 +61,6 @@ export const platformErrors = {
     kept: "no data was opened or changed",
     todo:
       "set --state-dir (`stateDir` in the library) to a directory outside the data directory " +
-      "that only the user of the node can write",
+      "that only the node's user can write to",
   },
 } as const satisfies Record<string, ErrorRow>;

@@ -1,5 +1,5 @@
 /**
- * Errors of the commands for queues and access keys. SQS clients get the errors of AWS instead.
+ * Error codes for the queue and access key commands. SQS clients receive AWS errors instead.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -9,36 +9,36 @@ export const queueErrors = {
     retryable: false,
     what: "the queue does not exist",
     kept: "nothing was changed",
-    todo: "see the names with `strongroom queues list`",
+    todo: "list the queues with `strongroom queues list`",
   },
   QUEUE_FORBIDDEN: {
     retryable: false,
-    what: "the caller may not do this with the queue",
+    what: "the caller is not allowed to perform this operation on the queue",
     kept: "nothing was changed",
     todo: "sign in as an ACL user whose rules allow it, such as `~sqs:NAME +sqs`",
   },
   QUEUE_REFUSED: {
     retryable: false,
-    what: "the request for the queue was refused",
+    what: "the queue request was rejected",
     kept: "nothing was changed",
     todo: "correct the request; `strongroom queues show NAME` shows the queue's settings",
   },
   QUEUE_REDRIVE_FAILED: {
     retryable: false,
-    what: "the queue for the next message does not exist, or the message names none",
+    what: "the next message's destination queue does not exist, or the message has no source queue",
     kept: "the remaining messages are still in the dead-letter queue",
-    todo: "create that queue, or name another one with --to, and redrive again",
+    todo: "create that queue, or specify another one with --to, and redrive again",
   },
   QUEUE_OUTCOME_UNKNOWN: {
     retryable: true,
     what: "the leader or the log did not answer, so the request may or may not have been executed",
     kept: "all acknowledged messages are safe",
-    todo: "send the request again; a standard queue may then have the message twice",
+    todo: "send the request again; a standard queue may then contain the message twice",
   },
   ACCESS_KEY_REFUSED: {
     retryable: false,
     what: "the access key could not be created or deleted",
     kept: "nothing was changed",
-    todo: "see the users with ACL LIST, and the keys with `strongroom access-keys list`",
+    todo: "list the users with ACL LIST, and the keys with `strongroom access-keys list`",
   },
 } as const satisfies Record<string, ErrorRow>;

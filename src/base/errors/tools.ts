@@ -1,5 +1,5 @@
 /**
- * Error codes of the configuration and the command line.
+ * Error codes for the configuration and the command line.
  * @module
  */
 import type { ErrorRow } from "./row.ts";
@@ -15,7 +15,7 @@ export const toolErrors = {
     retryable: false,
     what: "the configuration file cannot be replaced",
     kept: "the old file is complete, and the running node keeps its settings",
-    todo: "let the node's user write to the directory of the file, or edit the file yourself",
+    todo: "give the node's user write access to the file's directory, or edit the file yourself",
   },
   CONFIG_UNREADABLE: {
     retryable: false,
@@ -25,11 +25,11 @@ export const toolErrors = {
   },
   CONFIG_UNSAFE: {
     retryable: false,
-    what: "other users can write to the configuration file, which decides where data keys are sent",
-    kept: "no setting of the file was used",
+    what: ("other users can write to the configuration file, which controls where data " + "keys are sent"),
+    kept: "none of the file's settings were used",
     todo:
-      "check the content of the file, make root or the user of the node its owner, and remove " +
-      "write permission for others (chmod go-w)",
+      "check the file's contents, make root or the node's user its owner, and remove write " +
+      "permission for others (chmod go-w)",
   },
   AUDIT_LOG_UNUSABLE: {
     retryable: false,
@@ -43,7 +43,7 @@ export const toolErrors = {
     retryable: false,
     what: "the audit log cannot be read",
     kept: "nothing was changed",
-    todo: "name the file, or give the --state-dir or --audit-log of the node",
+    todo: "specify the file, or pass the node's --state-dir or --audit-log",
   },
   ACL_FILE_UNUSABLE: {
     retryable: false,
@@ -59,7 +59,7 @@ export const toolErrors = {
     kept: "an existing file is never overwritten",
     todo:
       "use a path where no file exists, in a directory that you can write to; `npm start` uses " +
-      "~/.strongroom unless --kek names another key",
+      "~/.strongroom unless --kek specifies another key",
   },
   KEK_COPY_MISSING: {
     retryable: false,
@@ -69,31 +69,31 @@ export const toolErrors = {
   },
   CONFIRMATION_MISSING: {
     retryable: false,
-    what: "this operation cannot be undone and needs a confirmation",
+    what: "this operation cannot be undone and requires confirmation",
     kept: "nothing was changed",
     todo: "repeat the command with --yes to confirm",
   },
   VERIFY_RUNNING: {
     retryable: true,
-    what: "another process uses the data directory, so its files change during the check",
+    what: "another process is using the data directory, so its files would change during the check",
     kept: "nothing was changed",
-    todo: "try again when the node serves, or verify a copy",
+    todo: "try again once the node is serving, or verify a copy",
   },
   VERIFY_UNSAFE_FILE: {
     retryable: false,
     what: "the data directory contains a symbolic link, a named pipe or a device",
     kept: "it was not followed or opened, and no file was changed",
-    todo: "remove it, or add --follow-links if it is a link that you have made yourself",
+    todo: "remove it, or add --follow-links if you created the link yourself",
   },
   VERIFY_DAMAGED: {
     retryable: false,
-    what: "stored data is corrupted, missing, or from different moments",
+    what: "stored data is corrupted, missing, or from different points in time",
     kept: "no file was changed",
     todo: "keep the directory, restore a backup to another one, and compare them",
   },
   VERIFY_PLAINTEXT: {
     retryable: false,
-    what: "one of the searched texts was found in plaintext in the data directory",
+    what: "one of the search strings was found in plaintext in the data directory",
     kept: "no file was changed",
     todo: "find out when it was written: while encryption was off, or by another program",
   },

@@ -1,6 +1,6 @@
 /**
  * Parses the arguments of the admin commands. Parsing is strict, because a typo in a key id could
- * name another key.
+ * select a different key.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -30,7 +30,7 @@ export function purposeOf(text: string): "storage" | "log" | "peer" {
 
 const rate = { kind: "size", min: 0, max: 2 ** 40, default: undefined, help: "" } as const;
 
-/** Parses a rate in bytes per second with a unit, such as `50mb`. 0: no limit. */
+/** Parses a rate in bytes per second with a unit, such as `50mb`. 0 means no limit. */
 export function rateOf(text: string): number {
   return parseSetting(rate, text, "--throttle") as number;
 }

@@ -1,7 +1,7 @@
 /**
- * Sends one change to the node, at most once. The change has a random request id, so that a lost
- * response can be requested again. The command does so itself a few times; after that, it prints
- * the id for the user.
+ * Sends one change to the node, at most once. The change has a random request id, so that it can be
+ * retried if the response is lost. The command retries a few times itself, then prints the id for
+ * the user.
  * @module
  */
 
@@ -12,7 +12,7 @@ import type { CliContext } from "../context.ts";
 import type { Options } from "./target.ts";
 
 const attemptsMax = 3;
-/** Between two attempts. The nodes need it to connect again after a rotation of the peer key. */
+/** Delay between attempts. The nodes need this long to reconnect after a peer key rotation. */
 const pauseMs = 700;
 /**
  * After these errors it is unknown whether the change happened. It is safe to repeat the request

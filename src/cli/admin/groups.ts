@@ -1,7 +1,8 @@
 /**
  * Runs a command in the groups of a cluster, one after the other. Each group has its own data keys.
- * Hazards: a KEK that is removed from one group still opens the others, so commands concern all
- * groups by default. The same id is another key in each group, so an id needs `--group`.
+ * Hazards: a KEK that is removed from one group still opens the others, so commands apply to all
+ * groups by default. The same id refers to a different key in each group, so an id requires
+ * `--group`.
  * @module
  */
 import type { Command } from "commander";
@@ -12,17 +13,20 @@ import { addTarget, clientOf, type Options } from "./target.ts";
 /** Runs the command in one group. `clientOf` connects to that group with these options. */
 type Run = (context: CliContext, options: Options) => Promise<void>;
 
-/** As `addTarget`, with `--group`. */
+/** Like `addTarget`, but adds `--group`. */
 export function addGroupTarget(command: Command): Command {
-  return addTarget(command).option("--group <number>", "in a cluster: a group, or `all`");
+  return addTarget(command).option("--group <number>", "in a cluster: a group number, or `all`");
 }
 
-/** Runs the command in the group of `--group`, or else in all. @throws CLUSTER_GROUPS_FAILED. */
+/**
+ * Runs the command in the group given by `--group`, or else in all groups. @throws
+ * CLUSTER_GROUPS_FAILED.
+ */
 export function inGroups(context: CliContext, options: Options, run: Run): Promise<void> {
   return inNamedGroups(context, { group: "all", ...options }, run);
 }
 
-/** The same, but a cluster with several groups needs `--group`. @throws CONFIG_INVALID. */
+/** The same, but requires `--group` if the cluster has several groups. @throws CONFIG_INVALID. */
 export async function inNamedGroups(context: CliContext, given: Options, run: Run): Promise<void> {
   const { group, ...options } = given;
   if (group !== undefined && group !== "all") {

@@ -1,6 +1,6 @@
 /**
- * Lets a long command survive a failover, a restart of the asked node, or a short outage of etcd.
- * A command makes its first call without this, so that a wrong address fails at once.
+ * Lets a long command survive a failover, a restart of the node it is talking to, or a short etcd
+ * outage. A command makes its first call without this, so that a wrong address fails immediately.
  * @module
  */
 
@@ -35,10 +35,11 @@ const outageCodes: readonly ErrorCode[] = [
 ];
 
 /**
- * Repeats a step until it succeeds, for up to five minutes after its first failure.
+ * Retries a step until it succeeds, for up to five minutes after its first failure.
  * @param step - Must be safe to repeat. It should call `clientOf` itself, because a restarted node
- *   may have another port. A long step calls `progressed`, after which a failure is a new outage.
- * @param further - Other coded errors after which the step is repeated.
+ *   may have a different port. A long step calls `progressed`, after which a failure is a new
+ *   outage.
+ * @param further - Other coded errors after which the step is retried.
  * @throws the last error of the step.
  */
 export async function retryOutages<T>(

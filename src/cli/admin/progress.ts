@@ -37,7 +37,7 @@ export class Progress {
   /**
    * Shows the progress.
    * @param part - 0 to 1.
-   * @param note - Text behind the bar.
+   * @param note - Text shown after the bar.
    */
   show(part: number, note: string): void {
     const line = `${renderBar(part)}  ${note}`;
@@ -53,7 +53,7 @@ export class Progress {
     this.#context.err(line);
   }
 
-  /** Ends the line of the bar. */
+  /** Finishes the progress bar's line. */
   end(): void {
     if (this.#drawn > 0) this.#context.redraw?.("\n");
     this.#drawn = 0;

@@ -19,16 +19,16 @@ export function addPlaces(command: Command): Command {
   return command
     .option("--data-dir <dir>", `data directory (default ${settingTable["data-dir"].default})`)
     .option("--state-dir <dir>", `state directory (default ${settingTable["state-dir"].default})`)
-    .option("--config <path>", "configuration file of `serve`");
+    .option("--config <path>", "configuration file, as for `serve`");
 }
 
 /** Adds the flags that select a node, and `--json`. */
 export function addTarget(command: Command): Command {
   return addPlaces(command)
     .option("--url <url>", "URL of the node's admin port, such as http://127.0.0.1:6381")
-    .option("--token-file <path>", "with --url: file with the admin token")
-    .option("--tls-ca <path>", "with --url https: CA of the node's certificate")
-    .option("--tls-cert <path>", "with --url https: client certificate instead of a token")
+    .option("--token-file <path>", "with --url: file containing the admin token")
+    .option("--tls-ca <path>", "with an https --url: CA of the node's certificate")
+    .option("--tls-cert <path>", "with an https --url: client certificate instead of a token")
     .option("--tls-key <path>", "with --tls-cert: its private key")
     .option("--json", "print JSON");
 }
@@ -84,7 +84,7 @@ export function targetOf(context: CliContext, options: Options): AdminTarget {
  * Connects to the node. The client code is loaded only here, so that other commands start faster.
  */
 export async function clientOf(context: CliContext, options: Options): Promise<AdminClient> {
-  // The setting `group` of `serve` has another meaning.
+  // The `group` setting of `serve` has a different meaning.
   const { group, ...others } = options;
   const target = targetOf(context, others);
   const { connectAdmin } = await import("../../servers/admin/client.ts");

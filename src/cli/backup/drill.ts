@@ -29,7 +29,8 @@ function workDirOf({ context: { disk }, options, settings, source }: Session): s
 function note({ context: { disk, clock }, settings, source }: Session, cuts: readonly Cut[]): void {
   const stateDir = settings["state-dir"];
   if (stateDir === "") source.warn("without --state-dir, `status` does not show this drill");
-  // The node could not read root's note, and its own drills could no longer write one.
+  // The node would be unable to read a record written by root, and its own drills could no longer
+  // write one.
   else if (disk.status(disk.realPath(stateDir))?.isForeign)
     source.warn(`\`status\` does not show this drill: run it as the owner of ${stateDir}`);
   else
@@ -53,7 +54,7 @@ export async function drillCommand(session: Session): Promise<number> {
   session.print({ groups: cuts.map(describe), keys, restoreMs, checkMs }, () => [
     ...cutLines(cuts),
     `restored ${keys} keys in ${seconds(restoreMs)}, and verified them in ${seconds(checkMs)}`,
-    "the drill has passed, and its files are removed",
+    "the drill passed, and its files have been removed",
   ]);
   return 0;
 }

@@ -17,11 +17,14 @@ import { renderBytes, renderTable } from "../table.ts";
 import { listOf, type Session } from "./session.ts";
 import { parseTime } from "./time.ts";
 
-/** Only the newest are printed. */
+/** Only the newest matches are printed. */
 const findingsMax = 1000;
 const unusedMax = 20;
 
-/** Those of `--timeline`, or all. @throws BACKUP_NOT_FOUND if there is none. */
+/**
+ * The timelines given with `--timeline`, or else all of them. @throws BACKUP_NOT_FOUND if there are
+ * none.
+ */
 async function wantedTimelines({ source, options }: Session): Promise<TimelineName[]> {
   const all = await timelinesAt(source);
   if (all.length === 0) throw new StrongroomError("BACKUP_NOT_FOUND", source.objects.url);
@@ -54,7 +57,7 @@ function listLines(timelines: readonly Listed[]): string[] {
   const notes = timelines.flatMap(({ timeline, gaps, problem, bases }) => [
     ...gaps.map(({ from, to }) => `${timeline}: gap from ${from.time} to ${to.time}`),
     ...(problem === "" ? [] : [`${timeline}: ${problem}`]),
-    ...(problem === "" && bases.length === 0 ? [`${timeline}: it has no base yet`] : []),
+    ...(problem === "" && bases.length === 0 ? [`${timeline}: no base backup yet`] : []),
   ]);
   const header = ["group", "timeline", "from", "to", "entries", "bases", "newest base"];
   return [...renderTable([header, ...rows]), ...timelines.flatMap(authorLines), ...notes];
@@ -76,11 +79,11 @@ export async function list(session: Session): Promise<number> {
 
 function unusedLines(names: readonly string[]): string[] {
   if (names.length === 0) return [];
-  const shown = names.length > unusedMax ? `, of which --json shows all` : "";
+  const shown = names.length > unusedMax ? ", all of which are listed by --json" : "";
   return [
     ...names.slice(0, unusedMax).map((name) => `UNUSED ${printable(name)}`),
     `unused: ${names.length}${shown}; no restore reads them: a node is uploading or deleting them,`,
-    "or was interrupted, or somebody else has added them",
+    "or was interrupted, or someone else added them",
   ];
 }
 
@@ -113,7 +116,7 @@ export async function verify(session: Session): Promise<number> {
   // The operator would otherwise believe that this KEK opens the backup, too.
   if (session.kekSet.broken.length > 0) throw session.kekSet.broken[0].error;
   if (!timelines.some(({ restorable }) => restorable))
-    throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base");
+    throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base backup");
   const overviews = results.flatMap(({ overview }) => overview ?? []);
   for (const head of expected) await requireHead(overviews, head, listOf(options, "timeline"));
   return 0;
@@ -123,7 +126,7 @@ type Found = TimelineName & Finding;
 
 function findLines(found: readonly Found[], total: number, all: readonly TimelineName[]): string[] {
   const last = found.at(-1);
-  if (last === undefined) return ["not found; the commands that scripts call cannot be seen"];
+  if (last === undefined) return ["not found; commands called from scripts are not visible"];
   const rows = found.map(({ group, timeline, index, timeMs, database, command }) => {
     return [group, timeline, index, renderMs(timeMs), database, command];
   });

@@ -15,7 +15,7 @@ export async function deleteCommand(session: Session, id: string): Promise<numbe
   const { text, isLive } = await describeOwn(timelines.of(name), context.clock.nowMs());
   const about = `timeline ${name.timeline} (${text})`;
   if (isLive && options.yes !== true) throw new StrongroomError("BACKUP_TIMELINE_IN_USE", about);
-  confirmed(options, `this deletes ${about}, and no time of it can be restored afterwards`);
+  confirmed(options, `this deletes ${about}, and none of it can be restored afterwards`);
   const { deleted, oldVersions } = await deleteTimeline(timelines.of(name));
   if (oldVersions > 0) source.warn(`the bucket keeps ${oldVersions} of them as old versions`);
   session.print({ ...name, deleted, oldVersions }, () => [

@@ -26,11 +26,14 @@ interface Definition {
   readonly description: string;
   /** The arguments of each example. */
   readonly examples: readonly string[];
-  /** Further settings that the help lists. */
+  /** Additional settings that the help lists. */
   readonly shown?: readonly string[];
-  /** It changes the destination. */
+  /** True if the command changes the destination. */
   readonly writes?: true;
-  /** Loads its module, so that other commands start faster. @returns the exit status. */
+  /**
+   * Imports the command's module on demand, so that other commands start faster. @returns the exit
+   * status.
+   */
   readonly run: (session: Session, ...words: string[]) => Promise<number>;
 }
 
@@ -40,9 +43,13 @@ function define(command: Command, cli: BackupCli, definition: Definition): void 
   command
     .summary(summary)
     .description(description)
-    .option("--config <path>", "configuration file of `serve`")
+    .option("--config <path>", "configuration file, as for `serve`")
     .option("--json", "print JSON")
-    .option("--retry-for <duration>", "how long an outage of the destination may last", "10m")
+    .option(
+      "--retry-for <duration>",
+      "how long to keep retrying while the destination is unavailable",
+      "10m",
+    )
     .addOption(new Option("--default-key-file").hideHelp())
     .addHelpText("after", `\nExamples:\n${lines.map((line) => line.trimEnd()).join("\n")}`);
   addSettingFlags(command, (name) => always.includes(name) || shown.includes(name));
@@ -58,8 +65,8 @@ function define(command: Command, cli: BackupCli, definition: Definition): void 
 }
 
 const timelineHelp = "a timeline from `backup list`; repeatable, one for each group";
-const expectHelp = "a head from the audit log that the backup must have; repeatable";
-const acceptHelp = `go on despite one of: ${deviations.join(", ")}; repeatable`;
+const expectHelp = "a head from the audit log that the backup must contain; repeatable";
+const acceptHelp = `continue despite one of: ${deviations.join(", ")}; repeatable`;
 
 function addTarget(command: Command): Command {
   return command
@@ -69,7 +76,7 @@ function addTarget(command: Command): Command {
     .option("--expect <head>", expectHelp, collect)
     .option(
       "--apply-erasures <id>",
-      "also repeat this other timeline's erasures; repeatable",
+      "also apply this other timeline's erasures; repeatable",
       collect,
     )
     .option(
@@ -77,15 +84,15 @@ function addTarget(command: Command): Command {
       "keep the keys that this other timeline has erased; repeatable",
       collect,
     )
-    .option("--partial", "accept that groups are missing; with --timeline, take only those")
+    .option("--partial", "accept missing groups; with --timeline, restore only those timelines")
     .option("--accept <what>", acceptHelp, collect);
 }
 
 function addInspection(backup: Command, cli: BackupCli): void {
   const inspect = () => import("./inspect.ts");
   define(backup.command("list"), cli, {
-    summary: "show the times that can be restored",
-    description: "Shows each timeline with the periods that can be restored, and their gaps.",
+    summary: "show the time ranges that can be restored",
+    description: "Shows each timeline with its restorable time ranges and any gaps.",
     examples: [""],
     run: async (session) => (await inspect()).list(session),
   });
@@ -97,23 +104,23 @@ function addInspection(backup: Command, cli: BackupCli): void {
   define(verify, cli, {
     summary: "check that the backup is complete and unchanged",
     description:
-      "Checks the keys and the chain of records, and that all parts exist. Names each object " +
-      "that is missing or changed, and then exits with status 1.",
+      "Verifies the keys and the chain of records, and checks that all parts exist. Lists every " +
+      "missing or modified object, and exits with status 1 if there are any.",
     examples: ["--full"],
     run: async (session) => (await inspect()).verify(session),
   });
   const find = backup
     .command("find")
-    .argument("<command>", "a command that writes, such as FLUSHALL; or PurgeQueue, DeleteQueue")
+    .argument("<command>", "a write command such as FLUSHALL, or PurgeQueue or DeleteQueue")
     .argument("[key]", "only calls with this key or queue")
-    .option("--since <time>", "only from this time on")
+    .option("--since <time>", "only from this time onward")
     .option("--until <time>", "only up to this time")
     .option("--timeline <id>", "search only this timeline; repeatable", collect);
   define(find, cli, {
     summary: "find when a command was run",
     description:
-      "Prints the log index and the time of each call, for --before or --time of a restore. It " +
-      "cannot see the commands that scripts call.",
+      "Prints the log index and time of each call, for use with --before or --time in a " +
+      "restore. Commands called from scripts are not visible.",
     examples: ["FLUSHALL", "DEL user:7", "PurgeQueue orders"],
     run: async (session, command, key) => (await inspect()).find(session, command, key),
   });
@@ -122,13 +129,17 @@ function addInspection(backup: Command, cli: BackupCli): void {
 function addRestoring(backup: Command, cli: BackupCli): void {
   const restore = addTarget(backup.command("restore"))
     .option("--cluster", "write the first node of each group of a new cluster")
-    .option("--plan <file>", "take the states in this file, or write it if it does not exist");
+    .option(
+      "--plan <file>",
+      "restore the states recorded in this file, or create it if it does not exist",
+    );
   define(restore, cli, {
-    summary: "write a new data directory with the state at any time",
+    summary: "restore to a new data directory (point-in-time recovery)",
     description:
-      "Writes the data of one moment into --data-dir, which must be new or empty. The directory " +
-      "gets new data keys, and only the given KEKs open it. With --cluster and several groups, " +
-      "each group gets a directory group-N in it, unless --group selects one.",
+      "Writes the data as of a point in time to --data-dir, which must be new or empty. The " +
+      "directory gets new data keys, which only the given KEKs can unwrap. With --cluster and " +
+      "several groups, each group is written to a subdirectory group-N, unless --group " +
+      "selects one.",
     examples: ["--data-dir rooms-2 --time 2026-12-25T10:00:00Z", "--data-dir new --cluster"],
     shown: ["data-dir", "state-dir", "group", "node-id", "cache-bytes"],
     run: async (session) => (await import("./restore.ts")).restoreCommand(session),
@@ -138,13 +149,16 @@ function addRestoring(backup: Command, cli: BackupCli): void {
   for (const option of restore.options)
     option.description = own[option.attributeName() as keyof typeof own] ?? option.description;
   const file = addTarget(backup.command("export")).requiredOption("--rdb <file>", "the new file");
-  const dialect = new Option("--for <server>", "whose format to use if fields of hashes expire");
+  const dialect = new Option(
+    "--for <server>",
+    "which server's format to use for hash fields with an expiry",
+  );
   file.addOption(dialect.choices(["redis", "valkey"]).default("redis"));
   define(file, cli, {
-    summary: "write the state at any time as a file for Redis or Valkey",
+    summary: "export the data as of any point in time for Redis or Valkey",
     description:
       "Writes the keys and functions of all groups into one RDB file, which is NOT encrypted. " +
-      "It needs space for a restore beside the file.",
+      "It needs enough space next to the file for a temporary restore.",
     examples: ["--rdb dump.rdb"],
     shown: ["cache-bytes"],
     run: async (session) => (await import("./restore.ts")).exportCommand(session),
@@ -159,7 +173,7 @@ function addDrill(backup: Command, cli: BackupCli): void {
     .option("--expect <head>", expectHelp, collect)
     .option("--accept <what>", acceptHelp, collect);
   define(drill, cli, {
-    summary: "test a restore of the newest state, and measure its time",
+    summary: "test and time a restore of the newest state",
     description:
       "Restores the newest state of all groups into a temporary directory, decrypts every record " +
       "in it, and removes it. It only reads the backup, and never contacts etcd. Nodes with the " +
@@ -174,10 +188,10 @@ function addMaintenance(backup: Command, cli: BackupCli): void {
   const withTimeline = (name: string) =>
     backup.command(name).argument("<timeline>", "an id from `backup list`");
   define(withTimeline("delete").option("--yes", "confirm the deletion"), cli, {
-    summary: "delete a timeline for good",
+    summary: "permanently delete a timeline",
     description:
-      "Deletes all objects of a timeline that no node writes any more. A KEK must open it. " +
-      "Without --yes, it only says whose timeline it is.",
+      "Deletes all objects of a timeline that is no longer being written. Requires a KEK that " +
+      "opens it. Without --yes, only shows which database the timeline belongs to.",
     examples: ["TIMELINE", "TIMELINE --yes"],
     writes: true,
     run: async (session, id) => (await import("./maintenance.ts")).deleteCommand(session, id),
@@ -189,10 +203,10 @@ function addMaintenance(backup: Command, cli: BackupCli): void {
     collect,
   );
   define(rewrap, cli, {
-    summary: "let other KEKs open an old timeline",
+    summary: "wrap an old timeline's keys with other KEKs",
     description:
-      "Wraps the keys of a timeline under each given KEK, one of which must open it already. " +
-      "`keys rewrap` does this for the timeline that a node writes.",
+      "Wraps the keys of a timeline under each given KEK, one of which must already open it. " +
+      "`keys rewrap` does this for the timeline that a node is writing.",
     examples: ["--kek file:/etc/strongroom/kek-2 TIMELINE"],
     writes: true,
     run: async (session, id) => (await import("./maintenance.ts")).rewrapCommand(session, id),

@@ -1,6 +1,6 @@
 /**
- * The file of `--plan`: the state of each group that a restore has chosen. Restores on other
- * machines take the same states, even if the backup has grown. It contains no secret.
+ * The `--plan` file, which records the state that a restore chose for each group. Restores on other
+ * machines then use the same states, even if the backup has grown. It contains no secrets.
  * @module
  */
 import type { ErasureChoices } from "../../backup/read/erasures.ts";
@@ -13,7 +13,7 @@ import { isSystemError } from "../../platform/disk/path-errors.ts";
 const version = 1;
 
 export interface PlanFile {
-  /** By timeline. */
+  /** Keyed by timeline. */
   readonly targets: ReadonlyMap<string, Target>;
   /** The value of `--time` or `--before` that it was made for. */
   readonly wanted: string;
@@ -27,7 +27,7 @@ function usable<T>(path: string, work: () => T): T {
   } catch (cause) {
     const isText = cause instanceof SyntaxError || cause instanceof TypeError;
     if (!isText && !isSystemError(cause)) throw cause;
-    const why = isText ? "it is not a plan" : (cause as NodeJS.ErrnoException).code;
+    const why = isText ? "it is not a plan file" : (cause as NodeJS.ErrnoException).code;
     throw new StrongroomError("RESTORE_PLAN_INVALID", `${path}: ${why}`, { cause });
   }
 }

@@ -1,5 +1,6 @@
 /**
- * `backup prune` lets the leader delete the old part of its timeline before `--backup-keep` would.
+ * `backup prune` makes the leader delete the old part of its timeline earlier than `--backup-keep`
+ * would.
  * @module
  */
 import { type Command, Option } from "commander";
@@ -12,14 +13,14 @@ import type { CliContext } from "../context.ts";
 import { parseTime } from "./time.ts";
 
 const examples = `
-The node first takes a base. It keeps the last base before the time, because the times after that
-base need it. With \`now\`, only the new base stays. Other timelines are not changed.
+The node first takes a base backup. It keeps the last base backup before the given time, because
+later times depend on it. With \`now\`, only the new one is kept. Other timelines are not changed.
 
 Examples:
   $ strongroom backup prune --before 2026-12-25T10:00:00Z --data-dir rooms
   $ strongroom backup prune --before now --data-dir rooms`;
 
-/** A time that is only some hours ahead means "now", in another zone or by another clock. */
+/** A time that is only a few hours ahead means "now" in another time zone or on another clock. */
 const aheadMsMax = 2 * 86_400_000;
 
 /** @returns milliseconds since 1970. @throws CONFIG_INVALID. */
@@ -28,32 +29,34 @@ export function beforeMsOf(text: string, nowMs: number): number {
   const beforeMs = parseTime("--before", text);
   if (beforeMs <= nowMs + aheadMsMax) return beforeMs;
   // A mistyped year or month would delete all history.
-  const why = "--before is days ahead: to keep only a new base, use --before now";
+  const why = "--before is days in the future: to keep only a new base backup, use --before now";
   throw new StrongroomError("CONFIG_INVALID", why);
 }
 
 export function addBackupPrune(backup: Command, context: CliContext): void {
   addGroupTarget(backup.command("prune"))
-    .summary("delete the backup's oldest times")
+    .summary("delete the oldest part of the backup")
     .description(
-      "Asks the running node to delete all that no restore to the given time or a later one " +
-        "needs. This cannot be undone.",
+      "Asks the running node to delete everything that is not needed to restore to the given " +
+        "time or later. This cannot be undone.",
     )
-    .requiredOption("--before <time>", "the oldest time that must stay, or `now`")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
-    .addOption(new Option("--yes", "not needed: the command does not ask").hideHelp())
+    .requiredOption("--before <time>", "the oldest time that must remain restorable, or `now`")
+    .option("--request-id <hex>", "retry a request whose response was lost")
+    .addOption(new Option("--yes", "ignored: the command does not ask for confirmation").hideHelp())
     .addHelpText("after", examples)
     .action(async (options: Options) => {
       const beforeMs = beforeMsOf(String(options.before), context.clock.nowMs());
       await inGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
-        if (options.json !== true) context.err("taking a base, then deleting…");
+        if (options.json !== true) context.err("taking a base backup, then deleting…");
         const answer = await change(context, options, (requestId) =>
           client.pruneBackup({ beforeMs, requestId }),
         );
         print(context, options, answer, ({ oldestMs, bases, isComplete }) => [
           `the backup now begins at ${renderTime(oldestMs)}, and has ${bases} base(s)`,
-          ...(isComplete ? [] : ["the older keys are deleted; the node still deletes their data"]),
+          ...(isComplete
+            ? []
+            : ["the older keys have been deleted; the node is still deleting their data"]),
         ]);
       });
     });

@@ -1,5 +1,5 @@
 /**
- * `backup restore` and `backup export`: choose a state, write it, and say how to go on.
+ * `backup restore` and `backup export`: choose a state, write it, and print the next steps.
  * @module
  */
 import type { ErasureChoices } from "../../backup/read/erasures.ts";
@@ -39,7 +39,10 @@ function textOf(target: Target): string {
     : `--time ${renderMs(target.value)}`;
 }
 
-/** The states of all groups. With `--plan`, those of the file, which is written if it is new. */
+/**
+ * The states of all groups. With `--plan`, they come from the file, which is created if it does not
+ * exist.
+ */
 export async function cutsOf(session: Session, choices?: ErasureChoices): Promise<Cut[]> {
   const {
     context: { disk },
@@ -76,7 +79,10 @@ export async function cutsOf(session: Session, choices?: ErasureChoices): Promis
     return planned?.by === "index" && planned.value === index;
   };
   if (known !== null && !cuts.every(isPlanned))
-    throw new StrongroomError("RESTORE_PLAN_INVALID", `${path}: its groups do not fit together`);
+    throw new StrongroomError(
+      "RESTORE_PLAN_INVALID",
+      `${path}: its groups are not consistent with each other`,
+    );
   const id = settings["cluster-id"];
   const found = cuts.map(databaseOf);
   if (id !== undefined && !found.includes(id))
@@ -143,7 +149,7 @@ function ownCuts({ options, settings }: Session, all: readonly Cut[]): readonly 
   if (options.cluster !== true && (all.length > 1 || all[0].slots.includes(0)))
     throw new StrongroomError("BACKUP_SEVERAL_GROUPS", `groups ${groups}`);
   if (cuts.length > 1 && settings["node-id"] !== undefined)
-    throw invalid("node-id names one node: add --group");
+    throw invalid("node-id applies to a single node: add --group");
   return cuts;
 }
 
@@ -151,11 +157,11 @@ function adviceFor(restored: readonly RestoredGroup[], isCluster: boolean): stri
   if (!isCluster)
     return [
       `Start it with \`strongroom serve --data-dir ${restored[0].dataDir}\` and the same --kek.`,
-      "It has no backup until you add --backup, which begins a new timeline.",
+      "It has no backup until you add --backup, which starts a new timeline.",
     ];
   return [
-    "Start one node on each directory, with its --group, the --groups with which the cluster",
-    "began, and an --etcd-root that is not in use. Run `strongroom cluster recover --nodes 1` at",
+    "Start one node on each directory, with its --group, the --groups that the cluster was created",
+    "with, and an --etcd-root that is not in use. Run `strongroom cluster recover --nodes 1` on",
     "each of them. Then start empty nodes.",
   ];
 }
@@ -165,7 +171,7 @@ export async function restoreCommand(session: Session): Promise<number> {
   const { context, options, source, kekSet } = session;
   const dataDir = options.dataDir as string | undefined;
   if (dataDir === undefined && options.plan === undefined)
-    throw invalid("name the new directory with --data-dir");
+    throw invalid("specify the new directory with --data-dir");
   if (dataDir !== undefined)
     whereUsable(dataDir, () => {
       requireOutside(context.disk, dataDir, [source.objects.url]);
@@ -173,20 +179,26 @@ export async function restoreCommand(session: Session): Promise<number> {
     });
   const all = await cutsOf(session);
   if (dataDir === undefined) {
-    const lines = () => [...cutLines(all), `Copy ${options.plan} to each machine that restores.`];
+    const lines = () => [
+      ...cutLines(all),
+      `Copy ${options.plan} to each machine that runs a restore.`,
+    ];
     session.print({ groups: all.map(describe) }, lines);
     return 0;
   }
   const cuts = ownCuts(session, all);
   if (cuts.length < all.length && options.plan === undefined)
-    source.warn("without --plan, the other groups fit only if the backup no longer changes");
+    source.warn(
+      "without --plan, the other groups are consistent only if the backup no longer changes",
+    );
   if (cuts.some(({ timeMs }) => timeMs - context.clock.nowMs() > clockStepMsMax))
     source.warn("this machine's clock is behind the backup, so a node here would refuse writes");
   const { sizes, deps } = partsOf(session);
   const cluster = options.cluster === true;
   const restored = await restore({ ...sizes, dataDir, cuts, cluster }, deps);
   source.warn(
-    "the ACL users and passwords of that time are back, and keys expire by today's clock",
+    "the ACL users and passwords from that time are back in effect, and keys expire by today's " +
+      "clock",
   );
   const groups = cuts.map((cut, nth) => ({ ...describe(cut), ...restored[nth] }));
   const kekIds = kekSet.keks.map(({ id }) => id);
@@ -214,7 +226,9 @@ export async function exportCommand(session: Session): Promise<number> {
   const { keys, libraries, bytes, rdbVersion } = exported;
   source.warn(`${file} is not encrypted`);
   if (rdbVersion === timedHashVersion.redis)
-    source.warn("fields of hashes expire, so the file needs Redis 7.4; Valkey needs --for valkey");
+    source.warn(
+      "some hash fields have an expiry, so the file needs Redis 7.4; Valkey needs --for valkey",
+    );
   session.print({ file, ...exported, groups: cuts.map(describe) }, () => [
     ...cutLines(cuts),
     `wrote ${file}: ${keys} keys, ${libraries} libraries, ${renderBytes(bytes)}, RDB ${rdbVersion}`,

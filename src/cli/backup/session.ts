@@ -35,11 +35,11 @@ export interface Session extends Invoked {
   readonly kekSet: KekSet;
   readonly source: BackupSource;
   readonly timelines: Timelines;
-  /** Prints the result. With `--json`, the warnings are a part of it. */
+  /** Prints the result. With `--json`, the warnings are included in it. */
   print(answer: object, lines: () => readonly string[]): void;
 }
 
-/** Without a terminal, a step that ends sooner prints nothing but its end. */
+/** Without a terminal, a step shorter than this prints only its completion. */
 const quietMs = 500;
 const aliveMs = 60_000;
 
@@ -80,14 +80,14 @@ export async function withSession<T>(
   work: (session: Session) => Promise<T>,
 ): Promise<T> {
   const { context, stop, options } = invoked;
-  // As a setting, the group would need the other settings of a cluster.
+  // As a setting, the group would require the other cluster settings as well.
   const settings = settingsOf(context, { ...options, group: undefined });
   if (settings.backup === undefined)
     throw new StrongroomError("CONFIG_INVALID", "pass --backup as for `serve`, or its --config");
   const specs = keksOf(context, settings);
   if (specs.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
   using held = new DisposableStack();
-  // The timers of a KEK's client do not keep the process alive.
+  // A KEK client's timers do not keep the process alive.
   held.adopt(
     setInterval(() => {}, aliveMs),
     clearInterval,

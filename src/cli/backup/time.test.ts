@@ -10,7 +10,7 @@ test.each(["2026-12-25T10:00:00Z", "2026-12-25 11:00+01:00", "2026-12-25T05:00:0
 
 test.each(["2026-12-25T10:00:00", "2026-12-25", "2026-02-30T10:00:00Z", "1798192800", "now"])(
   "%s is refused",
-  (text) => expect(() => parseTime("--time", text)).toThrow("with its zone"),
+  (text) => expect(() => parseTime("--time", text)).toThrow("with a time zone"),
 );
 
 test("a mistyped year does not prune the whole backup", () => {

@@ -13,5 +13,5 @@ export function parseTime(flag: string, text: string): number {
   const ms = Date.parse(text.toUpperCase().replace(" ", "T"));
   if (date !== undefined && ms >= 0 && new Date(date).getUTCDate() === Number(day)) return ms;
   const examples = "2026-12-25T10:00:00Z or 2026-12-25T11:00:00+01:00";
-  throw new StrongroomError("CONFIG_INVALID", `${flag} takes a time with its zone: ${examples}`);
+  throw new StrongroomError("CONFIG_INVALID", `${flag} takes a time with a time zone: ${examples}`);
 }

@@ -1,5 +1,5 @@
 /**
- * Plans slot migrations, so that all groups own the same number of them.
+ * Plans slot migrations so that all groups own the same number of slots.
  * @module
  */
 
@@ -29,7 +29,7 @@ export function lastSlots(slots: string, count: number): string {
   return formatSlots(table);
 }
 
-/** Moves only slots that exceed the share of their group. */
+/** Moves only the slots that exceed their group's share. */
 export function planBalance(groups: readonly Pick<SlotGroup, "group" | "slots">[]): PlannedMove[] {
   const states = groups.map(({ group, slots }, place) => {
     const share = sizeOf(shareOfSlots(place, groups.length));

@@ -23,7 +23,7 @@ export function addCluster(
   const cluster = program
     .command("cluster")
     .summary("show, add and remove the nodes of a cluster; recover it")
-    .description("Asks one node of a cluster about all nodes. Any node can be asked.");
+    .description("Connects to any node of a cluster, which reports on all nodes.");
   addTarget(cluster.command("status"))
     .summary("show all nodes")
     .description("Shows the address, role and progress of every node of the cluster.")
@@ -33,12 +33,15 @@ export function addCluster(
       print(context, options, { members }, () => renderMembers(members));
     });
   addTarget(cluster.command("doctor"))
-    .summary("find problems of the cluster")
+    .summary("find problems in the cluster")
     .description(
-      "Checks etcd, and the state, position and KEKs of all nodes. Names each problem and what " +
-        "to do. The exit status is 3 if there is one.",
+      "Checks etcd, and the state, position and KEKs of all nodes. Lists each problem and what " +
+        "to do about it. Exits with status 3 if there are any.",
     )
-    .option("--deep", "also compare the data of the nodes; they read all of it, and go on serving")
+    .option(
+      "--deep",
+      "also compare the nodes' data; they read all of it while they continue to serve",
+    )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster doctor --data-dir rooms")
     .action(async (options: Options) => {
       const diagnosis = await diagnose(context, options);
@@ -48,12 +51,13 @@ export function addCluster(
   addSlots(cluster, context);
   addFailover(cluster, context);
   addTarget(cluster.command("leave"))
-    .summary("stop a node for good")
+    .summary("permanently stop a node")
     .description(
-      "Stops the node like SIGTERM. If it leads, it first finishes the writes in progress and " +
-        "lets another node lead. The cluster forgets the node. Then delete its data directory.",
+      "Stops the node as SIGTERM does. If it is the leader, it first finishes the writes in " +
+        "flight and hands over to another node. The cluster forgets the node. Delete its data " +
+        "directory afterwards.",
     )
-    .option("--request-id <id>", "repeat a request whose result was lost")
+    .option("--request-id <id>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster leave --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
@@ -63,13 +67,13 @@ export function addCluster(
       print(context, options, done, () => ["the node is stopping"]);
     });
   addTarget(cluster.command("remove"))
-    .summary("stop another node for good, or forget one that does not run")
+    .summary("permanently stop another node, or forget one that is not running")
     .description(
-      "Removes another node of the cluster, as `cluster leave` does there. Its data must be " +
-        "deleted, or gone already: it may contain data under keys that are retired later.",
+      "Removes another node from the cluster, as if `cluster leave` were run there. Delete its " +
+        "data afterwards, because it may be encrypted under keys that are retired later.",
     )
     .argument("<node>", "id of the node, as in `cluster status`")
-    .option("--request-id <id>", "repeat a request whose result was lost")
+    .option("--request-id <id>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster remove node-62927a06e686fbbe")
     .action(async (node: string, options: Options) => {
       const found = (await allMembers(context, options)).find(({ nodeId }) => nodeId === node);
@@ -77,7 +81,7 @@ export function addCluster(
       const done = await change(context, options, (requestId) =>
         client.leaveCluster({ nodeId: node, requestId }),
       );
-      print(context, options, done, () => [`node ${node} is removed`]);
+      print(context, options, done, () => [`node ${node} has been removed`]);
     });
   return cluster;
 }

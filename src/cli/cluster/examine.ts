@@ -1,6 +1,6 @@
 /**
- * `strongroom cluster doctor` asks one node about etcd and about all groups. A question that fails
- * is a finding, too, and the other questions go on.
+ * `strongroom cluster doctor` queries one node about etcd and all groups. A failed query is
+ * reported as a finding, and the remaining queries still run.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -73,7 +73,9 @@ export async function diagnose(context: CliContext, options: Options): Promise<D
       found.push(...nodeProblems((isOwn ? first : await client.examineGroup()).nodes, nodes));
       const comparison = options.deep === true ? await compare(context, client) : undefined;
       if (comparison === null)
-        found.push("the nodes were not compared, because their data changes too fast: try again");
+        found.push(
+          "the nodes were not compared, because their data is changing too fast: try again",
+        );
       else if (comparison !== undefined) {
         comparisons.push({ group, ...comparison });
         found.push(...comparisonProblems(comparison));

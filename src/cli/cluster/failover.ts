@@ -1,5 +1,5 @@
 /**
- * `cluster failover` lets another node of a group lead.
+ * `cluster failover` hands leadership of a group to another node.
  * @module
  */
 import type { Command } from "commander";
@@ -11,10 +11,10 @@ import type { CliContext } from "../context.ts";
 
 export function addFailover(cluster: Command, context: CliContext): void {
   addTarget(cluster.command("failover"))
-    .summary("let another node lead its group")
-    .description("The leader finishes the writes in progress, and hands over. No write is lost.")
-    .argument("<node>", "id of the node that should lead, as in `cluster status`")
-    .option("--request-id <id>", "repeat a request whose result was lost")
+    .summary("hand leadership of a group to another node")
+    .description("The leader finishes the writes in flight, then hands over. No write is lost.")
+    .argument("<node>", "id of the new leader, as shown by `cluster status`")
+    .option("--request-id <id>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster failover node-62927a06e686fbbe")
     .action(async (nodeId: string, options: Options) => {
       const { members } = await (await clientOf(context, options)).getCluster({

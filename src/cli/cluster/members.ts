@@ -6,7 +6,7 @@ import type { ClusterMember } from "../../servers/admin/client.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 
-/** The nodes of all groups. Only a group itself knows its stopped nodes. */
+/** The nodes of all groups. A stopped node is known only to its own group. */
 export async function allMembers(context: CliContext, options: Options): Promise<ClusterMember[]> {
   const { members } = await (await clientOf(context, options)).getCluster();
   const own = members.find(({ self }) => self)?.group;

@@ -35,7 +35,7 @@ test("migration: it starts again after a failover of minutes, and says so", asyn
   const { seen, done } = scripted([[0, "ended"], undone, ...outage, undone, [2, "ended"]]);
   await done;
   expect(seen.started).toBe(2);
-  expect(seen.lines.join("\n")).toMatch(/was undone.*trying again for 4m/s);
+  expect(seen.lines.join("\n")).toMatch(/was rolled back.*trying again for 4m/s);
 });
 
 test("migration: a repeated command waits for the move that is running", async () => {

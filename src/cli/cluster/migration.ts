@@ -1,7 +1,7 @@
 /**
  * Carries out one slot migration for `cluster move` and `cluster balance`. The nodes undo a
  * migration if a leader changes, so it is started again. Hazard: a request without a response may
- * have started it. So each attempt first looks at the state of both groups.
+ * have started it. So each attempt first checks the state of both groups.
  * @module
  */
 
@@ -16,7 +16,9 @@ import type { CliContext } from "../context.ts";
 import type { PlannedMove } from "./balance.ts";
 
 const pollMs = 300;
-/** Limits the migrations that began and were undone. Waiting for a leader does not count. */
+/**
+ * Maximum number of migrations that start and are rolled back. Waiting for a leader does not count.
+ */
 const attemptsMax = 5;
 
 export interface Migration extends PlannedMove {
@@ -62,7 +64,7 @@ function outcomeIn(groups: readonly SlotGroup[], wanted: Migration, number: numb
     throw new StrongroomError("CLUSTER_NO_LEADER", `group ${wanted.source}`);
   if (move.number > number) {
     if (isDone(groups, wanted)) return "done";
-    return new StrongroomError("SLOTS_MOVE_FAILED", "another move has followed");
+    return new StrongroomError("SLOTS_MOVE_FAILED", "another migration has followed");
   }
   if (move.problem !== "")
     return parseError(move.problem) ?? new StrongroomError("SLOTS_MOVE_FAILED", move.problem);

@@ -1,6 +1,6 @@
 /**
- * `strongroom cluster recover` asks a node for one step of the recovery after the other, and shows
- * the progress. `cluster/recovery/recovery.ts` has the steps.
+ * `strongroom cluster recover` drives a node through the recovery one step at a time and shows the
+ * progress. The steps are in `cluster/recovery/recovery.ts`.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -18,11 +18,11 @@ const pauseMs = 250;
 const stepSeconds = 10;
 
 const states = {
-  ready: "has told its position",
+  ready: "has reported its position",
   empty: "has no data of its own, and does not count",
   busy: "is still applying the log",
   halted: "has halted: restart it",
-  unreachable: "does not answer: check its peer port, or stop it",
+  unreachable: "is not responding: check its peer port, or stop it",
 } as const;
 
 function nodesOf(options: Options): number {
@@ -42,7 +42,7 @@ function progressLines(progress: RecoveryProgress, count: number, from: string):
   if (phase === "starting") return [`node ${chosen} continues the log; waiting for a leader`];
   if (phase === "closed") {
     const seconds = Math.ceil(leftMs / 1000 / stepSeconds) * stepSeconds;
-    return [`the log is closed; in less than ${seconds} s no former leader can serve reads`];
+    return [`the log is closed; former leaders will stop serving reads within ${seconds} s`];
   }
   const ready = nodes.filter(({ state }) => state === "ready").length;
   const missing = from === "" ? `${ready} of ${count} nodes with data are ready` : `node ${from}`;
@@ -56,7 +56,10 @@ function conclude(context: CliContext, options: Options, progress: RecoveryProgr
   const done = `recovered: the log continues after entry ${index} with the data of node ${chosen}`;
   print(context, options, { phase, nodes, logLast, chosen }, () =>
     phase === "intact"
-      ? ["the log is intact: nothing was changed", "If a node waits, see `cluster doctor`."]
+      ? [
+          "the log is intact: nothing was changed",
+          "If a node is still waiting, run `cluster doctor`.",
+        ]
       : [...positions(progress), ...(phase === "done" ? [done] : [])],
   );
   if (phase === "fork") throw new StrongroomError("RECOVERY_FORK");
@@ -86,19 +89,22 @@ export function addRecover(cluster: Command, context: CliContext, stop: StopRequ
   addTarget(cluster.command("recover"))
     .summary("continue with the newest data after etcd was lost or restored")
     .description(
-      "Closes the log of the asked node's group, waits 33 seconds, compares the data of the " +
-        "nodes, and lets the one with the newest data continue the log. It does nothing if the " +
-        "log is intact, and may be repeated. With several groups, ask one node of each.",
+      "Closes the log of the node's group, waits 33 seconds, compares the nodes' data, and " +
+        "continues the log from the node with the newest data. It does nothing if the log is " +
+        "intact, and is safe to repeat. With several groups, run it against one node in each.",
     )
-    .option("--nodes <n>", "number of nodes of the group that have data; it waits for so many")
+    .option(
+      "--nodes <n>",
+      "number of nodes in the group that have data; the command waits for all of them",
+    )
     .option(
       "--from <node>",
-      "continue with the data of this node, even if the log is intact or others have more: " +
-        "the cluster loses their further writes",
+      "continue with this node's data, even if the log is intact or other nodes are ahead; " +
+        "their additional writes are lost",
     )
     .option(
       "--ignore-backup",
-      "continue although the backup has newer writes than the nodes, or cannot be read",
+      "continue even if the backup has newer writes than the nodes or cannot be read",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster recover --nodes 3 --data-dir rooms")
     .action((options: Options) => recover(context, options, stop));

@@ -14,7 +14,7 @@ import { renderTable } from "../table.ts";
 import { lastSlots, type PlannedMove, planBalance, sizeOf } from "./balance.ts";
 import { migrate } from "./migration.ts";
 
-const forceHelp = "move although the groups have different users, functions or settings";
+const forceHelp = "migrate even if the groups have different users, functions or settings";
 
 export function renderGroups(groups: readonly SlotGroup[]): string[] {
   const rows = groups.map(({ group, slots, leader, move }) => [
@@ -45,7 +45,7 @@ function numberOf(options: Options, name: string): number {
   throw new StrongroomError("CONFIG_INVALID", `--${name}: must be a whole number`);
 }
 
-/** The slots that the options name. @throws CONFIG_INVALID. */
+/** The slots that the options select. @throws CONFIG_INVALID. */
 function slotsOf(options: Options, groups: readonly SlotGroup[], source: number): string {
   if ((options.slots === undefined) === (options.count === undefined))
     throw new StrongroomError("CONFIG_INVALID", "use either --slots or --count");
@@ -64,13 +64,14 @@ function addRemoveGroup(cluster: Command, context: CliContext): void {
   addTarget(cluster.command("remove-group"))
     .summary("remove a group that has no slots")
     .description(
-      "Removes a group for good. First move its slots away. Its number cannot be used again.",
+      "Permanently removes a group. Migrate its slots away first. Its number cannot be reused.",
     )
     .argument("<group>", "number of the group")
-    .option("--force", "do not ask the group itself, because its nodes are gone")
+    .option("--force", "do not contact the group itself, because its nodes are gone")
     .option(
       "--give-slots-to <group>",
-      "with --force, if the group's data is lost for good: this group takes its slots, empty",
+      "with --force, if the group's data is permanently lost: the group that takes over its " +
+        "slots, empty",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster remove-group 2 --data-dir rooms")
     .action(async (given: string, options: Options) => {
@@ -88,7 +89,7 @@ function addRemoveGroup(cluster: Command, context: CliContext): void {
         await client.removeGroup({ group, force, ...heir, requestId });
       });
       print(context, options, { group }, () => [
-        `group ${group} is removed: stop its nodes, and delete their data directories`,
+        `group ${group} has been removed: stop its nodes and delete their data directories`,
       ]);
     });
 }
@@ -111,20 +112,21 @@ export function addSlots(cluster: Command, context: CliContext): void {
   addRemoveGroup(cluster, context);
   addTarget(cluster.command("slots"))
     .summary("show which group owns which slots")
-    .description("Shows the groups of the cluster, their hash slots and their last moves.")
-    .option("--keys", "instead: estimate the number of keys in each range of 64 slots")
+    .description("Shows the groups of the cluster, their hash slots and their latest migrations.")
+    .option("--keys", "estimate the number of keys in each range of 64 slots instead")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster slots --data-dir rooms")
     .action((options: Options) => showSlots(context, options));
   addTarget(cluster.command("move"))
-    .summary("move slots to another group")
+    .summary("migrate slots to another group")
     .description(
-      "Moves hash slots with their keys to another group, while clients use them. Waits for the " +
-        "end. The move continues if this command is interrupted.",
+      "Migrates hash slots and their keys to another group while they stay available to " +
+        "clients, and waits for completion. The slot migration continues if this command is " +
+        "interrupted.",
     )
-    .requiredOption("--from <group>", "number of the group that has the slots")
-    .requiredOption("--to <group>", "number of the group that gets them")
+    .requiredOption("--from <group>", "number of the source group")
+    .requiredOption("--to <group>", "number of the target group")
     .option("--slots <list>", "slots such as 0-99,200")
-    .option("--count <number>", "instead: how many slots")
+    .option("--count <number>", "number of slots to move, instead of --slots")
     .option("--force", forceHelp)
     .addHelpText(
       "after",
@@ -141,7 +143,7 @@ export function addSlots(cluster: Command, context: CliContext): void {
   addTarget(cluster.command("balance"))
     .summary("divide the slots evenly among the groups")
     .description(
-      "Moves slots until every group owns the same number. Clients can use them meanwhile.",
+      "Migrates slots until every group owns the same number. They stay available to clients.",
     )
     .option("--force", forceHelp)
     .addHelpText("after", "\nExample:\n  $ strongroom cluster balance --data-dir rooms")

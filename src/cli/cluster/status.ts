@@ -1,5 +1,5 @@
 /**
- * The table of `cluster status`.
+ * The table printed by `cluster status`.
  * @module
  */
 import type { ClusterMember } from "../../servers/admin/client.ts";
@@ -19,7 +19,7 @@ function rowOf(member: ClusterMember, members: readonly ClusterMember[]): (strin
   ];
 }
 
-/** With several groups, the table also has the group of each node and the slots of each group. */
+/** With several groups, the table also shows each node's group and each group's slots. */
 export function renderMembers(members: readonly ClusterMember[]): string[] {
   const head = ["node", "address", "role", "state", "applied", "behind"];
   const groups = groupsOf(members);

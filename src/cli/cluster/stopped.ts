@@ -1,6 +1,6 @@
 /**
  * `cluster close`, `cluster attach` and `cluster detach`: the commands that need no running node.
- * They accept all flags of `serve`, so an operator can use the command line of the node.
+ * They accept all flags of `serve`, so an operator can use the node's own command line.
  * @module
  */
 import type { Command } from "commander";
@@ -18,14 +18,16 @@ import { keksOf } from "../verify/command.ts";
 export interface StoppedParts {
   /** @returns the position of the data. */
   convertDirectory(how: "attach" | "detach", settings: Settings): Promise<Position>;
-  /** @param group - Null: all groups. */
+  /** @param group - Null selects all groups. */
   closeLogs(settings: Settings, group: number | null): Promise<readonly ClosedLog[]>;
 }
 
 const ofDirectories = ["data-dir", "state-dir", "kek", "encryption"];
 
 function addFlags(command: Command, isShown: (name: string) => boolean): Command {
-  command.option("--config <path>", "configuration file of `serve`").option("--json", "print JSON");
+  command
+    .option("--config <path>", "configuration file, as for `serve`")
+    .option("--json", "print JSON");
   addSettingFlags(command, isShown);
   return command;
 }
@@ -36,22 +38,22 @@ async function close(context: CliContext, parts: StoppedParts, options: Options)
     throw new StrongroomError("CONFIG_INVALID", "pass --etcd as for `serve`, or its --config");
   // The group in a node's configuration file does not limit the command.
   const groups = await parts.closeLogs(settings, "group" in options ? settings.group : null);
-  const unknown = `; etcd had nothing of it under ${settings["etcd-root"]}: check --etcd-root`;
+  const unknown = `; etcd had no data for it under ${settings["etcd-root"]}: check --etcd-root`;
   print(context, options, { groups }, () => [
     ...groups.map((one) => `the log of group ${one.group} is closed${one.wasKnown ? "" : unknown}`),
-    "Start all nodes. Then run `strongroom cluster recover --nodes N` at one node of each group.",
+    "Start all nodes. Then run `strongroom cluster recover --nodes N` on one node in each group.",
   ]);
 }
 
 const advice = {
   attach: (index: number) => [
-    `the directory belongs to a member of a cluster now, with all data up to log entry ${index}`,
+    `the directory now belongs to a cluster member, with all data up to log entry ${index}`,
     "Start it with --etcd, and with an --etcd-root that is not in use.",
     "Run `strongroom cluster recover --nodes 1`, then start empty nodes.",
   ],
   detach: (index: number) => [
-    `the directory belongs to a single node now, with the data up to log index ${index}`,
-    "It lacks any later writes of the cluster. Start it without --etcd.",
+    `the directory now belongs to a single node, with the data up to log index ${index}`,
+    "It does not include any later writes to the cluster. Start it without --etcd.",
   ],
 };
 
@@ -67,7 +69,7 @@ function addConversion(
     .action(async (options: Options) => {
       const settings = settingsOf(context, options);
       const kek = [...keksOf(context, settings)];
-      context.err(`opening ${settings["data-dir"]}; this takes as long as a start`);
+      context.err(`opening ${settings["data-dir"]}; this takes as long as starting a node`);
       const { index, session } = await parts.convertDirectory(how, { ...settings, kek });
       print(context, options, { index, session }, () => advice[how](index));
     });
@@ -75,11 +77,11 @@ function addConversion(
 
 export function addStoppedCommands(cluster: Command, context: CliContext, parts: StoppedParts) {
   addFlags(cluster.command("close"), (name) => name.startsWith("etcd") || name === "group")
-    .summary("keep all nodes from using a restored etcd")
+    .summary("prevent all nodes from using a restored etcd")
     .description(
-      "Closes the log of every group, or that of --group. No node leads until `cluster recover` " +
-        "has found the newest data. Run it after a restore of etcd, before any node connects. It " +
-        "deletes no entry, and needs neither a node nor a KEK.",
+      "Closes the log of every group, or only the one given by --group. No node can become " +
+        "leader until `cluster recover` has found the newest data. Run it after restoring etcd, " +
+        "before any node connects. It deletes no entries, and needs neither a node nor a KEK.",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster close --config strongroom.conf")
     .action((options: Options) => close(context, parts, options));
@@ -93,10 +95,10 @@ export function addStoppedCommands(cluster: Command, context: CliContext, parts:
   addConversion(attach, "attach", { context, parts });
   const detach = cluster
     .command("detach")
-    .summary("turn a stopped member of a cluster, or a copy of one, into a single node")
+    .summary("turn a stopped cluster member, or a copy of one, into a single node")
     .description(
-      "Gives the directory a log of its own, and prints the log index that its data has reached. " +
-        "The node's group must own all hash slots. etcd is not needed, and not changed.",
+      "Gives the directory a log of its own, and prints the log index that its data has " +
+        "reached. The node's group must own all hash slots. etcd is neither needed nor changed.",
     );
   addConversion(detach, "detach", { context, parts });
 }

@@ -9,7 +9,7 @@ import { print } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 
-/** The token of the group that the client reaches. @throws CLUSTER_NONE. */
+/** The token of the group that the client is connected to. @throws CLUSTER_NONE. */
 export async function tokenOf(client: AdminClient): Promise<string> {
   return (await client.getCluster({ runningOnly: true })).joinToken;
 }
@@ -22,7 +22,10 @@ async function printToken(context: CliContext, options: Options): Promise<void> 
 export function addJoinToken(cluster: Command, context: CliContext): void {
   addGroupTarget(cluster.command("token"))
     .summary("print the token for `cluster join`")
-    .description("Prints the addresses of etcd and the id of a group as one word. It is no secret.")
+    .description(
+      "Prints the etcd addresses and a group's id as a single token. The token is not " +
+        "confidential.",
+    )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster token --data-dir rooms")
     .action((options: Options) => inGroups(context, options, printToken));
 }

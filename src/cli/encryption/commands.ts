@@ -44,7 +44,7 @@ const steps: readonly Step[] = [
     summary: "encrypt the log",
     description:
       "From now on, every log entry is encrypted, and old plaintext entries are deleted. This " +
-      "cannot be undone. This is the last step: the store must not contain plaintext any more.",
+      "cannot be undone. This is the last step: the store must no longer contain plaintext.",
     doneText: "the log is encrypted",
     call: (client, requestId) => client.enableLogEnvelope({ requestId }),
   },
@@ -54,7 +54,7 @@ function addStep(encryption: Command, context: CliContext, step: Step): void {
   addGroupTarget(encryption.command(step.name))
     .summary(step.summary)
     .description(step.description)
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", `\nExample:\n  $ strongroom encryption ${step.name} --data-dir rooms`)
     .action(async (options: Options) => {
       await inGroups(context, options, async (context, options) => {
@@ -94,7 +94,7 @@ export function addEncryption(program: Command, context: CliContext): void {
   const encryption = program
     .command("encryption")
     .summary("encrypt an unencrypted database")
-    .description("Encrypts an unencrypted database step by step, while it serves.");
+    .description("Encrypts an unencrypted database step by step, without downtime.");
   addCapability(encryption, context);
   for (const step of steps) addStep(encryption, context, step);
 }

@@ -60,7 +60,7 @@ export async function saveCertificate(
   print(context, options, certificate, () => [...render(certificate), `wrote ${out}`]);
 }
 
-/** Each value is a list of keys with commas, or a file with such a list. */
+/** Each value is a comma-separated list of keys, or a file that contains such a list. */
 function publicKeysOf(context: CliContext, values: readonly string[]): string[] {
   const texts = values.map((one) =>
     context.disk.status(one) === null ? one : readText(context, one, "--public-key"),
@@ -74,7 +74,7 @@ function publicKeysOf(context: CliContext, values: readonly string[]): string[] 
   if (keys.every(isPublicKey)) return keys;
   throw new StrongroomError(
     "CONFIG_INVALID",
-    "--public-key: must be 64 hex digits, as `erase status` shows them",
+    "--public-key: must be 64 hex digits, as shown by `erase status`",
   );
 }
 

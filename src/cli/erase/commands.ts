@@ -22,22 +22,22 @@ export function addErase(program: Command, context: CliContext, stop: StopReques
     .summary("delete keys by their prefix, and erase them from all files and backups")
     .description(
       "Deletes the keys with these prefixes in all databases and all groups. This cannot be " +
-        "undone, not even by a restore. A cycle then erases them from the files, and issues a " +
-        "certificate. The application must stop writing these keys first.",
+        "undone, not even by a restore. An erasure cycle then removes them from the files, and " +
+        "issues a certificate. The application must stop writing these keys first.",
     )
-    .option("--prefix <text>", "beginning of the key names; no pattern (repeatable)", collect)
+    .option("--prefix <text>", "key name prefix, not a pattern (repeatable)", collect)
     .option("--prefix-file <path>", "file with one prefix per line")
-    .option("--now", "begin a cycle at once, and then delete all older backups")
-    .option("--wait", "begin a cycle at once, and wait for the certificate")
+    .option("--now", "start a cycle immediately, then delete all older backups")
+    .option("--wait", "start a cycle immediately, and wait for the certificate")
     .option("--yes", "confirm --now: no earlier time can be restored, for any tenant")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", examples)
     .action((options: Options) => erase(context, options, stop));
-  // The command above takes the flags that select the node, wherever they stand.
+  // The parent command handles the flags that select the node, wherever they appear.
   const optionsOf = (subcommand: Command): Options => subcommand.optsWithGlobals();
   addTarget(command.command("status"))
     .summary("show the erasures, the cycle and the public key")
-    .description("Shows how far erasure has come in each group, and what it waits for.")
+    .description("Shows the progress of erasure in each group, and what it is waiting for.")
     .argument("[id]", "show only this erasure", "")
     .addHelpText("after", "\nExample:\n  $ strongroom erase status --data-dir rooms")
     .action((id: string, _, own: Command) => showStatus(context, optionsOf(own), id));
@@ -50,12 +50,12 @@ export function addErase(program: Command, context: CliContext, stop: StopReques
     .action((id: string, _, own: Command) => saveCertificate(context, optionsOf(own), id));
   command
     .command("check")
-    .summary("verify a certificate with the public key")
+    .summary("verify a certificate against the public key")
     .description("Needs no node and no KEK. The exit status is 0 only if the certificate is valid.")
     .argument("<file>", "the certificate")
     .requiredOption(
       "--public-key <key>",
-      "from `erase status`, or a file with it (repeatable)",
+      "the key from `erase status`, or a file containing it (repeatable)",
       collect,
     )
     .option("--previous <file>", "also check that it directly follows this certificate")

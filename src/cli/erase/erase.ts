@@ -1,6 +1,6 @@
 /**
- * `erase` asks for an erasure, and follows it until the keys are deleted, or until its certificate
- * exists. The nodes do the work, so it continues if this command ends.
+ * `erase` requests an erasure and tracks it until the keys are deleted, or until its certificate
+ * exists. The nodes do the work, so it continues if this command exits.
  * @module
  */
 
@@ -27,7 +27,7 @@ const states: readonly ErasureState[] = [
   "expiring",
   "erased",
 ];
-/** The admin port takes requests of 64 KiB. Each prefix adds up to 3 bytes. */
+/** The admin port accepts requests of up to 64 KiB. Each prefix adds up to 3 bytes of overhead. */
 const prefixBytesMax = 60_000;
 const pollBackoff = exponentialBackoff(50, 1000, 1.1);
 /** `--wait` does not wait longer for old backups to expire. */
@@ -50,19 +50,24 @@ function prefixesOf(context: CliContext, options: Options): Buffer[] {
   const { prefix = [], prefixFile } = options as { prefix?: string[]; prefixFile?: string };
   const listed = prefixFile === undefined ? [] : linesOf(context, prefixFile);
   const prefixes = [...prefix.map((text) => Buffer.from(text)), ...listed];
-  if (prefixFile !== undefined && listed.length === 0) throw invalid("--prefix-file: it is empty");
+  if (prefixFile !== undefined && listed.length === 0)
+    throw invalid("--prefix-file: the file is empty");
   if (prefixes.some(({ length }) => length === 0))
-    throw invalid("--prefix: it is empty, and would match all keys; use FLUSHALL for that");
+    throw invalid("--prefix: an empty prefix would match all keys; use FLUSHALL for that");
   if (prefixes.length === 0 && options.now !== true && options.wait !== true)
-    throw invalid("name the keys with --prefix, or erase what is deleted already with --wait");
+    throw invalid(
+      "select the keys with --prefix, or use --wait to erase what has already been deleted",
+    );
   if (prefixes.reduce((sum, { length }) => sum + length + 3, 0) > prefixBytesMax)
-    throw invalid(`the prefixes have more than ${prefixBytesMax} bytes: use several commands`);
+    throw invalid(
+      `the prefixes exceed ${prefixBytesMax} bytes: split them across several commands`,
+    );
   return prefixes;
 }
 
 /** One erasure in all groups. */
 interface Seen {
-  /** That of the slowest group. */
+  /** The state of the slowest group. */
   readonly state: ErasureState;
   readonly keys: number;
   readonly problem: string;
@@ -71,7 +76,8 @@ interface Seen {
 }
 
 function seenIn(groups: readonly ErasureStatus[]): Seen {
-  // A group learns of the erasure a moment after the first one. A later group has no part in it.
+  // A group learns of the erasure shortly after the first group does. A group created later does
+  // not take part.
   const found = groups.flatMap((group) => group.erasures.map((info) => ({ group, info })));
   const rank = ({ state }: ErasureInfo): number => states.indexOf(state);
   const [slowest] = found.toSorted((one, other) => rank(one.info) - rank(other.info));
@@ -167,7 +173,7 @@ function outlookOf(id: string, { state, expectedMs, slowest }: Seen): string {
     return `erased from the nodes; the old backups expire at about ${renderTime(expectedMs)}`;
   const isLater = state === "deleted" && slowest.deadlineMs > 0;
   const when = isLater ? `by ${renderTime(slowest.nextCycleMs)}` : "now";
-  return `a cycle begins ${when}, and erases the keys from the files; then run: ${fetch}`;
+  return `a cycle begins ${when} and erases the keys from the files; then run: ${fetch}`;
 }
 
 export async function erase(

@@ -1,5 +1,5 @@
 /**
- * Asks all groups of a cluster about their erasures, through one node.
+ * Queries all groups of a cluster about their erasures, through one node.
  * @module
  */
 import type { ErasureStatus } from "../../replica/api/erasure-api.ts";
@@ -7,7 +7,7 @@ import type { AdminClient } from "../../servers/admin/client.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 
-/** Runs a call in each group. It finds the node anew, which may have been restarted. */
+/** Runs a call in each group. It looks up the node again, because the node may have restarted. */
 export async function askGroups<Answer>(
   context: CliContext,
   options: Options,
@@ -21,7 +21,7 @@ export async function askGroups<Answer>(
   );
 }
 
-/** @param id - List only this erasure; "": all. */
+/** @param id - List only this erasure, or "" for all. */
 export async function statusOf(client: AdminClient, id: string): Promise<ErasureStatus> {
   return (await client.getErasures({ id })) as ErasureStatus;
 }

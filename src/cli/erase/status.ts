@@ -14,7 +14,7 @@ import { askGroups, statusOf } from "./groups.ts";
 function cycleOf({ cycle, step, bytesLeft }: ErasureStatus): string {
   if (cycle === 0) return "none yet";
   const left = bytesLeft > 1 ? `, ${renderBytes(bytesLeft)} left` : "";
-  return step === "done" ? `${cycle}, done` : `${cycle}, at the step ${step}${left}`;
+  return step === "done" ? `${cycle}, done` : `${cycle}, at step ${step}${left}`;
 }
 
 function renderGroup(status: ErasureStatus): string[] {
@@ -22,7 +22,7 @@ function renderGroup(status: ErasureStatus): string[] {
   const facts = [
     [
       "deadline",
-      deadlineMs === 0 ? "none: only `erase` begins a cycle" : formatDuration(deadlineMs),
+      deadlineMs === 0 ? "none: only `erase` starts a cycle" : formatDuration(deadlineMs),
     ],
     ["erased", `everything that was deleted before ${renderTime(status.erasedBeforeMs)}`],
     ["cycle", cycleOf(status) + (status.late ? ", LATE" : "")],
@@ -43,7 +43,7 @@ function renderGroup(status: ErasureStatus): string[] {
   ];
 }
 
-/** A group that does not answer does not hide the others. @throws CLUSTER_GROUPS_FAILED. */
+/** A group that does not respond does not hide the others. @throws CLUSTER_GROUPS_FAILED. */
 export async function showStatus(context: CliContext, options: Options, id: string): Promise<void> {
   const failed: { readonly group: number; readonly error: StrongroomError }[] = [];
   const answers = await askGroups(context, options, (client, group) =>

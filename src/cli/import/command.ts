@@ -1,6 +1,6 @@
 /**
- * `strongroom import` copies the data of a Redis into a running node: from files, or from a
- * server or cluster that it follows until the application has moved.
+ * `strongroom import` copies Redis data into a running node: from files, or from a server or
+ * cluster that it follows until the application has switched over.
  * @module
  */
 import type { Command } from "commander";
@@ -84,9 +84,10 @@ const conflicts = [
 function checkOptions(options: Options, isLive: boolean): void {
   const invalid = (detail: string) => new StrongroomError("CONFIG_INVALID", detail);
   for (const [one, other] of conflicts)
-    if (options[one] && options[other]) throw invalid(`--${one} and --${other} exclude each other`);
+    if (options[one] && options[other])
+      throw invalid(`--${one} and --${other} are mutually exclusive`);
   if (isLive && options.merge) throw invalid("--merge works only with an RDB file");
-  if (!isLive && options.finish) throw invalid("--finish works only with a running Redis");
+  if (!isLive && options.finish) throw invalid("--finish works only with a running Redis server");
   if (isLive && options.compare && options.flush && !options.finish)
     throw invalid("--compare with --flush needs --finish, or the import would never end");
 }
@@ -134,14 +135,14 @@ async function run({ move, compare }: Steps, options: Options, report: ImportRep
     const keys = await move();
     if (report.hasDifferences && !options.skipUnsupported)
       throw new StrongroomError("IMPORT_INEXACT");
-    if (options.check) report.note("nothing stands in the way of the import");
+    if (options.check) report.note("no obstacles to the import were found");
     else report.note(`the import is complete${keys === 0 ? "" : `: ${keys} keys`}`);
   }
   if (options.compare) report.note(`compared ${await compare()} keys: no difference`);
 }
 
 const examples = `
-Passwords in an address are visible to other users of the machine. Use instead a file
+Passwords in an address are visible to other users of the machine. Instead, use a file
 (--source-password-file, --to-password-file) or the environment (${sourceOptions.variable},
 ${targetOptions.variable}).
 
@@ -155,8 +156,8 @@ Examples:
 
 function addSide(command: Command, prefix: string, name: string): void {
   command
-    .option(`--${prefix}-password-file <path>`, `file with the password of ${name}`)
-    .option(`--${prefix}-ca <path>`, `rediss: CA of the certificate of ${name}`)
+    .option(`--${prefix}-password-file <path>`, `file containing the password for ${name}`)
+    .option(`--${prefix}-ca <path>`, `rediss: CA certificate for ${name}`)
     .option(`--${prefix}-cert <path>`, `rediss: client certificate for ${name}`)
     .option(`--${prefix}-key <path>`, "its private key");
 }
@@ -164,24 +165,27 @@ function addSide(command: Command, prefix: string, name: string): void {
 export function addImport(program: Command, context: CliContext, stop: StopRequest): void {
   const command = program
     .command("import")
-    .summary("copy the data of a Redis into a running node")
+    .summary("copy Redis data into a running node")
     .description(
-      "Copies all databases of Redis up to 8.8 or Valkey up to 9.1: from an RDB file, from " +
-        "append-only files, or from a running server or cluster. It follows a " +
-        "running one like a replica, until you repeat the command with --finish. Ctrl-C " +
-        "interrupts an import, and the same command continues it.",
+      "Copies all databases from Redis (up to 8.8) or Valkey (up to 9.1): from an RDB file, " +
+        "from append-only files, or from a running server or cluster. It follows a running " +
+        "server like a replica, until you repeat the command with --finish. Ctrl-C interrupts " +
+        "an import, and the same command resumes it.",
     )
     .argument("<source>", "an RDB file, an append-only file or directory, or redis[s]://HOST:PORT")
     .option("--to <url>", "the target (default: the node on this machine)")
-    .option("--config <path>", "configuration file of `serve`, for the port of that node")
-    .option("--finish", "end the import as soon as the target has all changes of the source")
-    .option("--check", "list all obstacles of the import, and change nothing")
-    .option("--compare", "only compare both sides; with --finish, --flush or --merge: afterwards")
-    .option("--skip-unsupported", "accept that data is left out or changed, and list it")
-    .option("--flush", "delete all data of the target, once the source is accepted")
+    .option("--config <path>", "configuration file, as for `serve`, to find that node's port")
+    .option("--finish", "finish the import as soon as the target has caught up with the source")
+    .option("--check", "list everything that would prevent the import, without changing anything")
+    .option(
+      "--compare",
+      "only compare both sides; with --finish, --flush or --merge, compare afterwards",
+    )
+    .option("--skip-unsupported", "accept and list data that is skipped or altered")
+    .option("--flush", "delete all data in the target once the source has been accepted")
     .option(
       "--merge",
-      "RDB file: keep other keys of the target, and replace those with equal names",
+      "with an RDB file: keep the target's other keys, and replace those with the same name",
     );
   addSide(command, "source", "the source");
   addSide(command, "to", "the target");

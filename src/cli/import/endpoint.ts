@@ -1,6 +1,6 @@
 /**
- * Reads the addresses `redis://` and `rediss://` of `strongroom import`. Hazard: other users can
- * see the arguments of a process, so a password can also come from a file or from the environment.
+ * Parses the `redis://` and `rediss://` URLs of `strongroom import`. Hazard: other users can see
+ * the arguments of a process, so a password can also come from a file or from the environment.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -44,7 +44,10 @@ function fileOf(context: Secrets, options: Options, name: string): Buffer | unde
   }
 }
 
-/** The part before `@`: `user:password`, `:password`, `password`, or `user` beside a password. */
+/**
+ * The part before `@`: `user:password`, `:password`, `password`, or `user` if the password is given
+ * separately.
+ */
 function loginOf(url: URL, given: string | undefined): string[] {
   const [user, password] = [url.username, url.password].map(decodeURIComponent) as [string, string];
   const secret = given ?? (password === "" ? user : password);

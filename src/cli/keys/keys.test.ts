@@ -165,7 +165,7 @@ test("status: lists a KEK that wraps keys but is not configured", async () => {
   await here("keys", "status");
   const text = out.join("\n");
   expect(text).toMatch(/ storage .* A B /);
-  expect(text).toMatch(/^B {2}gone:kek +- +wrapped keys keys, but is not configured/m);
+  expect(text).toMatch(/^B {2}gone:kek +- +wraps keys, but is not configured/m);
 });
 
 test("rewrap: add, remove, replace; no wrapped key is destroyed without --yes", async () => {
@@ -193,7 +193,7 @@ test("fence, retire, skip: only with --yes", async () => {
   }
   expect(port.node.calls.map(([name]) => name)).toEqual(["fence", "retire", "skip"]);
   expect(asked("skip")[0]?.slice(2)).toEqual([9, "damaged"]);
-  expect(out.at(-1)).toBe("the node serves again");
+  expect(out.at(-1)).toBe("the node is serving again");
   port.node.nodeState = { ...port.node.nodeState, state: "halted" };
   await here("keys", "skip", "9", "--reason", "damaged", "--yes");
   expect(out.at(-1)).toMatch(/still halted: restart it/);

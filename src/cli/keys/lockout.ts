@@ -1,11 +1,11 @@
 /**
- * `keys lockout` ends the access of somebody who has a leaked KEK, and an old copy of the data with
- * the keys that it wraps. It replaces the peer, log and storage keys of all groups, and deletes the
- * SQS access keys, whose secrets are in that copy.
+ * `keys lockout` locks out an attacker who holds a leaked KEK and an old copy of the data,
+ * including the keys that the KEK wraps. It replaces the peer, log and storage keys of all groups,
+ * and deletes the SQS access keys, whose secrets are in that copy.
  *
- * The order matters. The first new peer keys end the connections of the thief. Then the old log
- * keys are fenced. The join tokens name a second set of new peer keys, so every keyring document
- * that such a token accepts is from a log in which all of this has happened.
+ * The order matters. The first new peer keys close the attacker's connections. Then the old log
+ * keys are fenced. The join tokens refer to a second set of new peer keys, so every keyring
+ * document that such a token accepts comes from a log in which all of this has happened. See
  * docs/operations/keks.md.
  * @module
  */
@@ -25,7 +25,7 @@ interface Group {
   readonly client: AdminClient;
 }
 
-/** Repeats a step while the nodes connect again under a new peer key, or elect a leader. */
+/** Retries a step while the nodes reconnect under a new peer key or elect a leader. */
 function withRetries<T>(context: CliContext, step: () => Promise<T>): Promise<T> {
   return retryOutages(context, step, ["LOCKOUT_INCOMPLETE"]);
 }
@@ -85,25 +85,24 @@ class Lockout {
     for (const { group, client } of this.groups) {
       const { keyring } = await client.status();
       const wrapped = keyring.keys.find(({ kekIds }) => kekIds.includes(kekId));
-      if (wrapped !== undefined)
-        refuse(`${kekId} wrapped keys key ${wrapped.id} of group ${group}`);
+      if (wrapped !== undefined) refuse(`${kekId} wraps key ${wrapped.id} of group ${group}`);
       if (keyring.configuredKekIds.includes(kekId))
-        refuse(`${kekId} is configured at node ${keyring.nodeId}`);
+        refuse(`${kekId} is configured on node ${keyring.nodeId}`);
       for (const id of keyring.keys.flatMap(({ kekIds }) => kekIds)) left.add(id);
       const { events } = await client.getKeyHistory();
       wasUsed ||= events.some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
     }
     for (const { nodeId, alive, state, configuredKekIds } of await this.members()) {
-      if (alive && state === "unreachable") refuse(`node ${nodeId} does not answer`);
-      if (configuredKekIds.includes(kekId)) refuse(`${kekId} is configured at node ${nodeId}`);
+      if (alive && state === "unreachable") refuse(`node ${nodeId} is not responding`);
+      if (configuredKekIds.includes(kekId)) refuse(`${kekId} is configured on node ${nodeId}`);
     }
     if (wasUsed) return;
     if (!kekId.includes(":"))
       throw new StrongroomError("CONFIG_INVALID", "--leaked: give the id of a KEK, or file:PATH");
     // A mistyped id passes all checks above.
     this.context.err(
-      `Warning: the history of the keys does not name ${kekId}. Make sure that the leaked KEK is ` +
-        `none of those that wrap the new keys: ${[...left].join(", ")}`,
+      `Warning: ${kekId} does not appear in the key history. Make sure that the leaked KEK is ` +
+        `not among those that wrap the new keys: ${[...left].join(", ")}`,
     );
   }
 
@@ -136,7 +135,7 @@ class Lockout {
     return keys;
   }
 
-  /** Resolves once no node that runs accepts an older peer key. @throws LOCKOUT_INCOMPLETE. */
+  /** Resolves once no running node accepts an older peer key. @throws LOCKOUT_INCOMPLETE. */
   async rotatePeerKeys(): Promise<void> {
     const floors = [...(await this.rotate("peer"))];
     if (!this.inCluster) return;
@@ -160,10 +159,10 @@ class Lockout {
     const deleted = this.options.keepAccessKeys !== true;
     for (const { id, user } of deleted ? keys : []) {
       await this.change((requestId) => client.deleteAccessKey({ id, requestId })).catch((error) => {
-        // An attempt whose answer was lost may have deleted it.
+        // An attempt whose response was lost may already have deleted it.
         if (!isStrongroomError(error, "ACCESS_KEY_REFUSED")) throw error;
       });
-      this.context.err(`deleted the access key ${id} of the user ${user}`);
+      this.context.err(`deleted access key ${id} of user ${user}`);
     }
     const left = new Set(
       (await withRetries(this.context, () => client.listAccessKeys())).keys.map(({ id }) => id),
@@ -185,7 +184,7 @@ class Lockout {
 
 interface Result {
   readonly tokens: readonly { readonly group: number; readonly token: string }[];
-  /** Ids of the nodes that did not run. */
+  /** Ids of the nodes that were not running. */
   readonly away: readonly string[];
   readonly accessKeys: readonly { id: string; user: string; deleted: boolean }[];
 }
@@ -195,10 +194,10 @@ function render({ tokens, away, accessKeys }: Result): string[] {
   if (tokens.length > 0)
     lines.push(
       "",
-      "Start every empty node, and every node that did not run, with `cluster join` and the new",
-      "token of its group. Take the leaked KEK out of its configuration first.",
+      "Start every empty node, and every node that was down, with `cluster join` and the new",
+      "token of its group. Remove the leaked KEK from its configuration first.",
       ...tokens.map(({ group, token }) => `  group ${group}: ${token}`),
-      ...away.map((nodeId) => `  node ${nodeId} did not run`),
+      ...away.map((nodeId) => `  node ${nodeId} was not running`),
     );
   if (accessKeys.length > 0)
     lines.push(
@@ -221,30 +220,29 @@ async function lockOut(context: CliContext, options: Options): Promise<void> {
   const kekId = await kekIdOf(String(options.leaked));
   const lockout = await Lockout.open(context, options);
   await lockout.requireUnused(kekId);
-  // A rotation would continue with a key that an interrupted one has added, perhaps before the
-  // leak.
+  // A rotation would reuse a key that an interrupted rotation added, perhaps before the leak.
   await lockout.fence(({ activatedIndex }) => activatedIndex === 0);
   await lockout.rotatePeerKeys();
   await lockout.rotate("log");
   await lockout.fence(({ purpose }) => purpose === "log");
   await lockout.rotate("storage");
   await lockout.rotatePeerKeys();
-  // Until now, the thief could have created more of them.
+  // Up to this point, the attacker could still have created more of them.
   const accessKeys = await lockout.revokeAccessKeys();
   print(context, options, await lockout.result(accessKeys), render);
 }
 
 export function addKeysLockout(keys: Command, context: CliContext): void {
   addTarget(keys.command("lockout"))
-    .summary("replace all keys that a leaked KEK has opened")
+    .summary("replace all keys exposed by a leaked KEK")
     .description(
       "Rotates the peer, log and storage keys of all groups, fences the old log keys, deletes " +
         "all SQS access keys, and prints new join tokens. Refused while the leaked KEK wraps a " +
-        "key or is configured at a node: run `keys rewrap --remove` first. It can be repeated.",
+        "key or is configured on a node: run `keys rewrap --remove` first. It is safe to repeat.",
     )
     .requiredOption("--leaked <kek>", "id of the KEK, as `keys status` showed it, or its spec")
     .option("--keep-access-keys", "only list the SQS access keys; you must replace them yourself")
-    // The other commands that fence a key ask for it.
+    // Accepted because the other commands that fence a key require it.
     .addOption(new Option("--yes").hideHelp())
     .addHelpText(
       "after",

@@ -17,7 +17,7 @@ import { keksOf } from "../verify/command.ts";
 const heldByBackup =
   "the backup holds the key: retire it, then wait for --backup-keep or run `strongroom backup " +
   "prune --before now`; `backup list` shows whether other timelines are still in use; old " +
-  "versions need a rule of the bucket";
+  "object versions need a lifecycle rule on the bucket";
 
 /** The lines of the output. */
 export function renderProof(view: Proof): string[] {
@@ -85,10 +85,10 @@ export function addKeysProof(
   addGroupTarget(keys.command("proof"))
     .summary("count the data that is left under a key")
     .description(
-      "Counts the data under a key in all files of the node, and signs the result. The exit " +
+      "Counts the data under a key in all of the node's files, and signs the result. The exit " +
         "status is 0 only if there is none.",
     )
-    .argument("[id]", "id of the key; 0: data that is not encrypted")
+    .argument("[id]", "id of the key, or 0 for unencrypted data")
     .option("--out <path>", "also write the proof to a new file, as JSON")
     .option("--verify <path>", "check a saved proof, without a running node")
     .option("--kek <spec...>", "with --verify: KEK of the data directory")

@@ -16,7 +16,7 @@ export function addKeysResync(keys: Command, context: CliContext): void {
         "differences. With --apply, repairs the file.",
     )
     .option("--apply", "repair the file")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom keys resync --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);

@@ -1,6 +1,6 @@
 /**
  * `keys fence` stops all writes under a key. `keys retire` then destroys every wrapped copy of the
- * key; after that, nobody can decrypt data that was under it.
+ * key; after that, data that was encrypted under it can no longer be decrypted.
  * @module
  */
 import type { Command } from "commander";
@@ -14,10 +14,10 @@ import type { CliContext } from "../context.ts";
 export function addKeysFence(keys: Command, context: CliContext): void {
   addGroupTarget(keys.command("fence"))
     .summary("stop all writes under an old key")
-    .description("No node writes under the key any more. Existing data under it stays readable.")
+    .description("No node will write under the key again. Existing data under it stays readable.")
     .argument("<id>", "id of the key")
     .option("--yes", "confirm: this cannot be undone")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom keys fence 1 --yes --data-dir rooms")
     .action(async (given: string, options: Options) => {
       const keyId = keyIdOf(given);
@@ -41,7 +41,7 @@ export function addKeysRetire(keys: Command, context: CliContext): void {
     )
     .argument("<id>", "id of the key")
     .option("--yes", "confirm: this cannot be undone")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom keys retire 1 --yes --data-dir rooms")
     .action(async (given: string, options: Options) => {
       const keyId = keyIdOf(given);

@@ -14,12 +14,12 @@ import { renderTable } from "../table.ts";
 import { healthText, latencyText } from "./status.ts";
 
 const examples = `
-Without a flag, the command tests whether each KEK can wrap and unwrap keys. The exit status is 3 if
-one fails.
-You can only add a KEK from the node's configuration: write the line \`kek SPEC\` into its file and
+Without a flag, the command tests whether each KEK can wrap and unwrap keys, and exits with status 3
+if one fails.
+You can only add a KEK from the node's configuration: add the line \`kek SPEC\` to its file and
 send SIGHUP to the node.
-The old wrapped keys are deleted from older files before it returns. Replace a KEK by itself to
-wrap the keys again with the newest version of the KEK. The node's timeline of the backup follows.
+The old wrapped keys are purged from older files before the command returns. Replace a KEK with
+itself to rewrap the keys with its newest version. The node's backup timeline is updated too.
 
 Examples:
   $ strongroom keys rewrap --data-dir rooms
@@ -63,7 +63,7 @@ async function run(context: CliContext, options: Options): Promise<boolean> {
     return true;
   }
   const gone = remove ?? (replace as string);
-  confirmed(options, `the wrapped copies of KEK ${gone} will be destroyed`);
+  confirmed(options, `the keys wrapped by KEK ${gone} will be destroyed`);
   const ignoreBackup = options.ignoreBackup === true;
   if (by === null) {
     const answer = await change(context, options, (requestId) =>
@@ -93,7 +93,8 @@ export function addKeysRewrap(
     .summary("add, replace or remove a KEK")
     .description(
       "Changes which KEKs wrap the data keys; data is not rewritten. The node checks that the " +
-        "new KEK opens each key before it removes an old copy. The last usable KEK always stays.",
+        "new KEK opens each key before it removes an old copy. The last usable KEK cannot be " +
+        "removed.",
     )
     .option(
       "--add <kek>",
@@ -102,9 +103,9 @@ export function addKeysRewrap(
     .option("--remove <id>", "KEK to remove, by its id in `keys status`")
     .option("--replace <id>", "KEK to replace, by its id in `keys status`")
     .option("--by <kek>", "with --replace: the new KEK, as for --add")
-    .option("--ignore-backup", "remove the KEK although the backup may still need it")
+    .option("--ignore-backup", "remove the KEK even if the backup may still need it")
     .option("--yes", "confirm: wrapped keys will be destroyed")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", examples)
     .action((options: Options) =>
       inGroups(context, options, async (context, options) => end(await run(context, options))),

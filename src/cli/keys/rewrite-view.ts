@@ -16,7 +16,7 @@ function rateText(bytesPerSecond: number): string {
   return bytesPerSecond === 0 ? "no limit" : `at most ${renderBytes(bytesPerSecond)}/s`;
 }
 
-/** The text behind the progress bar. */
+/** The text after the progress bar. */
 export function progressNote(view: RewriteInfo): string {
   const done = `${renderBytes(view.bytesDone)} of ${renderBytes(view.bytesTotal)}`;
   if (view.state === "done") return done;

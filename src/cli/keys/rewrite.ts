@@ -1,7 +1,6 @@
 /**
- * `keys rewrite` re-encrypts the data under an old key while the node serves, at a chosen speed.
- * The node continues the rewrite after a restart. `--wait` only shows the progress; Ctrl-C does not
- * stop the rewrite.
+ * `keys rewrite` re-encrypts the data under an old key online, at a chosen rate. The node resumes
+ * the rewrite after a restart. `--wait` only shows the progress; Ctrl-C does not stop the rewrite.
  * @module
  */
 import type { Command } from "commander";
@@ -76,13 +75,13 @@ async function watch(context: CliContext, options: Options, keyId: number): Prom
         progressed();
         last = info;
         progress.show(partDone(info), progressNote(info));
-        // A corrupted segment pauses a rewrite, and nobody resumes it by waiting.
+        // A corrupted segment pauses a rewrite, and waiting will not resume it.
         if (info.state === "paused") break;
       }
     } finally {
       progress.end();
     }
-    // A node that stops ends the stream early.
+    // A node that is stopping ends the stream early.
     if (last === undefined || last.state === "running")
       throw new StrongroomError("ADMIN_STREAM_BROKEN", "rewrite");
     return last;
@@ -111,16 +110,16 @@ export function addKeysRewrite(
   addGroupTarget(keys.command("rewrite"))
     .summary("re-encrypt the data under an old key")
     .description(
-      "Re-encrypts all data of an old key with the active key, while the node serves. The node " +
-        "continues after a restart. Repeat the command to continue or to change the speed.",
+      "Re-encrypts all data under an old key with the active key, without interrupting service. " +
+        "The node resumes after a restart. Repeat the command to resume or to change the rate.",
     )
-    .argument("<id>", "id of the old key; 0: data that is not encrypted")
+    .argument("<id>", "id of the old key, or 0 for unencrypted data")
     .option("--throttle <bytes>", "maximum bytes per second, such as 50mb; 0: no limit")
     .option("--wait", "show the progress until the rewrite is complete")
     .option("--pause", "pause the rewrite")
-    .option("--resume", "continue a paused rewrite")
-    .option("--cancel", "stop the rewrite; data that is already re-encrypted stays so")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--resume", "resume a paused rewrite")
+    .option("--cancel", "cancel the rewrite; data that was already re-encrypted is not affected")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", examples)
     .action((id: string, options: Options) =>
       inNamedGroups(context, options, async (context, options) =>

@@ -17,15 +17,15 @@ export function addKeysRotate(keys: Command, context: CliContext): void {
     .description(
       "Creates a new data key and makes it the active one: new writes use it immediately, " +
         "without interruption. Existing data stays readable. Every KEK that wraps the old key " +
-        "must also wrap the new one; --without leaves one out, which then cannot open new data.",
+        "must also wrap the new one; --without excludes a KEK, which then cannot open new data.",
     )
     .argument(
       "<purpose>",
-      "storage, log, or peer: the key between nodes, which also signs erasure certificates",
+      "storage, log or peer (the key shared between nodes, which also signs erasure certificates)",
     )
     .option("--if-active <id>", "only rotate if this key is the active one")
     .option("--without <id...>", "KEK that will not wrap the new key, by its id in `keys status`")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom keys rotate storage --data-dir rooms")
     .action(async (given: string, options: Options) => {
       const purpose = purposeOf(given);

@@ -53,8 +53,7 @@ function kekRows(view: KeyringInfo, letters: ReadonlyMap<string, string>): strin
   if (letters.size === 0) return ["no KEK configured"];
   const rows = [...letters].map(([id, letter]) => {
     const kek = view.keks.find((one) => one.id === id);
-    if (kek === undefined)
-      return [letter, id, "-", "wrapped keys keys, but is not configured", "-"];
+    if (kek === undefined) return [letter, id, "-", "wraps keys, but is not configured", "-"];
     return [letter, id, kek.provider, healthText(kek), latencyText(kek)];
   });
   return renderTable([["", "KEK", "provider", "health", "latency"], ...rows]);

@@ -1,5 +1,5 @@
 /**
- * `keys register` registers the node again as a writer. `keys skip` lets a halted node skip a log
+ * `keys register` re-registers the node as a writer. `keys skip` lets a halted node skip a log
  * entry.
  * @module
  */
@@ -13,11 +13,11 @@ import type { CliContext } from "../context.ts";
 
 export function addKeysRegister(keys: Command, context: CliContext): void {
   addTarget(keys.command("register"))
-    .summary("register this node again as a writer")
+    .summary("re-register this node as a writer")
     .description(
       "Registers the node under the active keys with new epochs, salts and a new session.",
     )
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom keys register --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
@@ -38,7 +38,7 @@ export function addKeysSkip(keys: Command, context: CliContext): void {
     .argument("<index>", "index of the entry, as in the node's error message")
     .requiredOption("--reason <text>", "why the entry can be skipped")
     .option("--yes", "confirm: the writes in the entry are lost")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText(
       "after",
       '\nExample:\n  $ strongroom keys skip 812 --reason "corrupted, see INC-7" --yes',
@@ -56,7 +56,7 @@ export function addKeysSkip(keys: Command, context: CliContext): void {
       const status = await client.status().catch(() => null);
       const after: Record<string, string> = {
         halted: "the node is still halted: restart it to skip the entry",
-        serving: "the node serves again",
+        serving: "the node is serving again",
       };
       print(context, options, answer, (view) => {
         const state = after[status?.keyring.state ?? ""];

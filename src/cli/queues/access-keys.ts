@@ -11,12 +11,12 @@ import { renderTable } from "../table.ts";
 
 export function addAccessKeys(program: Command, context: CliContext): void {
   const keys = program.command("access-keys").summary("manage the access keys of SQS clients");
-  keys.description("An access key belongs to an ACL user, whose rules decide what it may do.");
+  keys.description("An access key belongs to an ACL user, whose rules determine what it can do.");
   addTarget(keys.command("create"))
     .summary("create an access key for an ACL user")
     .description("Prints the id and the secret of a new key. The secret is shown only once.")
     .argument("<user>", "name of the ACL user")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom access-keys create shop --data-dir rooms")
     .action(async (user: string, options: Options) => {
       const client = await clientOf(context, options);
@@ -27,11 +27,11 @@ export function addAccessKeys(program: Command, context: CliContext): void {
         `AWS_ACCESS_KEY_ID=${id}`,
         `AWS_SECRET_ACCESS_KEY=${secret}`,
       ]);
-      if (options.json !== true) context.err("Save the secret now: it is not shown again.");
+      if (options.json !== true) context.err("Save the secret now: it will not be shown again.");
     });
   addTarget(keys.command("list"))
     .summary("list the access keys")
-    .description("Shows the id, the user and the age of each key, but no secret.")
+    .description("Shows each key's id, user and age, but not its secret.")
     .addHelpText("after", "\nExample:\n  $ strongroom access-keys list --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
@@ -44,9 +44,9 @@ export function addAccessKeys(program: Command, context: CliContext): void {
     });
   addTarget(keys.command("delete"))
     .summary("delete an access key")
-    .description("All nodes refuse the key at once.")
+    .description("All nodes reject the key immediately.")
     .argument("<id>", "id of the key")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom access-keys delete SRAK5T2M7QX3B6ZJ4WHN")
     .action(async (id: string, options: Options) => {
       const client = await clientOf(context, options);

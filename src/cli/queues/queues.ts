@@ -35,7 +35,7 @@ async function list(context: CliContext, options: Options): Promise<void> {
   } while (after !== "");
   print(context, options, { queues }, () => {
     if (queues.length === 0)
-      return ["there are no such queues; SQS clients create them with CreateQueue"];
+      return ["no matching queues; SQS clients create them with CreateQueue"];
     const head = ["queue", "visible", "in flight", "delayed", "oldest", "dead letters go to"];
     const rows = queues.map((one) => [
       one.name,
@@ -66,7 +66,7 @@ function describe(queue: QueueView): string[] {
       ? []
       : [["dead letters", `go to ${target} after ${queue.maxReceiveCount} receives`]]),
     ...(sources.length === 0 ? [] : [["dead letters", `come from ${sources.join(", ")}`]]),
-    // Clients choose the tags, which must not control the terminal.
+    // Clients choose the tags, so they must not be able to send control sequences to the terminal.
     ...Object.entries(queue.tags).map((pair) => ["tag", pair.map(quoted).join(" = ")]),
   ];
   const attributes = Object.entries(queue.attributes)
@@ -124,30 +124,32 @@ async function redrive(context: CliContext, options: Options, queue: string): Pr
 
 export function addQueues(program: Command, context: CliContext): void {
   const queues = program.command("queues").summary("show, empty and redrive SQS queues");
-  queues.description("Works on the SQS queues of a node or cluster. Any node answers.");
+  queues.description("Manages the SQS queues of a node or cluster. You can connect to any node.");
   addTarget(queues.command("list"))
-    .summary("list the queues with their messages")
-    .description("Shows for each queue how many messages it has, and the age of the oldest one.")
-    .option("--prefix <text>", "only queues whose name begins with this text")
+    .summary("list the queues with their message counts")
+    .description("Shows the number of messages in each queue, and the age of the oldest one.")
+    .option("--prefix <text>", "only queues whose name starts with this prefix")
     .addHelpText("after", "\nExample:\n  $ strongroom queues list --data-dir rooms")
     .action((options: Options) => list(context, options));
   addTarget(queues.command("show"))
     .summary("show the settings of a queue")
-    .description("Shows the counts, attributes, tags and redrives of a queue, but no message.")
+    .description("Shows a queue's counts, attributes, tags and redrives, but not its messages.")
     .argument("<queue>", "name of the queue")
     .addHelpText("after", "\nExample:\n  $ strongroom queues show orders --data-dir rooms")
     .action(async (name: string, options: Options) => {
       print(context, options, await find(await clientOf(context, options), name), describe);
     });
   addTarget(queues.command("purge"))
-    .summary("delete all messages of a queue")
-    .description("Deletes all messages of a queue, also those in flight. The queue stays.")
+    .summary("delete all messages in a queue")
+    .description(
+      "Deletes all messages in a queue, including those in flight. The queue itself is kept.",
+    )
     .argument("<queue>", "name of the queue")
     .option("--yes", "confirm: the messages are lost")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom queues purge orders --yes --data-dir rooms")
     .action(async (queue: string, options: Options) => {
-      confirmed(options, "all messages of the queue will be deleted");
+      confirmed(options, "all messages in the queue will be deleted");
       const client = await clientOf(context, options);
       const answer = await change(context, options, (requestId) =>
         client.purgeQueue({ queue, requestId }),
@@ -155,17 +157,17 @@ export function addQueues(program: Command, context: CliContext): void {
       print(context, options, answer, ({ deleted }) => [`deleted ${deleted} messages`]);
     });
   addTarget(queues.command("redrive"))
-    .summary("move the messages of a dead-letter queue back")
+    .summary("move messages from a dead-letter queue back to their source")
     .description(
-      "Moves the visible messages of a dead-letter queue to the queues that " +
-        "they came from. The node continues after Ctrl-C, a restart or a failover.",
+      "Moves the visible messages in a dead-letter queue back to their source queues. The " +
+        "redrive continues after Ctrl-C, a restart or a failover.",
     )
     .argument("<queue>", "name of the dead-letter queue")
     .option("--to <queue>", "move all of them to this queue instead")
     .option("--rate <count>", "messages per second, up to 500; default: no limit")
-    .option("--no-wait", "do not wait for the end")
-    .option("--cancel", "end the running redrive; moved messages stay where they are")
-    .option("--request-id <hex>", "get the result of an earlier attempt")
+    .option("--no-wait", "do not wait for the redrive to finish")
+    .option("--cancel", "cancel the running redrive; messages already moved stay where they are")
+    .option("--request-id <hex>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom queues redrive orders-dead --data-dir rooms")
     .action((queue: string, options: Options) => redrive(context, options, queue));
 }

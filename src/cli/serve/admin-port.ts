@@ -41,7 +41,7 @@ import type { Logger } from "./logger.ts";
 import type { StartProgress } from "./progress.ts";
 
 const adminPortDefault = 6381;
-/** A new connection closes the oldest one, so idle ones cannot block a probe. */
+/** A new connection evicts the oldest one, so idle connections cannot block a probe. */
 const healthConnectionsMax = 12;
 
 function readPem(context: CliContext, path: string): Buffer {
@@ -87,7 +87,7 @@ async function openHealthPort(settings: Settings, admin: AdminServer): Promise<H
 
 export interface AdminPort {
   readonly url: string;
-  /** Ends the start: the port answers calls from now on. */
+  /** Marks startup as complete. The port answers calls from now on. */
   attach(node: AttachedNode): void;
   /**
    * Reads the certificates again. The returned function applies them to new connections.
@@ -101,11 +101,11 @@ export interface AttachedNode {
   readonly backend: AdminBackend;
   /** True once clients can connect. */
   readonly listens: () => boolean;
-  /** Metrics of the Redis server; null before it listens. */
+  /** Metrics of the Redis server. Null until it is listening. */
   readonly commands: () => CommandMetrics | null;
-  /** The Redis server; null before it listens. */
+  /** The Redis server. Null until it is listening. */
   readonly redis?: () => RedisServer | null;
-  /** Null before it listens. */
+  /** Null until it is listening. */
   readonly queues: () => QueueOperations | null;
 }
 
@@ -142,8 +142,9 @@ function tokensOf({ disk, random }: CliContext, stateDir: string, dataDir: strin
   const folder = stateFolderOf(stateDir, dataDir);
   return whereStateUsable(stateDir, () => {
     disk.makeDirectory(folder);
-    // A killed node left its address, which another program may have by now. It goes before there
-    // is a token that opens this node. The killed node may have used another path.
+    // A killed node leaves its address behind, and another program may be using it by now. Remove
+    // it before writing a token that grants access to this node. The killed node may have used a
+    // different path.
     const directory = identityOf(dataDir);
     for (const one of stateFolders(disk, stateDir))
       if (one === folder || readRunFile(disk, one)?.directory === directory)
@@ -197,7 +198,7 @@ export async function openAdminPort(
     prepareTls: (next) => {
       const read = tlsOf(context, next);
       if (tls === undefined || read === undefined) return () => {};
-      // Only a restart adds or removes the check of client certificates.
+      // Client certificate verification can be turned on or off only by a restart.
       const { cert, key } = read;
       const used = { cert, key, ...(tls.ca === undefined ? {} : { ca: read.ca ?? tls.ca }) };
       const renew = server.prepareTls(used);

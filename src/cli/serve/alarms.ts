@@ -1,61 +1,71 @@
 /**
- * The log message of each alarm. The log line also has the machine-readable `event` and the
- * `detail` of the single case.
+ * The log message for each alarm. The log line also includes the machine-readable `event` and the
+ * `detail` of the specific occurrence.
  * @module
  */
 export const alarmMessages: Readonly<Record<string, string>> = {
-  "backup-damaged": "the backup has lost an object; the next base uploads its data again",
-  "backup-failed": "the backup does not advance; writes go on, and the node tries again",
-  "backup-gap": "the backup lacks some writes; it is complete again after the next base",
-  "backup-hold-ended": "the log no longer keeps its entries for the backup, which may get a gap",
-  "backup-missing": "the database had a backup, but this node has started without one",
-  "backup-new-timeline": "the backup does not continue this data; the node begins a new timeline",
-  clearing: "removed keys could not be purged from old files; the next start tries again",
-  clock: "the system clock does not fit the last commit; writes are refused",
-  "command-blocked": "a command has made the node restart repeatedly, and is blocked for its user",
+  "backup-damaged":
+    "the backup has lost an object; the next base backup will upload its data again",
+  "backup-failed": "the backup is not making progress; writes continue, and the node will retry",
+  "backup-gap":
+    "the backup is missing some writes; it will be complete again after the next base backup",
+  "backup-hold-ended":
+    "the log no longer retains entries for the backup, which may end up with a gap",
+  "backup-missing": "the database had a backup, but this node was started without one",
+  "backup-new-timeline": "the backup does not match this data; the node is starting a new timeline",
+  clearing: "removed keys could not be purged from old files; the next start will retry",
+  clock: "the system clock is too far from the last commit; writes are refused",
+  "command-blocked": "a command has crashed the node repeatedly, and is now blocked for its user",
   "control-noop": "a key change had no effect",
   "control-refused": "a key change was refused",
-  "data-dir-gone": "the data directory was removed; the node starts with an empty one",
-  "disk-full": "the disk is full; the node waits for free space",
+  "data-dir-gone": "the data directory was removed; the node is starting with an empty one",
+  "disk-full": "the disk is full; the node is waiting for free space",
   "document-refused":
     "the keyring document in etcd is missing or not authentic; the node ignores it",
-  "entry-dropped": "dropped a log entry that could not be applied; no client had a reply from it",
+  "entry-dropped":
+    "dropped a log entry that could not be applied; no client had received a reply for it",
   "entry-failed": "the node could not apply a log entry",
-  "entry-skipped": "skipped a log entry as an operator requested; its writes are lost",
-  "erasure-blocked": "an erasure cannot continue; the node tries again",
-  "erasure-late": "erasure is behind its schedule, and may miss --erase-within",
+  "entry-skipped": "skipped a log entry at an operator's request; its writes are lost",
+  "erasure-blocked": "an erasure cannot continue; the node will retry",
+  "erasure-late": "erasure is behind schedule and may miss --erase-within",
   "flush-failed": "changes could not be flushed to the store; they are safe in the log",
-  "founding-waits": "etcd has no database for this node; the node waits",
+  "founding-waits": "etcd has no database for this node; the node is waiting",
   halted: "the node stopped applying the log",
-  "history-forked": "the node has data that the cluster's history lacks; it keeps it, and waits",
+  "history-forked":
+    "the node has data that is missing from the cluster's history; it is keeping the data and " +
+    "waiting",
   "kek-broken": "a configured KEK cannot be used",
   "kek-not-configured": "a KEK that wraps data keys is not configured",
-  "kek-unavailable": "a KEK does not respond; the node tries again",
-  "kek-unhealthy": "the check of a KEK failed",
+  "kek-unavailable": "a KEK is not responding; the node will retry",
+  "kek-unhealthy": "a KEK health check failed",
   "kek-wraps-missing": "a configured KEK cannot open all data keys",
   "keyring-not-published": "new nodes cannot join the cluster with the newest keys yet",
-  "leadership-failed": "the node could not take over, and lets another one lead",
-  "left-behind": "the node was behind for too long, and takes the data of another one",
-  "life-refused": "etcd has the record of a node that is not authentic; the node ignores it",
-  "lock-soon": "no KEK opens the data keys; the node stops when --lock-without-kek has passed",
-  locked: "no KEK has opened the data keys for too long; the node stops",
-  "log-continued": "the cluster's log continues with the data of this node",
-  "log-truncate": "old log files could not be deleted; the next flush tries again",
-  "observer-failed": "a bug has lost a reply, an event or a statistic; the data is not affected",
+  "leadership-failed": "the node could not take over, and is leaving leadership to another node",
+  "left-behind": "the node has fallen too far behind, and is copying the data from another node",
+  "life-refused": "etcd contains a liveness record that is not authentic; the node ignores it",
+  "lock-soon": "no KEK can open the data keys; the node will stop when --lock-without-kek expires",
+  locked: "no KEK has been able to open the data keys for too long; the node is stopping",
+  "log-continued": "the cluster's log continues from this node's data",
+  "log-truncate": "old log files could not be deleted; the next flush will retry",
+  "observer-failed":
+    "a reply, event or statistic was lost because of a bug; the data is not affected",
   "pages-lost": "the disk space of a deleted collection could not be freed",
   "progress-unrecorded":
     "the progress file cannot be written, so the node cannot drop a request that crashes it",
   "record-damaged": "a stored record is corrupted",
-  "recovery-needed": "the cluster's log is lost or closed; the node waits for `cluster recover`",
-  "registration-waits": "the node cannot register at the leader, and changes nothing on its disk",
-  "rejoin-failed": "the node could not take the data of another one yet; it tries again",
+  "recovery-needed":
+    "the cluster's log is lost or closed; the node is waiting for `cluster recover`",
+  "registration-waits":
+    "the node cannot register with the leader, and will not write to its disk until it can",
+  "rejoin-failed": "the node could not copy the data from another node; it will retry",
   "restart-needed": "restart the node to skip the log entry",
-  resync: "the node reloads its data, or copies that of another node, to get past a failed entry",
+  resync:
+    "the node is reloading its data, or copying it from another node, to get past a failed entry",
   "rewrite-damaged": "a key rewrite is paused because of corrupted segments",
   "rotation-failed": "a key rotation failed",
   "segment-set-aside": "a store segment cannot be compacted because it is corrupted or unreadable",
   "sidecar-passed-over": "encryption/keys.json cannot be used; rebuilding it from the store",
   "sidecar-rebuilt": "rebuilt encryption/keys.json from the store and the log",
-  "snapshot-received": "received the data of another node",
-  "snapshot-waits": "the node needs the data of another one, and none can send it now",
+  "snapshot-received": "received a snapshot from another node",
+  "snapshot-waits": "the node needs a snapshot, but no other node can send one right now",
 };

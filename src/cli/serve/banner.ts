@@ -16,7 +16,7 @@ export interface BannerFacts {
   readonly settings: Settings;
   /** Absolute path of the data directory. */
   readonly dataDir: string;
-  /** Port without TLS; 0: none. */
+  /** Port without TLS, or 0 for none. */
   readonly port: number;
   readonly status: Pick<
     NodeStatus,
@@ -27,7 +27,7 @@ export interface BannerFacts {
   readonly created: boolean;
 }
 
-/** An address of the node; null if it listens on the loopback. */
+/** One of the node's addresses. Null if it listens on loopback. */
 function otherHost(settings: Settings): string | null {
   const hosts = settings.bind.map((one) => parseBind(one).host);
   return hosts.some((host) => isLoopback(host) || /^(0\.0\.0\.0|::)$/.test(host)) ? null : hosts[0];
@@ -60,7 +60,7 @@ function consoleLine({ context, dataDir, settings }: BannerFacts): string {
   return `${isClone ? "npm run strongroom --" : "strongroom"} console --data-dir ${dataDir}${own}`;
 }
 
-/** For a member of a cluster that cannot join at its start. */
+/** For a cluster member that cannot join at startup. */
 export function waitingLines(version: string, { writesRefused }: BannerFacts["status"]): string[] {
   return [
     `Strongroom ${version} is WAITING: it accepts no clients`,
@@ -117,7 +117,7 @@ export function banner(facts: BannerFacts): string[] {
 export function newKeyAdvice(path: string): string[] {
   return [
     `Created a new key file: ${path} (32 bytes, readable only by you)`,
-    "  Keep a copy in another place, separate from the data and its backups.",
+    "  Keep a copy in a safe place, separate from the data and its backups.",
     "  Without this file, nobody can read the data, not even you.",
     "",
   ];

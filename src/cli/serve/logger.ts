@@ -1,5 +1,5 @@
 /**
- * The node's log: JSON lines on standard error. The code chooses each logged field by hand, so no
+ * The node's log: JSON lines on standard error. Every logged field is selected explicitly, so no
  * command, key, value or password is logged. The message of an unexpected error may quote data, so
  * the log contains only its kind and stack locations.
  * @module
@@ -17,7 +17,7 @@ const waitingBytesMax = 2 ** 20;
 export function openLogger(level: string, fd = 2): Logger {
   const options = { level, base: { pid: process.pid }, timestamp: () => `,"time":"${now()}"` };
   const lines = destination({ fd, sync: true, maxLength: waitingBytesMax });
-  // A full disk must not end the node. Unwritten lines wait in memory.
+  // A full disk must not stop the node. Unwritten lines are buffered in memory.
   lines.on("error", () => {});
   return pino(options, lines);
 }

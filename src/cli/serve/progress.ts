@@ -1,5 +1,5 @@
 /**
- * The progress of a start, for the log and for the admin port.
+ * Startup progress, for the log and the admin port.
  * @module
  */
 import type { Clock } from "../../base/ports.ts";
@@ -25,7 +25,7 @@ export class StartProgress {
     this.logger = logger;
   }
 
-  /** The present step, in a few words. */
+  /** The current step, in a few words. */
   get text(): string {
     const { entry, last } = this;
     return entry === 0 ? this.step : `replaying log entry ${entry} of ${last}`;

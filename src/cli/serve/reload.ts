@@ -1,6 +1,6 @@
 /**
- * Handles SIGHUP: reads the settings again and passes them to the parts that can change while the
- * node runs. Invalid settings change nothing and are logged.
+ * Handles SIGHUP: rereads the settings and passes them to the components that can be reconfigured
+ * at run time. Invalid settings change nothing and are logged.
  * @module
  */
 
@@ -12,13 +12,14 @@ import { type Logger, loggableFields } from "./logger.ts";
 type Commit = () => void;
 
 /**
- * Checks the new settings, or throws and changes nothing. The returned function applies them. It is
- * called when no part has refused them. Only the last part may change something before.
+ * Validates the new settings, or throws without changing anything. The returned function applies
+ * them, and is called only if no component has rejected them. Only the last component may make
+ * changes during validation.
  */
 export type Reloadable = (settings: Settings) => Promise<Commit>;
 
 const reloaded: readonly SettingName[] = ["kek", "log-level", "tls-cert", "tls-key", "tls-ca"];
-/** Other files may take their place, but a restart adds or removes them. */
+/** These files can be replaced by others, but adding or removing them requires a restart. */
 const replaced: readonly SettingName[] = ["admin-tls-cert", "admin-tls-key", "admin-tls-ca"];
 
 /** The names of the changed settings that SIGHUP does not apply. */
@@ -39,7 +40,7 @@ function changedSettings(before: Settings, after: Settings): SettingName[] {
     const now = after[name];
     if (reloaded.includes(name)) return false;
     if (replaced.includes(name)) return (old === undefined) !== (now === undefined);
-    // A secret from the environment was deleted there after the first reading.
+    // Secrets are deleted from the environment after they are first read.
     const row: Setting = settingTable[name];
     if (row.secret === true && now === undefined) return false;
     return JSON.stringify(old) !== JSON.stringify(now);
@@ -50,8 +51,8 @@ export class Reload {
   private readonly read: () => Settings;
   private readonly logger: Logger;
   /**
-   * Null while the node starts. A reload that is requested during the start runs when the node
-   * serves.
+   * Null while the node is starting. A reload requested during startup runs once the node is
+   * serving.
    */
   private parts: readonly Reloadable[] | null = null;
   private asked = false;
@@ -68,7 +69,7 @@ export class Reload {
     void this.run();
   }
 
-  /** Called when the node serves. */
+  /** Called once the node is serving. */
   begin(parts: readonly Reloadable[]): void {
     this.parts = parts;
     void this.run();

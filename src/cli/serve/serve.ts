@@ -33,14 +33,14 @@ import type { StopReason, StopRequest } from "./stop.ts";
 
 /** The methods of a node that `serve` uses. */
 export interface ServedNode extends AdminBackend {
-  /** Resolves once a member of a cluster does not wait any more. */
+  /** Resolves once a cluster member has stopped waiting. */
   readonly joined?: Promise<void>;
   /** Flushes and closes everything. */
   close(): Promise<void>;
 }
 
 export interface Listening {
-  /** Port without TLS; 0: none. */
+  /** Port without TLS, or 0 for none. */
   readonly port: number;
   readonly redis?: RedisServer;
   /** Counters for metrics. */
@@ -54,16 +54,16 @@ export interface Listening {
   close(): Promise<void>;
 }
 
-/** The calls of a node while it opens. */
+/** Callbacks from a node while it is opening. */
 export interface StartHooks {
   /** The node has locked its data directory. */
   locked(): Promise<void>;
   replaying(index: number, last: number): void;
-  /** The start cannot continue yet. */
+  /** Startup cannot continue yet. */
   waiting(reason: string): void;
 }
 
-/** The parts of a running server. `bin` passes the real ones, tests pass fakes. */
+/** The components of a running server. `bin` passes the real ones, tests pass fakes. */
 export interface ServeParts<Node extends ServedNode> {
   openNode(
     settings: Settings,
@@ -125,9 +125,9 @@ function restoreModes(settings: Settings, logger: Logger): void {
   for (const directory of [settings["state-dir"], settings["data-dir"]])
     try {
       if (closeToGroup(directory))
-        logger.warn({ directory }, "removed the access of the group, which fsGroup may have added");
+        logger.warn({ directory }, "removed group access, which fsGroup may have added");
     } catch {
-      // The start reports a directory that it cannot use.
+      // Startup reports an unusable directory later.
     }
 }
 
@@ -174,7 +174,7 @@ async function openWithAdminPort<Node extends ServedNode>(
   return { node, admin: await opened() };
 }
 
-/** Opens all parts. Each opened part adds its `close` to `closers`. */
+/** Opens all components. Each one adds its `close` to `closers`. */
 async function start<Node extends ServedNode>(
   context: CliContext,
   parts: ServeParts<Node>,
@@ -184,7 +184,7 @@ async function start<Node extends ServedNode>(
   const { settings, stop, logger, auditLog } = request;
   const audit = auditLog ?? noAudit;
   const dataDir = resolve(settings["data-dir"]);
-  // A new node of a cluster gets the data of the others.
+  // A new cluster node receives its data from the others.
   const created = settings.etcd.length === 0 && isNew(context, dataDir);
   const reload = new Reload(() => rereadSettings(context, request), logger);
   parts.onHangup?.(() => reload.request());
@@ -227,7 +227,8 @@ async function start<Node extends ServedNode>(
 }
 
 /**
- * True if this start will create the database. On a read error, false: the start itself reports it.
+ * True if this start will create the database. Returns false on a read error, which startup then
+ * reports.
  */
 function isNew({ disk }: CliContext, dataDir: string): boolean {
   try {
@@ -249,7 +250,9 @@ async function closeAll(closers: Close[]): Promise<Error | null> {
   return failure;
 }
 
-/** Resolves like `work`, or with "late" if that has not ended `closeMsMax` after a stop request. */
+/**
+ * Resolves like `work`, or with "late" if it has not finished `closeMsMax` after a stop request.
+ */
 async function unlessLate<T>(work: Promise<T>, stop: StopRequest, logger: Logger) {
   await Promise.race([work, stop.requested]);
   const result = await withTimeout(keepAliveScheduler, closeMsMax, work, () => "late" as const);
@@ -292,7 +295,7 @@ export async function serve<Node extends ServedNode>(
   const closers: Close[] = [() => auditLog?.close()];
   try {
     const all = { ...request, settings, stop, logger, auditLog };
-    // A start may wait for etcd or for another node, which are being stopped as well.
+    // Startup may be waiting for etcd or for another node, which are being stopped as well.
     const lines = await unlessLate(start(context, parts, all, closers), stop, logger);
     if (lines === "late") return 1;
     for (const line of lines) context.out(line);

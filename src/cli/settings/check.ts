@@ -45,16 +45,18 @@ export function checkMemory(settings: Settings, memoryBytes: number): void {
   if (problem !== null) throw invalid(`cache-bytes is too large: ${problem}`);
 }
 
-/** Refuses lines of redis.conf that promise more than the other settings give. */
+/** Rejects redis.conf lines that promise more than the other settings provide. */
 function checkFile(settings: Settings): void {
   const { clustered, users, origins } = settings.file;
   if (clustered !== undefined && settings.etcd.length === 0)
     throw invalid(
-      `${clustered}: cluster-enabled: this node would be alone. Give it the etcd of a ` +
-        "cluster, or remove the line",
+      `${clustered}: cluster-enabled: this node is not part of a cluster. Set --etcd, or remove ` +
+        "the line",
     );
   if (users !== "" && settings.aclfile !== undefined)
-    throw invalid("user lines and aclfile exclude each other. Move the lines into the ACL file");
+    throw invalid(
+      "user lines and aclfile are mutually exclusive. Move the lines into the ACL file",
+    );
   const demand = origins.get("tls-auth-clients");
   const isChecked = settings["tls-port"] === 0 || settings["tls-ca"] !== undefined;
   if (demand !== undefined && settings["tls-auth-clients"] === "yes" && !isChecked)
@@ -79,7 +81,7 @@ function checkSqs(settings: Settings): void {
 function checkAdmin(settings: Settings): void {
   const cert = settings["admin-tls-cert"] !== undefined;
   if (cert !== (settings["admin-tls-key"] !== undefined))
-    throw invalid("admin-tls-cert and admin-tls-key belong together");
+    throw invalid("admin-tls-cert and admin-tls-key must be used together");
   if (settings["admin-tls-ca"] !== undefined && !cert)
     throw invalid("admin-tls-ca needs admin-tls-cert and admin-tls-key");
   if (!cert && !isLoopback(settings["admin-bind"]))
@@ -105,7 +107,7 @@ function checkCluster(settings: Settings): void {
     throw invalid("etcd-ca and etcd-cert have no effect with http://: write etcd as https://…");
 }
 
-/** The members of etcd on other machines that are reached without TLS. */
+/** The etcd members on other machines that are reached without TLS. */
 function plainEtcd({ etcd }: Settings): string[] {
   return etcd.filter((url) => {
     const parsed = URL.parse(url);
@@ -135,14 +137,14 @@ export function warningsOf(settings: Settings): string[] {
     );
   if (open.length > 0 && settings["sqs-port"] > 0)
     warnings.push(
-      "SQS is served on the network without TLS: anybody on the way can read and repeat" +
-        " requests; use --sqs-tls-port and --sqs-port 0",
+      "SQS is served on the network without TLS: anyone on the network path can read and replay " +
+        "requests; use --sqs-tls-port and --sqs-port 0",
     );
   const plain = plainEtcd(settings);
   if (plain.length > 0)
     warnings.push(
-      `etcd is reached without TLS at ${plain.join(", ")}: anybody on the network can delete the` +
-        " log or stop the cluster; use https:// with --etcd-ca, --etcd-cert and --etcd-key",
+      `etcd is reached without TLS at ${plain.join(", ")}: anyone on the network can delete the ` +
+        "log or stop the cluster; use https:// with --etcd-ca, --etcd-cert and --etcd-key",
     );
   if (settings.compress)
     warnings.push(

@@ -1,5 +1,5 @@
 /**
- * The settings of `serve` for nodes of a cluster.
+ * The `serve` settings for cluster nodes.
  * @module
  */
 import type { Setting } from "./spec.ts";
@@ -22,7 +22,7 @@ export const clusterSettings = {
     min: 1,
     max: 1000,
     default: undefined,
-    help: "number of nodes in the group; so many empty nodes together create a new database",
+    help: "number of nodes in the group; this many empty nodes together create a new database",
   },
   "recovery-wait-ms": {
     kind: "count",
@@ -30,20 +30,20 @@ export const clusterSettings = {
     max: 3_600_000,
     default: undefined,
     hidden: true,
-    help: "for tests: time that `cluster recover` waits for the end of all read windows",
+    help: "for tests: how long `cluster recover` waits for all leader leases to expire",
   },
   "etcd-root": {
     kind: "text",
     placeholder: "prefix",
     default: "/strongroom",
-    help: "beginning of the cluster's keys in etcd; each cluster needs its own",
+    help: "prefix of the cluster's keys in etcd; each cluster needs its own",
   },
   group: {
     kind: "count",
     min: 0,
     max: 999,
     default: 0,
-    help: "number of the group to which this node belongs",
+    help: "number of the group that this node belongs to",
   },
   groups: {
     kind: "count",
@@ -68,32 +68,32 @@ export const clusterSettings = {
   "keep-leader": {
     kind: "switch",
     default: false,
-    help: "do not hand over to spread the leaders of the groups over the machines",
+    help: "do not hand over leadership to spread the groups' leaders across machines",
   },
   "failure-timeout": {
     kind: "duration",
     min: 1000,
     max: 30_000,
     default: 2000,
-    help: "silence after which another node replaces the leader, from 1s to 30s",
+    help: "how long the leader may be silent before another node takes over, from 1s to 30s",
   },
   copies: {
     kind: "count",
     min: 1,
     max: 9,
     default: 2,
-    help: "stores that must hold a log entry before etcd drops it; 1 for a group of one node",
+    help: "stores that must hold a log entry before etcd drops it; 1 for a single-node group",
   },
   "confirm-reads": {
     kind: "switch",
     default: false,
-    help: "let etcd confirm every read; for virtual machines whose clocks stop during a pause",
+    help: "confirm every read with etcd; for virtual machines whose clocks stop during a pause",
   },
   "etcd-ca": {
     kind: "text",
     placeholder: "path",
     default: undefined,
-    help: "CA certificates that verify etcd, PEM; default: those of the system",
+    help: "CA certificates that verify etcd, PEM; default: the system's",
   },
   "etcd-cert": {
     kind: "text",

@@ -29,7 +29,7 @@ function hostOf(name: string, text: string): string {
   return match[1];
 }
 
-/** @throws CONFIG_INVALID if others could not know how to reach the node. */
+/** @throws CONFIG_INVALID if other nodes would not know how to reach this node. */
 export function clusterAddresses(settings: Settings): ClusterAddresses {
   const { bind, announce, "announce-peer": peer, "peer-port": peerPort } = settings;
   const port = settings.port || settings["tls-port"];
@@ -38,7 +38,7 @@ export function clusterAddresses(settings: Settings): ClusterAddresses {
   const single = hosts.length === 1 && !wildcards.includes(hosts[0]);
   const own = single ? hosts[0] : null;
   if (own === null && announce === undefined) {
-    const detail = "set announce, because bind does not name the address that others should use";
+    const detail = "set announce, because bind does not specify an address that others can use";
     throw new StrongroomError("CONFIG_INVALID", detail);
   }
   const host = announce === undefined ? (own as string) : hostOf("announce", announce);

@@ -1,7 +1,7 @@
 /**
- * Decides which `STRONGROOM_…` variables mean something. A node refuses unknown ones, because a
+ * Decides which `STRONGROOM_…` variables are recognized. A node refuses unknown ones, because a
  * misspelt setting would silently have its default value. Kubernetes sets variables of this form
- * for a Service whose name starts with `strongroom`; they are no settings.
+ * for a Service whose name starts with `strongroom`; these are not settings.
  * @module
  */
 import { splitSpec } from "../../crypto/kek/spec.ts";
@@ -13,7 +13,9 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const prefix = "STRONGROOM_";
 
-/** Variables that are not settings, and those of this repository's tests and benchmarks. */
+/**
+ * Variables that are not settings, including those used by this repository's tests and benchmarks.
+ */
 const others = ["CONFIG", "NATIVE", "PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD"];
 const ofTests = [
   ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],

@@ -1,6 +1,7 @@
 /**
  * Parses a configuration file: lines `name value` with the syntax of redis.conf, or one JSON object
- * with the same names. Texts have one character per byte here, because quotes can hold any byte.
+ * with the same names. Strings have one character per byte here, because a quoted value can contain
+ * any byte.
  * @module
  */
 import { splitInline } from "../../resp/inline.ts";
@@ -24,7 +25,7 @@ export function wordsIn(line: string, origin: Origin): string[] {
   if (/^[ \t]*#/.test(line)) return [];
   if (line.includes("\0")) throw invalid(origin, "must not contain a zero byte");
   const found = splitInline(Buffer.from(line, "latin1"), 0, line.length);
-  if (found === null) throw invalid(origin, "a quote is not closed, or no space follows it");
+  if (found === null) throw invalid(origin, "a quote is not closed, or is not followed by a space");
   return found.starts.map((start, n) => found.buffer.toString("latin1", start, found.ends[n]));
 }
 

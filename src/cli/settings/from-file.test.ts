@@ -85,7 +85,7 @@ test.each([
   ["tls-replication yes", "Remove the setting"],
   ["maxmemory-clients 1gb", "client-output-buffer-limit"],
   ["socket-mark-id 1", "firewall"],
-  ["cluster-enabled yes", "would be alone"],
+  ["cluster-enabled yes", "not part of a cluster"],
   [
     "tls-auth-clients yes\ntls-port 1\ntls-cert-file c\ntls-key-file k",
     "no certificate is checked",
@@ -109,7 +109,7 @@ test("file: lines that ask for no more than the node gives are accepted", () => 
 test("file: user lines keep only the digests of their passwords, and exclude an ACL file", () => {
   const line = 'user app on ">a b" "(+get ~x)" ~*';
   expect(read(line).file.users).toBe(`user app on #${sha256("a b")} (+get ~x) ~*\n`);
-  expect(() => read(`${line}\naclfile /a`)).toThrow("exclude each other");
+  expect(() => read(`${line}\naclfile /a`)).toThrow("mutually exclusive");
 });
 
 test("file: the last password counts, in plaintext or as a digest, and a flag overrides it", () => {

@@ -1,6 +1,6 @@
 /**
- * Gives each entry of a configuration file its meaning: a setting of `serve`, a parameter of CONFIG
- * SET, an ACL user, another file, or a line without effect. An unknown name is an error, so that a
+ * Classifies each entry of a configuration file as a setting of `serve`, a parameter of CONFIG SET,
+ * an ACL user, another file, or a line without effect. An unknown name is an error, so that a
  * misspelt setting is not silently ignored. Errors never repeat a value, which may be a secret.
  * @module
  */
@@ -24,27 +24,29 @@ export interface ConfigurationFile {
 /** Reads the files that the path of an `include` line names. It may have wildcards. */
 export type Include = (pattern: string) => readonly ConfigurationFile[];
 
-/** Texts of settings of `serve`, by name. */
+/** The unparsed settings of `serve`, by name. */
 export type Given = Map<string, { texts: string[]; origin: Origin }>;
 
-/** The name and place of a line. */
+/** The name and location of a line. */
 export type Place = Pick<FileEntry, "name" | "origin">;
 
-/** The settings of `serve` that Redis has under another name. */
+/** The settings of `serve` that have a different name in Redis. */
 export const renamed: ReadonlyMap<string, string> = new Map([
   ["tls-cert-file", "tls-cert"],
   ["tls-key-file", "tls-key"],
   ["tls-ca-cert-file", "tls-ca"],
 ]);
 
-/** Redis looks for these files from the directory of `dir`. */
+/** Redis resolves these paths relative to `dir`. */
 const paths = ["aclfile", "unixsocket", ...renamed.values()];
 const includeDepthMax = 16;
 
 const sha256 = (bytes: string): string =>
   createHash("sha256").update(bytes, "latin1").digest("hex");
 
-/** The rule of an ACL file for a word of a `user` line. It has digests in place of passwords. */
+/**
+ * Converts a word of a `user` line into an ACL file rule, replacing passwords with their digests.
+ */
 function ruleOf(word: string, origin: Origin): string {
   if (/^[<>]/.test(word)) return (word[0] === ">" ? "#" : "!") + sha256(word.slice(1));
   if (word === "" || (/^\(.*\)$/.test(word) ? /[\n\r]/ : /[ \t\n\r]/).test(word))
@@ -63,11 +65,11 @@ export class FileSettings {
   readonly withoutEffect: Place[] = [];
   /** The value of `requirepass-digest`, if `given` does not have the password. */
   password: { readonly digest: string; readonly origin: Origin } | undefined;
-  /** The line `cluster-enabled yes`. */
+  /** The `cluster-enabled yes` line. */
   clustered: Origin | undefined;
-  /** The line `appendfsync`. */
+  /** The `appendfsync` line. */
   fsync: { readonly text: string; readonly origin: Origin } | undefined;
-  /** The line `dir`. */
+  /** The `dir` line. */
   directory: { readonly path: string; readonly origin: Origin } | undefined;
   private readonly include: Include;
 
@@ -82,12 +84,12 @@ export class FileSettings {
       const texts = this.given.get(name)?.texts;
       if (texts !== undefined && texts[0] !== "") texts[0] = this.located(texts[0]);
     }
-    // The files of Redis are plaintext, so the data gets a directory of its own.
+    // Redis's files are plaintext, so the data gets its own directory.
     if (this.given.has("data-dir")) this.withoutEffect.push({ name: "dir", origin });
     else this.given.set("data-dir", { texts: [this.located("data")], origin });
   }
 
-  /** As in Redis, the passwords of the line `user default` replace that of `requirepass`. */
+  /** As in Redis, the passwords in the `user default` line replace the one from `requirepass`. */
   private preferDefaultUser(): void {
     const plain = this.given.get("requirepass");
     // A digest is newer than the `user` lines that CONFIG REWRITE cannot change.
@@ -100,7 +102,7 @@ export class FileSettings {
     if (digest === storedPasswords || digests.every((rule) => rule === `#${digest}`)) return;
     this.given.delete("requirepass");
     this.password = undefined;
-    const name = "requirepass (the line of the default user overrides it)";
+    const name = "requirepass (overridden by the default user's line)";
     this.withoutEffect.push({ name, origin: required.origin });
   }
 
@@ -142,7 +144,10 @@ export class FileSettings {
     }
   }
 
-  /** Each stock file of Redis has `everysec`, so a file never makes the node less durable. */
+  /**
+   * Every stock redis.conf has `everysec`, so a file is never allowed to make the node less
+   * durable.
+   */
   private takeFsync({ name, words, origin }: FileEntry): void {
     const meaning = meaningOf(name, words);
     if (meaning?.use === "refused") throw invalid(origin, `${name}: ${meaning.why}`);
@@ -161,7 +166,7 @@ export class FileSettings {
       if (word !== "") this.password = { digest: word.toLowerCase(), origin };
     } else if (bytesOf(textOf(word)) === word && !word.includes("\0"))
       this.given.set(name, { texts: [textOf(word)], origin });
-    // A setting cannot hold bytes that are no text.
+    // A setting cannot contain bytes that are not valid text.
     else this.password = { digest: sha256(word), origin };
   }
 
@@ -201,7 +206,7 @@ function onlyWord({ words, origin }: FileEntry): string {
   return words[0];
 }
 
-/** The text for a setting of `serve`. A file may spell it in each way that CONFIG SET accepts. */
+/** The text for a setting of `serve`. A file may spell it in any way that CONFIG SET accepts. */
 function settingText(name: string, row: Setting, word: string): string {
   // Such clients may connect without a certificate.
   if (name === "tls-auth-clients" && word.toLowerCase() === "optional") return "no";

@@ -1,6 +1,6 @@
 /**
- * Checks the options of the library's `open` by the rules for the settings of `serve`. Hazard: a
- * program in JavaScript can pass anything, and a node with a wrong size would halt later.
+ * Validates the options of the library's `open` with the same rules as the settings of `serve`.
+ * Hazard: a JavaScript program can pass anything, and a node with an invalid size would halt later.
  * @module
  */
 import { formatDuration, parseDuration } from "../../base/duration.ts";
@@ -11,7 +11,7 @@ import { effective } from "../../servers/redis/config/parameters.ts";
 import type { Setting } from "./spec.ts";
 import { settingTable } from "./table.ts";
 
-/** The settings that apply to an embedded node. Their options have the names in camel case. */
+/** The settings that apply to an embedded node. The options have the same names in camel case. */
 const shared = [
   "audit-log",
   "backup",
@@ -51,7 +51,7 @@ type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
   ? `${First}${Capitalize<CamelCase<Rest>>}`
   : Name;
 
-/** The options of `open` that take milliseconds, or a text such as `5m`. */
+/** The options of `open` that take milliseconds, or a string such as `5m`. */
 export type DurationOption = "backupKeep" | "eraseWithin" | "lockWithoutKek";
 
 /** The options of `open` that reach the node unchanged. */
@@ -75,19 +75,21 @@ export function parametersOf(options: object): [name: string, value: string][] {
   });
 }
 
-/** The milliseconds of a `DurationOption`. */
+/** Converts a `DurationOption` to milliseconds. */
 export function msOf(value: string | number): number {
   return typeof value === "string" ? parseDuration(value) : value;
 }
 
-/** The expected form of a value that does not have it; else null. */
+/** Describes the expected form if the value is invalid. Otherwise null. */
 function expectedOf(setting: Setting, value: unknown): string | null {
   switch (setting.kind) {
     case "duration": {
       const { min, max } = setting;
       const ms = typeof value === "string" || typeof value === "number" ? msOf(value) : Number.NaN;
       const range = `from ${formatDuration(min)} to ${formatDuration(max)}`;
-      return ms >= min && ms <= max ? null : `${range}, in milliseconds or as a text such as "5m"`;
+      return ms >= min && ms <= max
+        ? null
+        : `${range}, in milliseconds or as a string such as "5m"`;
     }
     case "size":
     case "count": {
@@ -101,7 +103,7 @@ function expectedOf(setting: Setting, value: unknown): string | null {
     case "choice":
       return setting.choices.includes(value as string) ? null : setting.choices.join(" or ");
     case "text":
-      return typeof value === "string" && value !== "" ? null : "a string that is not empty";
+      return typeof value === "string" && value !== "" ? null : "a non-empty string";
     case "list": {
       const fits = Array.isArray(value) && value.every((one) => typeof one === "string");
       return fits ? null : "an array of strings";
@@ -124,14 +126,14 @@ export function checkOpenOptions(options: unknown, memoryBytes: number): void {
   if (given.temporary === true && (given.dataDir ?? given.stateDir) !== undefined)
     refuse("a temporary database has its own dataDir and stateDir, and deletes them");
   if (given.temporary === true && given.backup !== undefined && given.kek === undefined)
-    refuse("the backup of a temporary database needs kek, or nothing could restore it");
+    refuse("the backup of a temporary database needs kek, or it could never be restored");
   checkValues("open", given, known, memoryBytes);
   const events = given.notifyKeyspaceEvents as string | undefined;
   const taken = effective["notify-keyspace-events"](events ?? "");
   if ("error" in taken) refuse(`notifyKeyspaceEvents: ${taken.error}`);
 }
 
-/** The options of the functions that read a backup, besides settings of `open`. */
+/** The options of the functions that read a backup, other than those shared with `open`. */
 const ofBackups: Readonly<Record<string, Setting>> = {
   timeline: { kind: "text", placeholder: "", default: undefined, help: "" },
   expect: { kind: "text", placeholder: "", default: undefined, help: "" },
@@ -145,7 +147,7 @@ const ofBackups: Readonly<Record<string, Setting>> = {
 
 /**
  * Checks the options of a function that reads a backup.
- * @param names - Those that it needs, and the others. It also takes `backup`, `kek`,
+ * @param names - The required and the optional options. It also takes `backup`, `kek`,
  *   `backupEndpoint` and `retryFor`.
  * @throws CONFIG_INVALID.
  */

@@ -86,7 +86,7 @@ export function parseSetting(row: Setting, text: string, origin: Origin): Settin
   }
 }
 
-/** Parses a list separated by commas. Empty values are an error. */
+/** Parses a comma-separated list. Empty values are an error. */
 export function parseList(
   origin: Origin,
   texts: readonly string[],

@@ -42,7 +42,7 @@ export function readFileOf(path: string): string {
   }
 }
 
-/** As in Redis, a path with wildcards may match nothing, and its files are read by name. */
+/** As in Redis, a path with wildcards may match nothing, and its files are read in name order. */
 export const includeFiles: Include = (pattern) => {
   const names = /[*?[]/.test(pattern) ? globSync(pattern).sort() : [pattern];
   return names.map((name) => ({ name, text: readFileOf(name) }));

@@ -46,7 +46,7 @@ type ValueOf<Row> = Row extends SwitchSetting
             : string
           : never;
 
-/** The contents of the configuration file that are no settings of `serve`. */
+/** The contents of the configuration file that are not settings of `serve`. */
 export interface FromFile {
   /** Absolute path; "" without a file. */
   readonly path: string;
@@ -54,7 +54,7 @@ export interface FromFile {
   readonly name: string;
   /** Values for CONFIG SET by canonical name, one character per byte. */
   readonly parameters: ReadonlyMap<string, string>;
-  /** The line of each setting and parameter that has its value from the file. */
+  /** The line number of each setting and parameter whose value comes from the file. */
   readonly origins: ReadonlyMap<string, Origin>;
   /** The `user` lines, as the text of an ACL file. */
   readonly users: string;
@@ -62,7 +62,7 @@ export interface FromFile {
   readonly includesUsers: boolean;
   /** In place of `requirepass`: its SHA-256 in hexadecimal, or `storedPasswords`. */
   readonly passwordDigest: string | undefined;
-  /** The line `cluster-enabled yes`. */
+  /** The `cluster-enabled yes` line. */
   readonly clustered: Origin | undefined;
   readonly withoutEffect: readonly Place[];
 }
@@ -71,7 +71,7 @@ export type Settings = { readonly [Name in SettingName]: ValueOf<Table[Name]> } 
   readonly file: FromFile;
 };
 
-/** True if the start gives the default user a password. */
+/** True if the default user gets a password at startup. */
 export function hasPassword({ requirepass, file }: Settings): boolean {
   return (requirepass ?? file.passwordDigest) !== undefined;
 }

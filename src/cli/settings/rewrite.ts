@@ -1,7 +1,8 @@
 /**
  * Writes changed parameters and users into the configuration file, for CONFIG REWRITE. All other
- * lines keep their bytes and their order. Hazards: a crash leaves half a file, or the new file does
- * not start the node. So the new text is checked first, and replaces the old file atomically.
+ * lines keep their bytes and their order. Hazards: a crash could leave a partial file, or the node
+ * might not start with the new one. So the new text is checked first, and replaces the old file
+ * atomically.
  * @module
  */
 import { realpath } from "node:fs/promises";
@@ -72,29 +73,29 @@ function withJson(bytes: string, file: string, changes: Changes): string {
 }
 
 /**
- * The text of a file with these values. All texts have one character per byte.
+ * The text of a file with these values. All strings have one character per byte.
  * @throws CONFIG_INVALID if the file cannot be parsed.
  */
 export function rewritten(bytes: string, file: string, changes: Changes): string {
   return (isJson(bytes) ? withJson : withLines)(bytes, file, changes);
 }
 
-/** @throws CONFIG_INVALID if a start could not read the text. */
+/** @throws CONFIG_INVALID if the node could not parse the text at startup. */
 function readBack(name: string, text: string): FromFile {
   const sources = { flags: {}, environment: {}, file: { name, text }, include: includeFiles };
   return resolveSettings(sources).settings.file;
 }
 
 /**
- * The users that replace the `user` lines. Null: the file has none, or another file has some. The
- * default user gets no new line, because that line would override `requirepass`.
+ * The users that replace the `user` lines. Null if the file has no such lines, or if another file
+ * has some. The default user gets no new line, because that line would override `requirepass`.
  */
 function usersFor({ users, includesUsers }: FromFile, present: string): string | null {
   if (users === "" || includesUsers) return null;
   return /^user default\s/m.test(users) ? present : present.replace(/^user default .*\n/m, "");
 }
 
-/** @throws CONFIG_INVALID if a start would refuse the changed certificates. */
+/** @throws CONFIG_INVALID if the node would reject the changed certificates at startup. */
 function checkPems(changes: Changes, running: Settings): void {
   const pems = [...renamed]
     .filter(([ofRedis]) => changes.has(ofRedis))
@@ -106,7 +107,7 @@ function checkPems(changes: Changes, running: Settings): void {
 export function openConfigFile(path: string, settings: Settings): ConfigFile {
   const write = async (given: Changes, present: string): Promise<string | null> => {
     const changes = new Map(given);
-    // In the file, a relative path would begin at `dir`.
+    // In the file, a relative path would be resolved against `dir`.
     for (const [name, value] of given)
       if (renamed.has(name) && value !== "") changes.set(name, bytesOf(resolve(textOf(value))));
     const before = readFileOf(path);

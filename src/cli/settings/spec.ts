@@ -14,7 +14,7 @@ interface Common {
   readonly secret?: boolean;
   /** Hidden in `--help`; for tests and rare tuning. */
   readonly hidden?: boolean;
-  /** For `--help`, if a start computes the default. */
+  /** Describes the default in `--help`, if it is computed at startup. */
   readonly defaultText?: string;
 }
 

@@ -45,13 +45,15 @@ export const settingTable = {
     placeholder: "spec",
     default: [],
     sum: true,
-    help: `key that encrypts the data keys; any one of several can open the data: ${kekForms}`,
+    help:
+      "key that encrypts the data keys; if there are several, any one can open the data: " +
+      `${kekForms}`,
   },
   "rotate-after": {
     kind: "list",
     placeholder: "limit",
     default: [],
-    help: "rotate keys after 30d, 100gb or 1000000writes; storage:30d or log:30d for only one",
+    help: "rotate keys after 30d, 100gb or 1000000writes; storage:30d or log:30d for only one key",
   },
   "rotate-on-startup": {
     kind: "switch",
@@ -70,7 +72,9 @@ export const settingTable = {
     min: 1000,
     max: 30 * dayMs,
     default: undefined,
-    help: "stop if no KEK has opened the data keys for this long, such as 5m; a start then waits",
+    help:
+      "stop if no KEK has opened the data keys for this long, such as 5m; a restart then waits " +
+      "for a KEK",
   },
   requirepass: {
     kind: "text",
@@ -83,7 +87,9 @@ export const settingTable = {
     kind: "text",
     placeholder: "path",
     default: undefined,
-    help: "file with ACL users, read at the start; in plaintext, so not in the data directory",
+    help:
+      "file with ACL users, read at startup; it is plaintext, so keep it out of the data " +
+      "directory",
   },
   "cache-bytes": {
     kind: "size",
@@ -102,7 +108,9 @@ export const settingTable = {
   compress: {
     kind: "switch",
     default: false,
-    help: "compress string values from 4 KiB on (zstd); their sizes then say something about them",
+    help:
+      "compress string values of 4 KiB or more (zstd); their sizes then reveal something about " +
+      "them",
   },
   appendfsync: {
     kind: "choice",
@@ -121,7 +129,7 @@ export const settingTable = {
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
     default: undefined,
-    help: "index of a log entry that this start skips; its writes are lost for good",
+    help: "index of a log entry to skip at this start; its writes are permanently lost",
   },
   "rebuild-sidecar": {
     kind: "switch",
@@ -165,7 +173,7 @@ export const settingTable = {
     kind: "text",
     placeholder: "url",
     default: undefined,
-    help: "beginning of queue URLs, such as https://sqs.example; default: as the client has called",
+    help: "base of queue URLs, such as https://sqs.example; default: the address the client used",
   },
   "sqs-region": {
     kind: "text",
@@ -234,14 +242,14 @@ export const settingTable = {
     min: 1,
     max: 256,
     default: undefined,
-    help: "number of databases for SELECT; it begins at 16, and can only grow",
+    help: "number of databases for SELECT; starts at 16 and can only grow",
   },
   maxmemory: {
     kind: "size",
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
     default: 0,
-    help: "limit of all data, in memory or on disk, as in Redis; 0: none",
+    help: "limit on the data set size, in memory or on disk, as in Redis; 0: none",
   },
   "maxmemory-policy": {
     kind: "choice",
@@ -255,7 +263,7 @@ export const settingTable = {
     max: 64,
     default: 5,
     hidden: true,
-    help: "more samples choose better keys to evict, and take more time",
+    help: "more samples give better eviction choices, but take more time",
   },
   "notify-keyspace-events": {
     kind: "text",
@@ -309,7 +317,7 @@ export const settingTable = {
     max: Number.MAX_SAFE_INTEGER,
     default: undefined,
     hidden: true,
-    help: "maximum number of members of a set that keeps the order of insertion",
+    help: "maximum number of members of a set that preserves insertion order",
   },
   "set-max-listpack-value": {
     kind: "count",
@@ -317,7 +325,7 @@ export const settingTable = {
     max: Number.MAX_SAFE_INTEGER,
     default: undefined,
     hidden: true,
-    help: "longest member of a set that keeps the order of insertion, in bytes",
+    help: "longest member of a set that preserves insertion order, in bytes",
   },
   "hll-sparse-max-bytes": {
     kind: "count",
@@ -332,7 +340,7 @@ export const settingTable = {
     min: mebibyte,
     max: gibibyte,
     default: 512 * mebibyte,
-    defaultText: "512mb, or less with little memory",
+    defaultText: "512mb, or less on a small machine",
     help: "maximum size of a string value (proto-max-bulk-len in Redis)",
   },
   "work-budget": {
@@ -340,14 +348,14 @@ export const settingTable = {
     min: 100_000,
     max: 2 ** 31 - 1,
     default: 2 ** 31 - 1,
-    help: "units of work of one command, transaction or script; the default is about ten seconds",
+    help: "work limit for one command, transaction or script; the default is about ten seconds",
   },
   "busy-reply-threshold": {
     kind: "count",
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
     default: 5000,
-    help: "milliseconds after which a read or a read-only script ends with an error; 0: no limit",
+    help: "milliseconds after which a read or a read-only script fails with an error; 0: no limit",
   },
   clock: {
     kind: "choice",
@@ -394,7 +402,7 @@ export const settingTable = {
     kind: "text",
     placeholder: "address",
     default: "127.0.0.1",
-    help: "address of the admin port; other than loopback only with --admin-tls-cert",
+    help: "address of the admin port; anything but loopback requires --admin-tls-cert",
   },
   "admin-tls-cert": {
     kind: "text",
@@ -412,14 +420,14 @@ export const settingTable = {
     kind: "text",
     placeholder: "path",
     default: undefined,
-    help: "CA certificates; admin clients with a certificate from them need no token, PEM",
+    help: "CA certificates, PEM; admin clients with a certificate issued by them need no token",
   },
   "health-port": {
     kind: "count",
     min: 0,
     max: 65_535,
     default: 0,
-    help: "port for /healthz, /readyz and /leaderz, without TLS and credentials; 0: off",
+    help: "port for /healthz, /readyz and /leaderz, without TLS or credentials; 0: off",
   },
   "health-bind": {
     kind: "text",
@@ -430,7 +438,7 @@ export const settingTable = {
   "health-metrics": {
     kind: "switch",
     default: false,
-    help: "also serve /metrics on the health port, to everybody who can reach it",
+    help: "also serve /metrics on the health port, to anyone who can reach it",
   },
   ...clusterSettings,
   ...backupSettings,

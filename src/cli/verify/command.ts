@@ -1,7 +1,7 @@
 /**
  * `verify` checks all data of a directory and searches its files for plaintext. It changes nothing,
- * but holds the lock of the directory while it reads. If a node uses the directory, that node
- * checks the data.
+ * but holds the directory's lock while it reads. If a node is using the directory, that node checks
+ * the data.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -20,7 +20,7 @@ export interface VerifyParts {
   verifyDirectory(settings: Settings, keks: readonly string[], disk: Disk): Promise<VerifyResult>;
   /** Locks a data directory; null if a node uses it. */
   lockDirectory(dataDir: string, disk: Disk): { release(): void } | null;
-  /** A disk that follows no link below the directory. @throws VERIFY_UNSAFE_FILE. */
+  /** A disk that does not follow links below the directory. @throws VERIFY_UNSAFE_FILE. */
   untrustedDisk(dataDir: string): Disk & Disposable;
 }
 
@@ -30,7 +30,7 @@ export interface VerifyRequest {
   readonly json: boolean;
   /** The operator trusts the symbolic links in the directory. */
   readonly followsLinks: boolean;
-  /** The KEKs of the command line, without those of a node's configuration. */
+  /** The KEKs from the command line, excluding those in a node's configuration. */
   readonly namedKeks?: readonly string[] | undefined;
 }
 
@@ -45,7 +45,7 @@ export function keksOf(context: CliContext, { kek }: Settings): readonly string[
   return standard !== null && isThere(context.disk, standard) ? [`file:${standard}`] : [];
 }
 
-/** Also false if we may not read the path. */
+/** Also false if the path is not readable. */
 function isThere(disk: Disk, path: string): boolean {
   try {
     return disk.status(path) !== null;

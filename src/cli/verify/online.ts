@@ -1,5 +1,6 @@
 /**
- * Verifies a directory through the node that uses it. The node checks all data while it serves.
+ * Verifies a directory through the node that is using it. The node checks all data without
+ * interrupting service.
  * @module
  */
 

@@ -12,17 +12,17 @@ function isLength(value: number): boolean {
 
 /** @throws TypeError unless `value` is a Uint8Array. */
 export function checkBytes(value: Uint8Array): void {
-  if (!(value instanceof Uint8Array)) throw new TypeError("a Uint8Array is needed");
+  if (!(value instanceof Uint8Array)) throw new TypeError("expected a Uint8Array");
 }
 
-/** @throws RangeError unless [at, at + length) lies in `bytes`; TypeError for another kind. */
+/** @throws RangeError unless [at, at + length) lies in `bytes`; TypeError for the wrong type. */
 export function checkRange(bytes: Uint8Array, at: number, length: number): void {
   checkBytes(bytes);
   if (!isLength(at) || !isLength(length) || at + length > bytes.length)
     throw new RangeError("range outside the buffer");
 }
 
-/** OpenSSL takes the length of one call as an int. */
+/** OpenSSL takes the length for one call as an int. */
 const textBytesMax = 0x7fff_ffff;
 
 /** @throws RangeError unless the whole sealed layout lies in `bytes`. */
@@ -36,7 +36,7 @@ export function checkLayout(bytes: Uint8Array, at: number, aad: number, text: nu
 
 /** @throws RangeError unless `table` holds `count` rows of `width` numbers. */
 export function checkTable(table: Uint32Array, count: number, width: number): void {
-  if (!(table instanceof Uint32Array)) throw new TypeError("a Uint32Array is needed");
+  if (!(table instanceof Uint32Array)) throw new TypeError("expected a Uint32Array");
   if (!isLength(count) || count * width > table.length)
     throw new RangeError("table shorter than its count");
 }

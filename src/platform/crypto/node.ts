@@ -169,11 +169,11 @@ function checkMacLength(length: number): void {
   if (length < 1 || length > hashBytes) throw new RangeError("a MAC has 1..32 bytes");
 }
 
-/** @throws RangeError for a key or prefix of the wrong size; TypeError for another kind. */
+/** @throws RangeError for a key or prefix of the wrong size; TypeError for the wrong type. */
 export function checkAeadKey(key: Uint8Array, aadPrefix: Uint8Array): void {
   checkBytes(key);
   checkBytes(aadPrefix);
-  if (key.length !== keyBytes) throw new RangeError("an AES-256 key has 32 bytes");
+  if (key.length !== keyBytes) throw new RangeError("an AES-256 key must have 32 bytes");
   if (aadPrefix.length > aadPrefixBytesMax) throw new RangeError("AAD prefix above 256 bytes");
 }
 

@@ -23,7 +23,7 @@ export interface Pkcs11Place {
 export interface Pkcs11Request {
   readonly operation: keyof typeof operations;
   readonly place: Pkcs11Place;
-  /** Empty: no login. The caller zeroes this buffer. */
+  /** Empty if no login is needed. The caller zeroes this buffer. */
   readonly pin: Uint8Array;
   /** 12 bytes. Some tokens use an IV of their own when they encrypt. */
   readonly iv?: Uint8Array;
@@ -33,7 +33,7 @@ export interface Pkcs11Request {
 
 const operations = { examine: 0, encrypt: 1, decrypt: 2 } as const;
 
-/** The step at which a call ended, by the addon's numbers. */
+/** The step at which a call ended, as numbered by the addon. */
 const pkcs11Steps = [
   "done",
   "module",
@@ -62,7 +62,7 @@ export interface Pkcs11Answer {
   readonly output: Buffer;
 }
 
-/** Never throws for an error of the token. The promise stays pending if the token hangs. */
+/** Never throws for a token error. The promise stays pending if the token hangs. */
 export type Pkcs11Driver = (request: Pkcs11Request) => Promise<Pkcs11Answer>;
 
 function pack({ place, pin, iv, aad, input }: Pkcs11Request): Buffer {

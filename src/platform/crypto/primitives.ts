@@ -12,7 +12,9 @@ export * from "./types.ts";
 
 let native: Primitives | null | undefined;
 
-/** The addon's primitives; null if they are missing or produce other bytes than `node:crypto`. */
+/**
+ * The addon's primitives; null if they are missing or produce different output from `node:crypto`.
+ */
 function nativeOrNull(): Primitives | null {
   if (native === undefined) {
     const addon = loadNative();
@@ -22,7 +24,10 @@ function nativeOrNull(): Primitives | null {
   return native;
 }
 
-/** Compares one encryption and one MAC of both, because a miscompiled addon is worse than none. */
+/**
+ * Compares one encryption and one MAC from both implementations, because a miscompiled addon is
+ * worse than none.
+ */
 function agrees(one: Primitives, other: Primitives): boolean {
   const [a, b] = [one, other].map((primitives) => {
     const buffer = Buffer.alloc(5 + 12 + 37 + 16 + 32, "strongroom");

@@ -24,7 +24,7 @@ export const openRow = 5;
 export interface Primitives {
   readonly kind: "native" | "node";
   /**
-   * @param key - 32 bytes. Copied, so the caller may zero its buffer at once.
+   * @param key - 32 bytes. Copied, so the caller may zero its buffer immediately.
    * @param aadPrefix - Authenticated before the AAD of every call. Copied. At most 256 bytes.
    */
   aead(key: Uint8Array, aadPrefix: Uint8Array): AeadKey;
@@ -44,11 +44,11 @@ export interface Primitives {
 }
 
 /**
- * AES-256-GCM with one key. `buffer` contains from `at` on:
- * `AAD (aadLength) | nonce 12 | text (textLength) | tag 16`.
- * The static prefix and this AAD are authenticated. Encryption and decryption work in place. The
- * caller must never reuse a nonce. Every call throws RangeError if the layout exceeds the buffer,
- * TypeError for an argument of another kind, and Error after `dispose`.
+ * AES-256-GCM with one key. Starting at `at`, `buffer` contains `AAD (aadLength) | nonce 12 | text
+ * (textLength) | tag 16`. The static prefix and this AAD are authenticated. Encryption and
+ * decryption work in place. The caller must never reuse a nonce. Every call throws RangeError if
+ * the layout exceeds the buffer, TypeError for an argument of the wrong type, and Error after
+ * `dispose`.
  */
 export interface AeadKey {
   /** Encrypts the text in place and writes the tag. */

@@ -1,13 +1,13 @@
 /**
  * Appends to a file by name. Each call opens the file, so a file that was renamed or removed
- * (logrotate) is created again. O_APPEND keeps the lines of several processes apart. open(2),
- * write(2).
+ * (logrotate) is created again. O_APPEND keeps the lines of several processes from overwriting each
+ * other. See open(2), write(2).
  * @module
  */
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 
-// With O_NONBLOCK, open(2) of a named pipe without a reader fails with ENXIO. Otherwise it would
+// With O_NONBLOCK, open(2) on a named pipe without a reader fails with ENXIO. Otherwise it would
 // block a thread.
 const flags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK;
 

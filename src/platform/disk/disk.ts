@@ -1,7 +1,7 @@
 /**
  * The Disk port on Node's file system. Hazards: a name is not durable before its directory is
  * synced, a filesystem may accept O_DIRECT and then refuse direct I/O, and two processes may use
- * one directory. open(2), fsync(2), rename(2), flock(2).
+ * one directory. See open(2), fsync(2), rename(2), flock(2).
  * @module
  */
 import {
@@ -46,7 +46,7 @@ const directoryMode = 0o700;
 const fileMode = 0o600;
 /** Linux only. Elsewhere direct I/O is not requested. */
 const directFlag = constants.O_DIRECT ?? 0;
-/** A block of aligned memory for the test read of `openDirect`. */
+/** A block of aligned memory for the probing read in `openDirect`. */
 const probe = alignedBuffer(directAlignment);
 
 export class NodeDisk implements Disk {
@@ -58,7 +58,7 @@ export class NodeDisk implements Disk {
   }
 
   open(path: string, options: OpenOptions): DiskFile {
-    // Another user with access to the directory could put a link there, to any file of this user.
+    // Another user with access to the directory could plant a link to any of this user's files.
     let flags =
       options.mode === "read" ? constants.O_RDONLY : constants.O_RDWR | constants.O_NOFOLLOW;
     if (options.mode === "create") flags |= constants.O_CREAT | constants.O_EXCL;
@@ -211,7 +211,7 @@ export class NodeDisk implements Disk {
   }
 }
 
-/** A descriptor on which a direct read succeeded; -1 if direct I/O is not available. */
+/** A descriptor on which a direct read succeeded, or -1 if direct I/O is not available. */
 function openDirect(path: string, flags: number): number {
   let fd = -1;
   try {

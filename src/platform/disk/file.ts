@@ -18,10 +18,10 @@ import { assert } from "../../base/assert.ts";
 import type { DiskFile } from "../../base/ports.ts";
 import type { NativeAddon } from "../native/native.ts";
 
-/** Default readahead of Linux. */
+/** Linux's default readahead. */
 const warmBytes = 128 * 1024;
 
-/** Converts a negated errno of the addon into an error like Node's own. */
+/** Converts a negated errno from the addon into an error like Node's own. */
 export function systemError(errno: number, call: string): NodeJS.ErrnoException {
   const code = getSystemErrorName(errno);
   return Object.assign(new Error(`${code}: ${call} failed`), { code, errno, syscall: call });
@@ -41,7 +41,7 @@ export class NodeFile implements DiskFile {
     this.#native = native;
   }
 
-  /** The descriptor. Once the file is closed, another file may have the same one. */
+  /** The descriptor. Once the file is closed, another file may reuse it. */
   get openFd(): number {
     assert(this.#open, "read of a closed file");
     return this.fd;
@@ -66,7 +66,7 @@ export class NodeFile implements DiskFile {
   }
 
   loadAsync(position: number, length: number, done: (isWhole: boolean) => void): void {
-    // Without the addon, `readCached` has waited for the disk itself.
+    // Without the addon, `readCached` has already waited for the disk.
     if (this.#native?.fetch(this.openFd, position, length, done) !== 0) setImmediate(done, false);
   }
 

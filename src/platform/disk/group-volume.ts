@@ -1,21 +1,21 @@
 /**
  * Restores the modes in a directory that Kubernetes has opened to a group. With `fsGroup`, the
  * kubelet gives the group access to each file of a volume, and sets the setgid bit of each
- * directory. It does so again for each new pod.
+ * directory. It does this again for every new pod.
  * @module
  */
 import { chmodSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ownGroups } from "./secret-file.ts";
 
-/** Setgid, and the group may write. */
+/** Setgid and group-writable. */
 const opened = 0o2020;
 const othersWrite = 0o002;
 
 /**
  * Gives the directory and its contents the modes 0700 and 0600, if it belongs to this user and has
  * been opened to a group of this process. Symbolic links are not followed.
- * @returns whether it has changed something.
+ * @returns whether anything was changed.
  * @throws Node's errors, with `code`.
  */
 export function closeToGroup(directory: string): boolean {
@@ -23,7 +23,7 @@ export function closeToGroup(directory: string): boolean {
   if (found?.isDirectory() !== true || (found.mode & (opened | othersWrite)) !== opened)
     return false;
   if (found.uid !== process.geteuid?.() || !ownGroups().includes(found.gid)) return false;
-  // The top keeps its marks until the end, so that the next start continues an interrupted change.
+  // The top directory is changed last, so that the next start can resume after an interruption.
   closeContents(directory, found.uid);
   chmodSync(directory, 0o700);
   return true;

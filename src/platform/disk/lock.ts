@@ -17,7 +17,7 @@ import type { FileLock } from "../../base/ports.ts";
 import type { NativeAddon } from "../native/native.ts";
 import { systemError } from "./file.ts";
 
-/** As `openSync`. */
+/** Like `openSync`. */
 type Open = (path: string, flags: number, mode?: number) => number;
 
 const fileMode = 0o600;
@@ -40,7 +40,8 @@ export function lockFile(
     try {
       const free = native === null ? lockByHelper(fd) : lockByAddon(fd, native);
       if (!free) return null;
-      // The previous holder may have removed the file meanwhile. Such a lock excludes nobody.
+      // The previous holder may have removed the file in the meantime, in which case the lock is
+      // useless.
       held = isAt(fd, path);
       if (held) return heldLock(path, fd, made);
     } finally {
@@ -70,7 +71,7 @@ function heldLock(path: string, fd: number, made: boolean): FileLock {
   };
 }
 
-/** True if the open file is the one with this name. */
+/** True if this name still refers to the open file. */
 function isAt(fd: number, path: string): boolean {
   const named = statSync(path, { bigint: true, throwIfNoEntry: false });
   const { dev, ino } = fstatSync(fd, { bigint: true });
@@ -78,7 +79,7 @@ function isAt(fd: number, path: string): boolean {
 }
 
 function openOrMake(path: string, open: Open): { fd: number; made: boolean } {
-  // A link there would make or lock a file elsewhere.
+  // A link there would create or lock a file elsewhere.
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW;
   try {
     return { fd: open(path, flags | constants.O_EXCL, fileMode), made: true };
@@ -88,9 +89,12 @@ function openOrMake(path: string, open: Open): { fd: number; made: boolean } {
   }
 }
 
-/** Opens for writing if possible: NFS grants an exclusive lock only then. flock(2), NFS details. */
+/**
+ * Opens for writing if possible, which NFS requires for an exclusive lock. See flock(2), NFS
+ * details.
+ */
 function openExisting(path: string, open: Open): { fd: number; made: boolean } {
-  // Without O_NONBLOCK a named pipe in a stranger's copy would hold the command for good.
+  // Without O_NONBLOCK, a named pipe in an untrusted copy would block the command forever.
   const flags = constants.O_NOFOLLOW | constants.O_NONBLOCK;
   try {
     return { fd: open(path, constants.O_RDWR | flags), made: false };

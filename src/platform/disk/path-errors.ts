@@ -1,7 +1,7 @@
 /**
  * Converts file system errors of a data directory (ENOTDIR, EACCES, EROFS, ENOSPC …) into one error
- * that names the path. The operator can fix these, so they must not look like a defect of the
- * program. Other unknown errors remain defects.
+ * that names the path. The operator can fix these, so they must not look like a bug in the program.
+ * Other unknown errors are still treated as bugs.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 /** Code of a system call error. Node's own errors begin with `ERR_`. */
 const systemCode = /^E[A-Z0-9]+$/;
 
-/** True for an error of a system call. */
+/** True for a system call error. */
 export function isSystemError(error: unknown): error is NodeJS.ErrnoException {
   if (!(error instanceof Error)) return false;
   const { code } = error as NodeJS.ErrnoException;

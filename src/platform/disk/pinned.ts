@@ -1,11 +1,11 @@
 /**
- * Reaches files in a directory that somebody else can write. Hazard: a symbolic link there leads to
- * the files of this user, and opening a named pipe or a device blocks or has effects. Checking a
- * path first does not help, because it can be replaced before it is used.
+ * Accesses files in a directory that other users can write to. Hazard: a symbolic link there can
+ * lead to this user's files, and opening a named pipe or a device can block or have side effects.
+ * Checking a path first does not help, because it can be replaced before it is used.
  *
  * So each component of a path is pinned with O_PATH, which opens nothing, and its type is taken
  * from the descriptor. Node has no openat(2), but `/proc/self/fd/N` always leads to the pinned
- * inode, whatever has happened to its name. open(2), proc_pid_fd(5).
+ * inode, whatever has happened to its name. See open(2), proc_pid_fd(5).
  * @module
  */
 import * as fs from "node:fs";
@@ -13,7 +13,7 @@ import { promisify } from "node:util";
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 
-/** O_PATH of Linux on x64 and arm64. Node does not export it. */
+/** Linux's O_PATH on x64 and arm64. Node does not export it. */
 const pathOnly = 0o10000000;
 const { O_DIRECTORY, O_NOFOLLOW } = fs.constants;
 const descriptors = "/proc/self/fd";
@@ -45,7 +45,7 @@ export class Pinned implements Disposable {
     this.name = name;
   }
 
-  /** Pins a directory that the operator has named. Links in this path are followed. */
+  /** Pins a directory that the operator specified. Links in this path are followed. */
   static rootSync(path: string): Pinned {
     requireDescriptors();
     return new Pinned(fs.openSync(path, pathOnly | O_DIRECTORY), path);
@@ -56,7 +56,7 @@ export class Pinned implements Disposable {
     return new Pinned(await open(path, pathOnly | O_DIRECTORY), path);
   }
 
-  /** Leads to this inode until it is disposed. Open it only after a look at its status. */
+  /** Refers to this inode until it is disposed. Check its status before opening it. */
   get path(): string {
     return `${descriptors}/${this.#fd}`;
   }
@@ -67,7 +67,7 @@ export class Pinned implements Disposable {
     return `${this.path}/${entry}`;
   }
 
-  /** Pins an entry of any type. A link is pinned itself. */
+  /** Pins an entry of any type. For a link, the link itself is pinned. */
   entrySync(entry: string): Pinned {
     const name = `${this.name}/${entry}`;
     try {
@@ -81,7 +81,7 @@ export class Pinned implements Disposable {
     return this.#pin(entry, 0);
   }
 
-  /** Pins a subdirectory. @throws ENOTDIR for anything else, also for a link to a directory. */
+  /** Pins a subdirectory. @throws ENOTDIR for anything else, including a link to a directory. */
   folder(entry: string): Promise<Pinned> {
     return this.#pin(entry, O_DIRECTORY);
   }
@@ -103,7 +103,7 @@ export class Pinned implements Disposable {
     return promisify(fs.fstat)(this.#fd);
   }
 
-  /** The present path of the inode, without links. It does not wait for the file system. */
+  /** The inode's current path, without links. Does not block on the file system. */
   realPath(): string {
     return fs.readlinkSync(this.path);
   }

@@ -1,5 +1,5 @@
 /**
- * Reads many small ranges one after the other, for disks without a faster way. A failed read does
+ * Reads many small ranges one after the other, for disks without a batch read. A failed read does
  * not affect the others.
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * Replaces a file atomically: after a crash at any moment the name refers to the complete old or
  * the complete new bytes. All disks use this procedure. After a failure the temporary file is
- * removed, because it would occupy space on a full disk. docs/formats/files.md.
+ * removed, because it would occupy space on a full disk. See docs/formats/files.md.
  * @module
  */
 import { constants } from "node:fs";
@@ -9,7 +9,10 @@ import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Disk } from "../../base/ports.ts";
 
-/** See `Disk.replaceFile`. The bytes are durable before the name, and both before the return. */
+/**
+ * See `Disk.replaceFile`. The bytes are durable before the name, and both are durable when the call
+ * returns.
+ */
 export function replaceFile(disk: Disk, path: string, data: Uint8Array): void {
   const temporary = `${path}.tmp`;
   if (disk.status(temporary) !== null) disk.unlink(temporary);
@@ -35,7 +38,7 @@ function removeQuietly(disk: Disk, temporary: string): void {
   } catch {} // The next replacement or start removes it.
 }
 
-/** The same on Node's files, without blocking the event loop. */
+/** The same with Node's asynchronous file API, which does not block the event loop. */
 export async function replaceFileAsync(
   path: string,
   data: Uint8Array,

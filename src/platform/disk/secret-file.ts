@@ -1,5 +1,5 @@
 /**
- * Reads a small secret file, such as a key, after a check of its status. Hazard: the file could be
+ * Reads a small secret file, such as a key, after checking its status. Hazard: the file could be
  * replaced between a check by name and the read. The check therefore uses the opened descriptor.
  * @module
  */
@@ -31,7 +31,7 @@ export function isPrivate({ mode, groupTrusted }: SecretFileStatus): boolean {
 }
 
 /**
- * @param judge - Throws to refuse the file. Nothing has been read before.
+ * @param judge - Throws to reject the file. It is called before anything is read.
  * @returns at most `bytesMax` bytes in a buffer of its own. The caller zeroes it.
  * @throws Node's errors, with `code`; errors of `judge`.
  */

@@ -9,13 +9,13 @@ import { open, unlink } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const pieceBytes = 8 << 20;
-/** Pause between two pieces, so that the filesystem commits each of them separately. */
+/** Delay between two truncations, so that the filesystem commits each one separately. */
 const pauseMs = 10;
 
 /**
  * Truncates a file piece by piece, then removes it. The first piece stays until the end: after a
  * crash the file or an older name of it may reappear, and its header must still identify it. A file
- * with further names is not truncated.
+ * with other hard links is not truncated.
  */
 export async function unlinkInPieces(path: string): Promise<void> {
   const file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW);

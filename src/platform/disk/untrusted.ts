@@ -1,6 +1,6 @@
 /**
- * A disk for reading a directory that may come from a stranger. Below that directory it follows no
- * symbolic link, and opens only regular files. Other paths are treated as usual.
+ * A disk for reading a directory that may come from an untrusted source. Below that directory it
+ * follows no symbolic link, and opens only regular files. Other paths are treated as usual.
  * @module
  */
 import { constants, openSync, readdirSync } from "node:fs";
@@ -20,7 +20,9 @@ function refusal(pinned: Pinned): StrongroomError {
   return new StrongroomError("VERIFY_UNSAFE_FILE", detail);
 }
 
-/** Sockets may stay, because a node may listen in its directory and they cannot be opened. */
+/**
+ * Sockets are allowed, because a node may listen in its directory and a socket cannot be opened.
+ */
 function checkTree(folder: Pinned): void {
   for (const name of readdirSync(folder.path)) {
     try {
@@ -39,7 +41,10 @@ function checkTree(folder: Pinned): void {
 export class UntrustedDisk extends NodeDisk implements Disposable {
   readonly #root: Pinned;
 
-  /** @throws VERIFY_UNSAFE_FILE if the directory contains a link, a named pipe or a device now. */
+  /**
+   * @throws VERIFY_UNSAFE_FILE if the directory currently contains a link, a named pipe or a
+   *   device.
+   */
   constructor(directory: string) {
     super();
     this.#root = Pinned.rootSync(directory);
@@ -76,7 +81,7 @@ export class UntrustedDisk extends NodeDisk implements Disposable {
   }
 
   override open(path: string, options: OpenOptions): DiskFile {
-    assert(options.mode === "read", "a write while a directory is verified");
+    assert(options.mode === "read", "attempted a write while verifying a directory");
     const file = this.#pinned(path, (safe) => super.open(safe, options));
     return Object.assign(file, { path });
   }
@@ -111,7 +116,7 @@ export class UntrustedDisk extends NodeDisk implements Disposable {
     return this.#partsOf(path) === null ? super.realPath(path) : resolve(path);
   }
 
-  /** @param path - Directly in the directory. */
+  /** @param path - Must be directly inside the directory. */
   override lock(path: string, mode?: "existing"): FileLock | null {
     const { O_CREAT, O_EXCL, O_NOFOLLOW } = constants;
     return lockFile(path, loadNative(), mode, (_, flags, fileMode) => {

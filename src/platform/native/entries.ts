@@ -1,6 +1,6 @@
 /**
- * Bulk operations on entries of the resident set, by the native addon. Null without it: the
- * resident set then handles the entries one by one.
+ * Bulk operations on entries of the resident set, implemented by the native addon. Null without the
+ * addon, in which case the resident set handles the entries one by one.
  * @module
  */
 import { type EntriesNative, loadNative } from "./native.ts";

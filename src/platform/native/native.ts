@@ -14,7 +14,8 @@ import { createRequire } from "node:module";
  * bits 1: indexed; 2 and 4: the root was and is live; 8 and 16: an expiry existed and exists.
  * `flags` is 0, and the rest of the row unchanged, for a record whose key has no slot yet. The
  * caller must index that record.
- * @param generation - Of `Shards`. While it is unchanged, the shards have not been reallocated.
+ * @param generation - The generation of `Shards`. While it is unchanged, the shards have not been
+ *   reallocated.
  */
 export type IndexRecords = (
   shards: readonly Uint32Array[],
@@ -56,9 +57,9 @@ export type ClassifyRecords = (
 
 /**
  * Points the index slots of copied records to their copies, as compaction/relocate.ts does for one
- * record. `copies` contains offset and length of each copy. `order` is that of `ClassifyRecords`,
- * with the segment of the copies in its second word. Relocated records get another fate; the caller
- * handles the others.
+ * record. `copies` contains offset and length of each copy. `order` is the same as for
+ * `ClassifyRecords`, with the segment of the copies in its second word. Relocated records get a new
+ * entry in `fates`; the caller handles the others.
  */
 export type RelocateRecords = (
   shards: readonly Uint32Array[],
@@ -78,9 +79,9 @@ export type RelocateRecords = (
  */
 export interface EntriesNative {
   /**
-   * Loads the memory that look-ups of keys will read into the CPU cache, and fills in the hashes of
-   * the keys. Changes nothing else. `rows` contains the hash secret in three integers and the
-   * number of keys; then start and end in `buffer`, tweak and hash of each key.
+   * Prefetches the memory that key lookups will read, and fills in the hashes of the keys. Changes
+   * nothing else. `rows` contains the hash secret in three integers and the number of keys; then
+   * start and end in `buffer`, tweak and hash of each key.
    */
   cachePrefetchKeys(
     tables: readonly Int32Array[],
@@ -125,7 +126,7 @@ export type EncodeRecords = (
   order: Uint32Array,
 ) => number;
 
-/** File reads of the addon. Positions and lengths are in bytes. */
+/** The addon's file reads. Positions and lengths are in bytes. */
 export interface NativeIo {
   /** pread(2) into `target[targetAt, +length)`. Returns the bytes read, or a negated errno. */
   pread(fd: number, target: Uint8Array, targetAt: number, length: number, position: number): number;
@@ -149,7 +150,7 @@ export interface NativeIo {
 
 /** Returns free memory to the system. Works with the allocator of glibc only. */
 export interface NativeHeap {
-  /** Bytes that the allocator holds free. Some of their pages may have been returned already. */
+  /** Free bytes held by the allocator. Some of their pages may already have been returned. */
   heapFree(): number;
   /** Returns pages without a live block to the system (malloc_trim(3)). */
   heapTrim(): void;
@@ -162,29 +163,30 @@ export interface NativeHeap {
 
 /**
  * Operations on many sockets. Only net/sockets.ts uses them. A row has four integers. A result
- * below zero is a negated errno. An unused slot causes a RangeError, in `socketsSendMany` the
- * result -EBADF.
+ * below zero is a negated errno. An unused slot causes a RangeError, except in `socketsSendMany`,
+ * where the result is -EBADF.
  */
 export interface NativeSocketCalls {
   /** Call once per thread. The addon calls `ready` when `socketsReceive` has events. */
   socketsOpen(ready: () => void): void;
   /**
-   * Duplicates a listening stream socket. Returns its slot. Result 1 in its rows: connections wait.
+   * Duplicates a listening stream socket and returns its slot. A result of 1 in its rows means that
+   * connections are pending.
    */
   socketsListen(fd: number): number;
   /**
    * Accepts the next connection of a listening socket and returns its slot. Disables Nagle's
-   * algorithm (RFC 896) for TCP. Watches nothing yet. -EAGAIN: no connection waits; -ECONNABORTED:
-   * the connection was lost.
+   * algorithm (RFC 896) for TCP. Watches nothing yet. -EAGAIN: no connection is pending;
+   * -ECONNABORTED: the connection was lost.
    * @param keepAliveSeconds - Idle seconds before the first keepalive probe (tcp(7), TCP_KEEPIDLE);
-   * 0: none.
+   *   0: none.
    */
   socketsAccept(slot: number, keepAliveSeconds: number): number;
-  /** "ADDRESS:PORT" of the client, a space, and that of this end; "" if there are none. */
+  /** The remote and the local "ADDRESS:PORT", separated by a space. "" if there are none. */
   socketsNames(slot: number): string;
   /** Events to report: 1 readable, 2 writable. Errors and a complete close are always reported. */
   socketsWatch(slot: number, what: number): number;
-  /** @param orderly - 1: the stream ends after all sent bytes. */
+  /** @param orderly - 1 to end the stream only after all sent bytes are delivered. */
   socketsClose(slot: number, orderly: number): void;
   /**
    * Fills rows (slot, writable, at, result): `result` bytes were received to `input[at]`; 0: the
@@ -272,7 +274,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   forbidCoreDumps(): number;
   /** `Disk.map`; undefined if the file cannot be mapped. */
   mapFile(fd: number, length: number): ArrayBuffer | undefined;
-  /** Ends the process at once, from any thread (_exit(2)). */
+  /** Terminates the process immediately, from any thread (_exit(2)). */
   exitProcess(status: number): never;
   /** Address of the first byte modulo 4096. */
   pageOffset(bytes: Uint8Array): number;
@@ -282,7 +284,7 @@ const version = 18;
 
 function load(): NativeAddon | null {
   if (process.env.STRONGROOM_NATIVE === "off") return null;
-  // package.json has the paths: of an addon that was built here, and of those of a release.
+  // package.json lists the paths of a locally built addon and of the prebuilt ones in a release.
   for (const name of ["#addon", `#prebuilt/${process.platform}-${process.arch}`])
     try {
       const addon = createRequire(import.meta.url)(name) as NativeAddon;
@@ -295,7 +297,7 @@ function load(): NativeAddon | null {
 
 let loaded: NativeAddon | null | undefined;
 
-/** The addon, or null. The first call decides for the lifetime of the thread. */
+/** The addon, or null. The first call's result holds for the lifetime of the thread. */
 export function loadNative(): NativeAddon | null {
   loaded ??= load();
   return loaded;

@@ -1,6 +1,6 @@
 /**
- * Bulk operations on the record index, by the native addon. Null without it: the index then handles
- * the records one by one, with the same result.
+ * Bulk operations on the record index, implemented by the native addon. Null without the addon, in
+ * which case the index handles the records one by one, with the same result.
  * @module
  */
 import {

@@ -6,7 +6,7 @@
  * @module
  */
 
-/** jobs[0, count) are pending. The elements behind them are old. */
+/** jobs[0, count) are pending. The elements after them are stale. */
 const jobs: (() => void)[] = [];
 let count = 0;
 let inTurn = false;

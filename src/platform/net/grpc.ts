@@ -1,12 +1,12 @@
 /**
- * A small gRPC client over HTTP/2: single calls, and streams of responses. Messages are opaque
- * bytes. Hazard: after any error the server may still have executed the call. See
+ * A small gRPC client over HTTP/2: unary and server-streaming calls. Messages are opaque bytes.
+ * Hazard: after any error the server may still have executed the call. See
  * https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md.
  * @module
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 
-/** Status codes of gRPC that callers distinguish. */
+/** The gRPC status codes that callers distinguish. */
 export const grpcStatus = {
   ok: 0,
   deadlineExceeded: 4,
@@ -37,7 +37,7 @@ export interface GrpcTls {
 export interface GrpcCall {
   /** `/package.Service/Method`. */
   readonly path: string;
-  /** The encoded message in parts. Nobody may change them before the call ends. */
+  /** The encoded message, in chunks. They must not be modified until the call completes. */
   readonly message: readonly Uint8Array[];
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -54,19 +54,19 @@ const prefixBytes = 5;
 /** Flow control window, so that a large response needs no round trips. */
 const windowBytes = 32 << 20;
 const sessionMemoryMebibytes = 256;
-/** HTTP/2 error code CANCEL. */
+/** The HTTP/2 error code CANCEL. */
 const cancel = 8;
 
-/** The cause of an error of a connection, without the details of Node.js and OpenSSL. */
+/** The cause of a connection error, without Node.js and OpenSSL details. */
 function causeOf(error: Error): string {
   const inner = error.cause instanceof Error ? error.cause : error;
   const alert = /alert ([a-z ]+):/.exec(inner.message)?.[1];
-  if (alert !== undefined) return `the server has refused the TLS connection: ${alert}`;
+  if (alert !== undefined) return `the server rejected the TLS connection: ${alert}`;
   if (inner.message.includes("wrong version number")) return "the server does not use TLS";
   return inner.message.split(/[;\n]/)[0];
 }
 
-/** One connection to one server. After an error of the connection, open another one. */
+/** One connection to one server. After a connection error, open a new one. */
 export class GrpcConnection {
   private readonly session: ClientHttp2Session;
   protected readonly url: string;
@@ -166,7 +166,7 @@ export class GrpcConnection {
   }
 }
 
-/** Joins the data of a stream to messages: flag u8 (0: not compressed), length u32, message. */
+/** Reassembles a stream's data into messages: flag u8 (0: not compressed), length u32, message. */
 class MessageFrames {
   private readonly received: (message: Buffer) => void;
   private parts: Buffer[] = [];

@@ -13,7 +13,7 @@ export interface HttpRequest {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** CA certificates in PEM that replace those of the system. */
+  /** CA certificates in PEM that replace the system's. */
   readonly ca?: string;
   readonly signal: AbortSignal;
   /** Maximum size of the response. A longer one is an error. */
@@ -27,7 +27,7 @@ export interface HttpResponse {
   readonly body: Buffer;
 }
 
-/** @throws Node's errors, with `code`; the reason of the signal. */
+/** @throws Node's errors, with `code`; the signal's abort reason. */
 export type HttpClient = (request: HttpRequest) => Promise<HttpResponse>;
 
 /** The HttpClient on Node. Redirects are returned, not followed. */

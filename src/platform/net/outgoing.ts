@@ -1,13 +1,12 @@
 /**
- * Connections that this process opens to other servers, over TCP or TLS. The caller asks for each
- * received part, so a server that sends quickly cannot fill the memory. A connection without any
- * traffic for too long fails.
+ * Outgoing TCP or TLS connections to other servers. The caller pulls each received chunk, so a fast
+ * sender cannot exhaust memory. A connection that is idle for too long fails.
  * @module
  */
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 
-/** Files in PEM. Absent: the certificates that Node.js trusts, and no client certificate. */
+/** PEM files. By default, Node.js's trusted certificates are used, with no client certificate. */
 export interface OutgoingTls {
   readonly ca?: Buffer;
   readonly cert?: Buffer;
@@ -17,7 +16,7 @@ export interface OutgoingTls {
 export interface OutgoingPlace {
   readonly host: string;
   readonly port: number;
-  /** Null: no TLS. */
+  /** Null disables TLS. */
   readonly tls: OutgoingTls | null;
   /** Milliseconds without traffic after which the connection fails; 0: no limit. */
   readonly idleMsMax: number;
@@ -27,12 +26,12 @@ export interface OutgoingPlace {
 export interface Outgoing {
   /** Resolves when the socket accepts more data. */
   write(bytes: Uint8Array): Promise<void>;
-  /** The next received bytes; null after the other side has ended. */
+  /** The next received bytes; null after the peer has closed its side. */
   read(): Promise<Buffer | null>;
   close(): void;
 }
 
-/** Without `idleMsMax`: time to open the connection, and until TCP checks an idle one. */
+/** Without `idleMsMax`: the connect timeout, and the idle time before TCP keepalive probes. */
 const openMsMax = 30_000;
 
 class TimeoutError extends Error {
@@ -76,7 +75,7 @@ export function connectOutgoing(place: OutgoingPlace): Promise<Outgoing> {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, openMsMax);
     socket.setTimeout(place.idleMsMax || openMsMax, () =>
-      socket.destroy(new TimeoutError("no answer in time")),
+      socket.destroy(new TimeoutError("timed out")),
     );
     socket.once("error", reject);
     socket.once(place.tls === null ? "connect" : "secureConnect", () => {

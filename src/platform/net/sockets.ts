@@ -1,6 +1,6 @@
 /**
  * Receives from and sends to many sockets with few calls. A tick of the event loop makes one call
- * into the addon for all received data and one for all sent data, beside the system calls
+ * into the addon for all received data and one for all sent data, in addition to the system calls
  * themselves. There is no fallback without the addon. Hazards: data for a socket that was closed in
  * the same tick must not reach another socket, and each tick is limited, so that timers and files
  * are not delayed.
@@ -13,7 +13,7 @@ import { afterTick, beginTick, endTick } from "./after-tick.ts";
 /** Events of a socket. */
 export interface SocketEvents {
   /**
-   * Announces a call of `received` with the same arguments. The call is omitted if the socket is
+   * Announces a call to `received` with the same arguments. The call is omitted if the socket is
    * closed first.
    * @returns false to receive the announced data before further data is announced.
    */
@@ -40,9 +40,7 @@ const ENOSPC = -28;
 const ECONNABORTED = -103;
 /** Maximum number of connections that one tick accepts from one listener. */
 const acceptsMax = 64;
-/**
- * Pause while the system lacks descriptors or memory. Connections wait in the backlog meanwhile.
- */
+/** Delay while the system is out of descriptors or memory. Connections wait in the backlog. */
 const pauseMs = 100;
 
 const watchRead = 1;
@@ -54,7 +52,7 @@ export class NativeSocket {
   /** File descriptor, for display. */
   readonly fd: number;
   readonly events: SocketEvents;
-  /** Events to watch, and the events that epoll watches at present. */
+  /** The events to watch, and the events that epoll is currently watching. */
   private wanted = 0;
   private watched = 0;
   private listed = false;
@@ -81,8 +79,8 @@ export class NativeSocket {
   }
 
   /**
-   * Passes new events to epoll at once, but removals only before the next receive: they are often
-   * undone.
+   * Passes new events to epoll immediately, but defers removals until the next receive, because
+   * they are often undone.
    */
   private watch(wanted: number): void {
     if (this.closed) return;
@@ -100,7 +98,7 @@ export class NativeSocket {
     if (this.closed || this.wanted === this.watched) return;
     const failed = this.set.calls.socketsWatch(this.slot, this.wanted);
     if (failed !== 0) {
-      // No memory or no epoll watch is left. The addon had removed the socket from epoll for direct
+      // Out of memory or epoll watches. The addon had removed the socket from epoll for direct
       // polling.
       assert(failed === ENOMEM || failed === ENOSPC, "epoll_ctl of an open socket");
       afterTick(() => {
@@ -131,7 +129,7 @@ export class NativeSocket {
 export interface ListenEvents {
   /** Idle seconds before keepalive probes of the next connection; 0: none. */
   keepAliveSeconds(): number;
-  /** A new connection. Keep it by `join` with its slot, or end it by `refuse`. */
+  /** A new connection. Accept it by calling `join` with its slot, or close it with `refuse`. */
   accepted(slot: number): void;
 }
 
@@ -209,7 +207,7 @@ export class NativeSockets {
     return listener.socket;
   }
 
-  /** Takes an accepted connection. Reads nothing before `watchReading`. */
+  /** Takes over an accepted connection. Reads nothing until `watchReading` is called. */
   join(slot: number, events: SocketEvents): NativeSocket {
     const socket = new NativeSocket(this, slot, this.calls.socketsDescriptor(slot), events);
     while (this.sockets.length <= slot) this.sockets.push(null);
@@ -218,7 +216,7 @@ export class NativeSockets {
   }
 
   /**
-   * Closes an accepted connection after a short message, as far as the kernel accepts it at once.
+   * Sends as much of a short message as the kernel accepts immediately, then closes the connection.
    */
   refuse(slot: number, text: string): void {
     const bytes = Buffer.from(text, "latin1");
@@ -263,7 +261,7 @@ export class NativeSockets {
     }
   }
 
-  /** Announces rows from `from` on. @returns the position behind the last announced row. */
+  /** Announces rows starting at `from`. @returns the position after the last announced row. */
   private announce(from: number, end: number): number {
     const { rows, input } = this;
     let at = from;

@@ -1,14 +1,14 @@
 /**
  * Objects as files below a directory. An object is written to `.incoming`, synced, and then linked
  * to its name, which fails if the name is taken. Each writer empties `.incoming` from time to time.
- * That removes what a killed writer has left, and only makes a living one write its file again.
+ * That removes the leftovers of a killed writer, and at worst makes a running one rewrite its file.
  *
  * A directory that disappears counts as unreachable. It is not created again, because it may be a
  * volume that is no longer mounted.
  *
- * Hazard: whoever can write the directory must not reach the other files of this user. So every
- * call works on pinned folders, and follows no link below the directory. A link or a special file
- * in the place of an object counts as an empty object, which no reader accepts. Hard links are
+ * Hazard: anyone who can write to the directory must not gain access to this user's other files. So
+ * every call works on pinned folders, and follows no link below the directory. A link or a special
+ * file in the place of an object counts as an empty object, which no reader accepts. Hard links are
  * harmless, because only new files are written, and deleting removes only a name.
  * @module
  */
@@ -36,8 +36,7 @@ const attemptsMax = 5;
 /** A listing ignores deeper folders. The names of a backup have four parts. */
 const depthMax = 16;
 /**
- * The log uses the same four threads of Node. A network file system that hangs must not get them
- * all.
+ * The log uses the same four libuv threads, so a hung network file system must not occupy them all.
  */
 const callsAtOnceMax = 2;
 
@@ -58,7 +57,7 @@ async function syncFolder(path: string): Promise<void> {
   await folder.sync();
 }
 
-/** Creates the folder and those above it, durably. */
+/** Durably creates the folder and its parents. */
 async function makeFolder(path: string): Promise<void> {
   const first = await fs.mkdir(path, { recursive: true, mode: 0o700 });
   if (first === undefined) return;
@@ -101,7 +100,7 @@ async function folderAt(held: DisposableStack, root: Pinned | null, names: reado
   return root === null ? null : ((await descend(held, root, names)).at(names.length) ?? null);
 }
 
-/** As `folderAt`, but creates the missing folders, durably. */
+/** Like `folderAt`, but durably creates any missing folders. */
 async function madeFolderAt(held: DisposableStack, root: Pinned, names: readonly string[]) {
   const chain = await descend(held, root, names);
   let folder = chain[chain.length - 1];
@@ -142,7 +141,7 @@ async function holdsFile(parent: Pinned, name: string, depth = 1): Promise<boole
   return false;
 }
 
-/** @param path - The beginning of the names in `folder`: empty, or it ends with `/`. */
+/** @param path - The prefix of the names in `folder`. It is empty or ends with `/`. */
 async function walk(
   folder: Pinned,
   path: string,
@@ -184,7 +183,7 @@ interface Call {
 export class DirectoryObjects implements ObjectStore {
   /** The absolute path. */
   readonly url: string;
-  /** The place to which the path led at first. Null as long as the directory has not existed. */
+  /** What the path first resolved to. Null until the directory exists. */
   #first: { readonly realPath: string; readonly dev: number } | null = null;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #running = 0;
@@ -220,7 +219,7 @@ export class DirectoryObjects implements ObjectStore {
       const folder = await folderAt(held, root, folders);
       using entry = folder === null ? null : await unless(["ENOENT"], folder.entry(last), null);
       if (entry !== null) return await readObject(entry);
-      // The whole directory may have gone since the call began.
+      // The whole directory may have disappeared since the call began.
       held.use(await this.#findRoot());
       return null;
     });
@@ -297,9 +296,9 @@ export class DirectoryObjects implements ObjectStore {
         await file.datasync();
       }
       const folder = await madeFolderAt(held, root, folders);
-      // After a time-out the caller may have changed the bytes.
+      // After a timeout, the caller may have changed the bytes.
       signal.throwIfAborted();
-      // link(2) follows a symbolic link at neither end.
+      // link(2) does not follow a symbolic link at either end.
       const linked = fs.link(temporary, folder.pathOf(last)).then(() => "created" as const);
       const outcome = await unless(["EEXIST"], linked, "exists" as const);
       // The writer of an existing name may have died before it made the name durable.
@@ -327,17 +326,19 @@ export class DirectoryObjects implements ObjectStore {
       await unless(["ENOENT", "EISDIR"], fs.unlink(folder.pathOf(name)), null);
   }
 
-  /** The operator's path may contain links, but must keep leading to the same place. */
+  /** The operator's path may contain links, but must keep resolving to the same directory. */
   async #pinRoot(): Promise<Pinned> {
     using held = new DisposableStack();
     const root = held.use(await Pinned.root(this.url));
     const realPath = root.realPath();
     const { dev } = await root.status();
     this.#first ??= { realPath, dev };
-    if (realPath !== this.#first.realPath) throw this.#gone("now leads to another place");
-    // A volume that is unmounted leaves its empty mount point. It may return as another device.
+    if (realPath !== this.#first.realPath)
+      throw this.#gone("now resolves to a different directory");
+    // An unmounted volume leaves its empty mount point behind. It may come back as a different
+    // device.
     if (dev !== this.#first.dev && (await fs.readdir(root.path)).length === 0)
-      throw this.#gone("is no longer mounted; after a change of the volume, start again");
+      throw this.#gone("is no longer mounted; restart after changing the volume");
     held.move();
     return root;
   }
@@ -379,7 +380,7 @@ export class DirectoryObjects implements ObjectStore {
     });
   }
 
-  /** Resolves when the call may run. Never resolves if the caller gives up before. */
+  /** Resolves when the call may run. Never resolves if the caller aborts first. */
   #turn(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       if (this.#running < callsAtOnceMax) {

@@ -1,6 +1,6 @@
 /**
  * The port for the destination of a backup: named objects that are created once and never changed.
- * A name has parts that `/` separates. No part is empty or begins with a dot.
+ * A name consists of parts separated by `/`. No part is empty or begins with a dot.
  * @module
  */
 
@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { abortable, withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../process/scheduler.ts";
 
-/** A destination is not trusted, so a reader does not load an object of any size. */
+/** The destination is not trusted, so readers limit the size of the objects that they load. */
 export const objectBytesMax = 256 * 1024 * 1024;
 
 export interface StoredObject {
@@ -19,12 +19,12 @@ export interface StoredObject {
 }
 
 export interface CallOptions {
-  /** Ends the call with DESTINATION_UNREACHABLE. Each call also has its own time limit. */
+  /** Aborts the call with DESTINATION_UNREACHABLE. Each call also has its own timeout. */
   readonly signal?: AbortSignal;
 }
 
 export interface ListOptions extends CallOptions {
-  /** Lists only greater names. */
+  /** Lists only names that sort after this one. */
   readonly after?: string;
   /** Default: all. */
   readonly limit?: number;
@@ -33,12 +33,12 @@ export interface ListOptions extends CallOptions {
 export interface Space {
   readonly freeBytes: number;
   readonly volumeBytes: number;
-  /** True if the objects take space from the directory that the caller named. */
+  /** True if the objects use space on the same volume as the given directory. */
   readonly sameVolume: boolean;
 }
 
 /**
- * `create` is never repeated. All calls may throw DESTINATION_UNREACHABLE, DESTINATION_REFUSED and
+ * `create` is never retried. All calls may throw DESTINATION_UNREACHABLE, DESTINATION_REFUSED and
  * DESTINATION_DRIVER_MISSING.
  */
 export interface ObjectStore {
@@ -46,7 +46,7 @@ export interface ObjectStore {
   readonly url: string;
   /**
    * Stores an object durably, unless the name is taken. Readers see all of it or nothing.
-   * @param bytes - Must not change until the call has ended.
+   * @param bytes - Must not change until the call completes.
    * @throws DESTINATION_UNREACHABLE: the object may exist, or may appear later. DESTINATION_FULL.
    */
   create(name: string, bytes: Uint8Array, options?: CallOptions): Promise<"created" | "exists">;
@@ -59,20 +59,20 @@ export interface ObjectStore {
    * @param prefix - Empty, or ends with `/`.
    */
   folders(prefix: string, options?: CallOptions): Promise<string[]>;
-  /** Succeeds also if there is no such object. */
+  /** Succeeds even if there is no such object. */
   delete(name: string, options?: CallOptions): Promise<void>;
-  /** Deleted or replaced objects that a bucket with versions still holds. */
+  /** Deleted or replaced objects that a versioned bucket still holds. */
   oldVersions(prefix: string, options?: CallOptions): Promise<StoredObject[]>;
-  /** @returns null if the destination does not tell. */
+  /** @returns null if the destination does not report this. */
   space(directory: string, options?: CallOptions): Promise<Space | null>;
   close(): void;
 }
 
 export function assertName(name: string): void {
-  assert(/^[\w-][\w.-]*(\/[\w-][\w.-]*)*$/.test(name), "the name of an object is not valid");
+  assert(/^[\w-][\w.-]*(\/[\w-][\w.-]*)*$/.test(name), "invalid object name");
 }
 
-/** The time for an answer, and for `bytes` on a link with 32 kB/s. */
+/** Time allowed for a response, plus the transfer of `bytes` at 32 kB/s. */
 export const requestTimeoutMs = (bytes = 0): number => 20_000 + Math.ceil(bytes / 32);
 
 /**
@@ -101,7 +101,7 @@ export async function within<T>(
 /**
  * Checks that a second `create` of a name fails. Some services ignore the condition, and two
  * writers would then overwrite each other's objects.
- * @param name - A name that nobody else uses. The object is deleted afterwards.
+ * @param name - An otherwise unused name. The object is deleted afterwards.
  * @throws DESTINATION_UNSUITABLE.
  */
 export async function checkCreateOnce(
@@ -115,7 +115,7 @@ export async function checkCreateOnce(
   if (second !== "exists") throw new StrongroomError("DESTINATION_UNSUITABLE", store.url);
 }
 
-/** A view of a store that has no way to change it. Its `create` and `delete` only throw. */
+/** A read-only view of a store. Its `create` and `delete` always throw. */
 export function readOnly(store: ObjectStore): ObjectStore {
   const refuse = async (): Promise<never> => {
     throw new StrongroomError("DESTINATION_REFUSED", "this command may only read");

@@ -1,5 +1,5 @@
 /**
- * Turns the name of a destination into an object store. The variables for S3 are those of the AWS
+ * Opens the object store for a destination. S3 uses the same environment variables as the AWS
  * tools: https://docs.aws.amazon.com/sdkref/latest/guide/environment-variables.html
  * @module
  */
@@ -10,11 +10,13 @@ import { DirectoryObjects } from "./directory.ts";
 import type { ObjectStore } from "./objects.ts";
 import { type S3Destination, S3Objects } from "./s3.ts";
 
-/** Plain data, so that a worker thread can get it. It may contain credentials: log only `url`. */
+/**
+ * Plain data, so that a worker thread can receive it. It may contain credentials: log only `url`.
+ */
 export type Destination = { readonly kind: "directory"; readonly url: string } | S3Destination;
 
 export interface DestinationOptions {
-  /** Default: that of the process. The credentials are removed from it. */
+  /** Defaults to the process's environment. The credentials are removed from it. */
   readonly environment?: Record<string, string | undefined>;
   /** The value of `--backup-endpoint`. It overrides the environment. */
   readonly endpoint?: string | null | undefined;
@@ -23,7 +25,7 @@ export interface DestinationOptions {
 const invalid = (why: string) => new StrongroomError("DESTINATION_INVALID", why);
 
 /**
- * Call it on the main thread, whose environment the client of AWS KMS shares.
+ * Must be called on the main thread, whose environment the AWS KMS client shares.
  * @param url - A directory, or `s3://BUCKET/PATH`.
  * @throws DESTINATION_INVALID.
  */
@@ -61,7 +63,7 @@ function credentialsIn(environment: Record<string, string | undefined>) {
   return { accessKeyId, secretAccessKey, ...(sessionToken === null ? {} : { sessionToken }) };
 }
 
-/** Contacts nothing, and creates nothing. @throws DESTINATION_INVALID. */
+/** Makes no requests and creates nothing. @throws DESTINATION_INVALID. */
 export function openObjectStore(
   where: string | Destination,
   options?: DestinationOptions,

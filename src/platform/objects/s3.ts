@@ -1,8 +1,8 @@
 /**
- * Objects in a bucket of S3, or of a service with the same protocol. `If-None-Match: *` makes a
- * write fail if the name is taken. The SDK's own retries are off: after a lost answer, its second
- * attempt would report the caller's own object as existing. Amazon S3 API Reference: PutObject,
- * GetObject, ListObjectsV2, ListObjectVersions, DeleteObject.
+ * Objects in a bucket on S3 or an S3-compatible service. `If-None-Match: *` makes a write fail if
+ * the name is taken. The SDK's own retries are off: after a lost response, its second attempt would
+ * report the caller's own object as existing. Amazon S3 API Reference: PutObject, GetObject,
+ * ListObjectsV2, ListObjectVersions, DeleteObject.
  * @module
  */
 import { hash } from "node:crypto";
@@ -33,7 +33,9 @@ export interface S3Destination {
   readonly region: string;
   /** Null: AWS. */
   readonly endpoint: string | null;
-  /** Null: the SDK uses its usual sources, such as a profile or the role of the machine. */
+  /**
+   * If null, the SDK uses its default credential sources, such as a profile or the instance role.
+   */
   readonly credentials: {
     readonly accessKeyId: string;
     readonly secretAccessKey: string;
@@ -52,7 +54,7 @@ async function load({ region, endpoint, credentials }: S3Destination): Promise<L
   const client = new sdk.S3Client({
     region,
     maxAttempts: 1,
-    // Not all services know the SDK's checksums. The objects are authenticated anyway.
+    // Not all services support the SDK's checksums. The objects are authenticated anyway.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     ...(endpoint === null ? { followRegionRedirects: true } : { endpoint, forcePathStyle: true }),
@@ -160,7 +162,7 @@ export class S3Objects implements ObjectStore {
       const request = { Bucket: this.#at.bucket, Prefix: this.#at.path + prefix, ...markers };
       const page = await this.#repeatable(options, ({ sdk, client }, abortSignal) =>
         client.send(new sdk.ListObjectVersionsCommand(request), { abortSignal }).catch((error) => {
-          if (statusOf(error) === 501) return null; // The service has no versions.
+          if (statusOf(error) === 501) return null; // The service does not support versioning.
           throw error;
         }),
       );
@@ -200,7 +202,7 @@ export class S3Objects implements ObjectStore {
     }
   }
 
-  /** A server may close a connection that the SDK keeps for later. MinIO does so after a 412. */
+  /** A server may close a connection that the SDK keeps for reuse. MinIO does so after a 412. */
   #repeatable<T>(
     options: CallOptions | undefined,
     work: (loaded: Loaded, signal: AbortSignal) => Promise<T>,
@@ -247,7 +249,7 @@ function failureOf(error: unknown, url: string): StrongroomError {
       "DESTINATION_REFUSED",
       `${url}: no credentials were found, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
     );
-  // 409 means that another write of the name is in progress.
+  // 409 means that another write to the same name is in progress.
   const passing = [408, 409, 429].includes(status) || name === "RequestTimeout";
   const refused = status >= 300 && status < 500 && !passing;
   return new StrongroomError(refused ? "DESTINATION_REFUSED" : "DESTINATION_UNREACHABLE", detail);

@@ -1,5 +1,5 @@
 /**
- * The random id that Linux draws at each boot (random(4)).
+ * The random id that Linux generates at each boot (random(4)).
  * @module
  */
 import type { Disk } from "../../base/ports.ts";

@@ -1,6 +1,6 @@
 /**
- * Runs V8's garbage collector when the process is about to pass a size. Use this only in a program
- * that owns its process.
+ * Runs V8's garbage collector when the process is about to exceed a size limit. Use this only in a
+ * program that owns its process.
  * @module
  */
 import { setFlagsFromString } from "node:v8";

@@ -7,8 +7,8 @@ import { writeFileSync } from "node:fs";
 import { loadNative } from "../native/native.ts";
 
 /**
- * Sets the limit of a dump's size to 0. The kernel ignores that limit when it sends dumps to a
- * program, and only the addon can set it. So this also excludes all memory from a dump.
+ * Sets the core dump size limit to 0. Only the addon can set that limit, and the kernel ignores it
+ * when it pipes dumps to a program, so this also excludes all memory from dumps.
  * @returns false if neither was possible.
  */
 export function forbidCoreDumps(): boolean {

@@ -1,6 +1,6 @@
 /**
- * Ends the process. Hazard: `process.exit` waits for all look-ups of names that have begun. While
- * a DNS server is silent, that takes longer than a container's time for a stop.
+ * Exits the process. Hazard: `process.exit` waits for all pending DNS lookups. If a DNS server is
+ * not responding, that takes longer than a container's stop timeout.
  * @module
  */
 import { loadNative } from "../native/native.ts";
@@ -8,14 +8,14 @@ import { loadNative } from "../native/native.ts";
 /** EX_SOFTWARE of sysexits(3). */
 export const crashStatus = 70;
 
-/** Ends the process without running or sending anything more. Any thread may call it. */
+/** Terminates the process without running or sending anything more. Any thread may call it. */
 export function killProcess(): void {
   loadNative()?.exitProcess(crashStatus);
   process.kill(process.pid, "SIGKILL");
 }
 
 export function exitNow(status: number): never {
-  // A new program in this process ends all its threads at once.
+  // Executing a new program terminates all of the process's threads immediately.
   if (process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap"))
     process.execve?.(process.execPath, ["node", "--eval", `process.exit(${status})`], {});
   process.exit(status);

@@ -1,5 +1,5 @@
 /**
- * Reads the Lua interpreter from its package. No code of the package runs.
+ * Reads the Lua interpreter from its package, without running any of the package's code.
  * @module
  */
 import { createHash } from "node:crypto";

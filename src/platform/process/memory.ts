@@ -1,7 +1,7 @@
 /**
- * The size of the available memory: that of the machine, or the limit of the container if it is
- * lower. The kernel kills a process whose control group exceeds its limit. Every group above it has
- * a limit, too. cgroups(7): /proc/self/cgroup names the group, /proc/self/mountinfo its directory.
+ * Determines the available memory: the machine's, or the container's limit if that is lower. The
+ * kernel kills a process whose control group exceeds its limit. The limits of all parent groups
+ * apply as well. cgroups(7): /proc/self/cgroup names the group, /proc/self/mountinfo its directory.
  * @module
  */
 import { totalmem } from "node:os";
@@ -10,7 +10,7 @@ import type { Disk } from "../../base/ports.ts";
 
 type Files = Pick<Disk, "readFile">;
 
-/** Limits of a group, by version of the control groups. `memory.high` slows the process down. */
+/** The files with a group's limits, by cgroup version. `memory.high` throttles the process. */
 const limitFiles = {
   cgroup: ["memory.limit_in_bytes"],
   cgroup2: ["memory.max", "memory.high"],
@@ -54,12 +54,12 @@ function groupIn(disk: Files, kind: Mount["kind"]): string {
   return "/";
 }
 
-/** The lowest limit of the process's group and of all groups above it; Infinity: none. */
+/** The lowest limit of the process's cgroup and its ancestors, or Infinity if there is none. */
 export function memoryLimit(disk: Files): number {
   let limit = Number.POSITIVE_INFINITY;
   for (const { kind, root, directory } of mountsOf(disk)) {
     const group = groupIn(disk, kind);
-    // In a container the mount shows only a part of the hierarchy.
+    // In a container the mount shows only part of the hierarchy.
     const below = root === "/" ? group : group.startsWith(root) ? group.slice(root.length) : "";
     for (let at = join(directory, below); at.startsWith(directory); at = dirname(at)) {
       for (const file of limitFiles[kind]) {

@@ -30,8 +30,8 @@ export const keepAliveScheduler: Scheduler = {
 export const keepAliveTime = { clock: systemClock, scheduler: keepAliveScheduler } as const;
 
 /**
- * Keeps the process alive until the work has ended. Hazard: the timers of a node do not, so a
- * program that awaits only this work would exit in the middle of it.
+ * Keeps the process alive until the work has finished. Hazard: a node's timers do not, so a program
+ * that awaits only this work would exit in the middle of it.
  */
 export async function keepingAlive<T>(work: () => Promise<T>): Promise<T> {
   const timer = setInterval(() => {}, 60_000);

@@ -1,13 +1,13 @@
 /**
- * Loads the SDKs of the clouds, which are optional peer dependencies. package.json accepts every
- * version: npm would otherwise refuse to install Strongroom in a project that has an old SDK for
- * its own use. So the version is checked here, when a KEK or a backup needs the SDK.
+ * Loads the cloud SDKs, which are optional peer dependencies. package.json accepts every version:
+ * npm would otherwise refuse to install Strongroom in a project that has an old SDK for its own
+ * use. So the version is checked here, when a KEK or a backup needs the SDK.
  * @module
  */
 import { createRequire, findPackageJSON } from "node:module";
 import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
 
-/** `oldest`: the first version that is known to work. `tested`: the version of the tests. */
+/** `oldest`: the first version that is known to work. `tested`: the version used in tests. */
 export const sdkVersions = {
   "@aws-sdk/client-kms": { oldest: "3.699.0", tested: "3.1162.0" },
   "@aws-sdk/client-s3": { oldest: "3.699.0", tested: "3.1162.0" },

@@ -1,7 +1,7 @@
 /**
- * Tells where an error was thrown, in lines of the source code. A bundle has a source map beside
- * each file. A map is read only when a stack needs it, because a parsed map is large.
- * Hazard: the message of an error may quote user data, so the result never contains it.
+ * Reports where an error was thrown, as source code lines. Each file in a bundle has a source map.
+ * A map is read only when a stack needs it, because a parsed map is large. Hazard: the message of
+ * an error may quote user data, so the result never contains it.
  * @module
  */
 import { readFileSync } from "node:fs";
@@ -25,7 +25,8 @@ export function framesOf(error: Error): string[] {
 }
 
 /**
- * The kind of an error and its first place outside Node, for example `RangeError at append.ts:41`.
+ * An error's type and its first stack location outside Node, for example `RangeError at
+ * append.ts:41`.
  */
 export function placeOf(error: unknown): string {
   if (!(error instanceof Error)) return "unknown error";
@@ -49,7 +50,7 @@ function mapOf(url: string): SourceMap | undefined {
     const path = `${fileURLToPath(url)}.map`;
     if (!maps.has(url)) maps.set(url, new SourceMap(JSON.parse(readFileSync(path, "utf8"))));
   } catch {
-    // The report then names the line of the bundle.
+    // The report then shows the line in the bundle.
   }
   return maps.get(url);
 }

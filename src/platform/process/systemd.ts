@@ -12,7 +12,7 @@ export function isService(environment: NodeJS.ProcessEnv): boolean {
 
 /** @throws Node's error if `systemd-notify` is missing or fails. */
 export async function notifyReady(): Promise<void> {
-  // The child gets no secret from the environment of the node.
+  // The child inherits no secrets from the node's environment.
   const { NOTIFY_SOCKET, PATH } = process.env;
   await promisify(execFile)("systemd-notify", ["--ready"], { env: { NOTIFY_SOCKET, PATH } });
 }

@@ -31,7 +31,7 @@ export function requestShortTimeSlices(native: NativeAddon | null = loadNative()
       if (waited && native.setSlice(thread, sliceNanoseconds) === sliceNanoseconds) count++;
     }
   } catch {
-    // There is no /proc, or a thread has ended meanwhile.
+    // There is no /proc, or a thread has exited in the meantime.
   }
   return count;
 }

@@ -1,6 +1,6 @@
 /**
- * The thread of the watchdog; see watchdog.ts. The main thread may be stuck, so this one writes
- * its own lines to the node's log, in the same form.
+ * The watchdog thread; see watchdog.ts. The main thread may be stuck, so this thread writes its own
+ * lines to the node's log, in the same format.
  * @module
  */
 import { fdatasyncSync, writeSync } from "node:fs";
@@ -9,15 +9,15 @@ import { killProcess } from "./exit.ts";
 import { field, tripped, type WatchdogWords } from "./watchdog.ts";
 
 const pollMs = 250;
-/** An entry that takes longer is named in the log, and again after each such period. */
+/** An entry that takes longer than this is logged, and logged again at this interval. */
 const reportMs = 10_000;
 const level = { warn: 40, fatal: 60 } as const;
 
 const { turn, fields } = workerData as WatchdogWords;
-/** Nobody changes it, so waiting for it sleeps. */
+/** It never changes, so waiting on it is a sleep. */
 const pause = new Int32Array(new SharedArrayBuffer(4));
 
-/** CPU time of all other threads. Beside a stuck main thread, they soon run out of work. */
+/** CPU time of all other threads. When the main thread is stuck, they soon run out of work. */
 function othersMs(): number {
   const all = process.cpuUsage();
   const own = process.threadCpuUsage();
@@ -45,13 +45,13 @@ function markEntry(): void {
   }
 }
 
-/** Ends the process, unless the main thread has just made progress. */
+/** Terminates the process, unless the main thread has just made progress. */
 function trip(seen: number, detail: object): void {
   if (Atomics.compareExchange(turn, 0, seen, tripped) !== seen) return;
   const isEntry = seen % 2 === 1;
   if (isEntry) markEntry();
   const what = isEntry ? "a log entry" : "a request outside the log";
-  log(level.fatal, detail, `${what} does not finish; the node exits, and its data is safe`);
+  log(level.fatal, detail, `${what} is not finishing; the node is exiting, and its data is safe`);
   killProcess();
 }
 

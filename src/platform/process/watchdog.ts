@@ -1,6 +1,6 @@
 /**
- * Ends the process when its main thread is stuck in one log entry or in one read. A second thread
- * (watchdog-worker.ts) measures CPU time, so a slow disk or a paused process never trips it.
+ * Terminates the process when its main thread is stuck in one log entry or in one read. A second
+ * thread (watchdog-worker.ts) measures CPU time, so a slow disk or a paused process never trips it.
  *
  * Hazard: an entry that is marked as failed may be dropped from the log, so it must never finish
  * and answer its clients. Finishing and tripping therefore exclude each other by compare-and-swap.
@@ -14,7 +14,7 @@ import { killProcess } from "./exit.ts";
 /** The memory that both threads share. */
 export interface WatchdogWords {
   /**
-   * One counter: odd while an entry is being applied, and `tripped` once the worker ends the
+   * One counter: odd while an entry is being applied, and `tripped` once the worker terminates the
    * process. The main thread changes it whenever it makes progress.
    */
   readonly turn: Int32Array;
@@ -40,10 +40,10 @@ const turnMask = 0x3fff_ffff;
 export class ThreadWatchdog implements Watchdog {
   private readonly turn = new Int32Array(new SharedArrayBuffer(4));
   private readonly fields = new Float64Array(new SharedArrayBuffer(8 * 6));
-  /** The last value that this thread has given to the counter. */
+  /** The last value that this thread wrote to the counter. */
   private own = 0;
 
-  /** @param failed - Called if the thread ends. The process then runs without a watchdog. */
+  /** @param failed - Called if the thread exits. The process then runs without a watchdog. */
   constructor(failed: (error: Error) => void) {
     this.fields[field.turnMsMax] = Number.POSITIVE_INFINITY;
     // The sources end in .ts, the files of a bundle or a package in .js.
@@ -83,7 +83,7 @@ export class ThreadWatchdog implements Watchdog {
 
   private advance(steps: number): void {
     const next = (this.own + steps) & turnMask;
-    // If the worker has tripped, it is about to end the process.
+    // If the worker has tripped, it is about to terminate the process.
     while (Atomics.compareExchange(this.turn, 0, this.own, next) === tripped)
       Atomics.wait(this.turn, 0, tripped);
     this.own = next;

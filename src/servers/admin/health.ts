@@ -64,7 +64,7 @@ export function kekWarnings({ keks, keys }: KeyringInfo): string[] {
   for (const id of wrapping)
     if (!keks.some((kek) => kek.id === id))
       lines.push(
-        `KEK ${id} wrapped keys keys but is not configured: key rotations fail without it`,
+        `KEK ${id} wraps keys but is not configured: key rotations fail without it`,
       );
   const working = keks.filter(({ healthy }) => healthy);
   for (const { id } of working) {
