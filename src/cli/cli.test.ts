@@ -333,7 +333,7 @@ test("verify: reports counts and corruption, and fails on corruption", async () 
   const problem = "[CRYPTO_TAG_MISMATCH] record";
   verified = { counts: { records: 2 }, corruption: [{ path: "store/1", offset: 9, problem }] };
   expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);
-  expect(out.join("\n")).toMatch(/Corruption store\/1 at 9: \[CRYPTO_TAG_MISMATCH\]/);
+  expect(out.join("\n")).toMatch(/Damage store\/1 at 9: \[CRYPTO_TAG_MISMATCH\]/);
   expect(err.join()).toMatch(/\[VERIFY_DAMAGED\]/);
 });
 
@@ -350,7 +350,7 @@ test("verify: the running node checks the data while it serves", async () => {
       served!.progress = [{ ...step, phase: "done", clean: false, failures: 3, findings }];
       expect(await strongroom("verify", "--data-dir", dataDir)).toBe(1);
       expect(out.join("\n")).toMatch(
-        /Corruption segment 4 at offset 4096: \[CRYPTO_TAG_MISMATCH\]/,
+        /Damage segment 4 at offset 4096: \[CRYPTO_TAG_MISMATCH\]/,
       );
       expect(out.join("\n")).toMatch(/and 2 more/);
       served!.progress = [];

@@ -124,7 +124,7 @@ test("directory: a link or a pipe in the place of an object is not opened", asyn
 test("directory: one that is replaced by a link is not used", async () => {
   const { store, victim, link, left } = await attacked();
   link("", victim);
-  await expect(store.delete("c")).rejects.toThrow("now leads to another place");
+  await expect(store.delete("c")).rejects.toThrow("now resolves to a different directory");
   expect(left()).toEqual(["b", "b/c", "c"]);
 });
 
