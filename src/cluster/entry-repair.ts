@@ -4,6 +4,7 @@
  * data, or tries again. In between it stays halted, so that an operator can skip the entry.
  * @module
  */
+import { leaderHasApplied } from "../replica/api/ask-positions.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
@@ -23,8 +24,8 @@ export class EntryRepair {
 
   /** Call it a few times per second, once the node has joined or has started halted. */
   tick(): void {
-    const { applier, entryGuard } = this.replica;
-    if (entryGuard.remedy === null || applier.haltedBy === null || this.isStarted) return;
+    const { state, entryGuard } = this.replica;
+    if (entryGuard.remedy === null || state.haltedBy === null || this.isStarted) return;
     this.isStarted = true;
     void this.run();
   }
@@ -33,11 +34,11 @@ export class EntryRepair {
     const { replica, log } = this;
     const { applier, entryGuard, node } = replica;
     const endMs = node.clock.monotonicMs() + (entryGuard.remedy === "peer" ? haltMsMax : 0);
-    const isOver = (): boolean => replica.phase !== "serving" || node.stopping();
+    const isOver = (): boolean => !replica.state.isServing || node.stopping();
     while (!isOver() && !log.isLost && node.clock.monotonicMs() < endMs) {
-      if (await replica.leaderHasApplied(applier.haltedAt)) break;
+      if (await leaderHasApplied(replica, applier.haltedAt)) break;
       await node.scheduler.delay(pollMs);
     }
-    if (!isOver()) await replica.reopen();
+    if (!isOver()) await replica.clusterRole.reopen();
   }
 }

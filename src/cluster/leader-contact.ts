@@ -7,8 +7,8 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
+import type { LeaderReach } from "../replica/api/cluster-role.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
-import type { LeaderReach } from "../replica/status.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 
 /** A failover takes less time, so it does not make the other nodes unready. */

@@ -27,6 +27,8 @@ const failedPauseMs = 1000;
 const pollMs = 1;
 
 export class Leadership {
+  /** See `ClusterRole`. The log gives it to each new leader. */
+  clockFloorMs = 0;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly encryption: Encryption;
@@ -44,17 +46,17 @@ export class Leadership {
     this.replica = replica;
     this.log = log;
     this.encryption = encryption;
-    replica.follow(this.notLeader());
+    replica.role.follow(this.notLeader());
     log.onChange(() => {
       // The error for writes names the present leader.
-      if (replica.role.refusal !== null && replica.waits === null && !this.ends)
-        replica.follow(this.notLeader());
+      if (replica.state.clientRefusal !== null && replica.state.waitReason === null && !this.ends)
+        replica.role.follow(this.notLeader());
     });
   }
 
   /** True while this node leads and accepts writes. */
   get serves(): boolean {
-    return this.log.leads && this.replica.following === null;
+    return this.log.leads && this.replica.state.notLeader === null;
   }
 
   /** Resolves when this node has ceased to apply entries. */
@@ -78,7 +80,7 @@ export class Leadership {
   }
 
   private get ends(): boolean {
-    return this.stopping || this.replica.applier.haltedBy !== null;
+    return this.stopping || this.replica.state.haltedBy !== null;
   }
 
   private async run(): Promise<void> {
@@ -98,7 +100,7 @@ export class Leadership {
     const { replica, log } = this;
     const term = ++this.term;
     const leads = (): boolean => this.term === term && log.leads;
-    replica.clockFloorMs = log.clockFloorMs;
+    this.clockFloorMs = log.clockFloorMs;
     // Entries that are not in the log by now can never get there.
     replica.proposer.giveUp(this.notLeader());
     const before = this.registering;
@@ -126,12 +128,12 @@ export class Leadership {
     const { needed } = replica.storageKeys;
     if (needed !== 0) refuseOldCopy(replica, needed);
     replica.proposer.restart();
-    const ended = replica.takeOver();
+    const ended = replica.role.takeOver();
     ended.catch(() => {});
     const purposes = await registerWriter(replica, encryption, leads);
     if (!leads()) return;
-    replica.lead();
-    await replica.reportDrop();
+    replica.role.lead();
+    await replica.role.reportDrop();
     await ended;
     // A halt has its own alarm, and the next leader tries again.
     rotateSoon(replica, purposes).catch(() => {});
@@ -142,7 +144,7 @@ export class Leadership {
     const { replica } = this;
     const { applier, node } = replica;
     this.term++;
-    replica.follow(this.notLeader());
+    replica.role.follow(this.notLeader());
     while (!applier.idle && !this.ends) await node.scheduler.delay(pollMs);
     void this.settle(this.term).catch(() => {});
   }
@@ -179,15 +181,15 @@ export class Leadership {
   async resign(successor?: string): Promise<void> {
     if (!this.log.leads) return;
     const { replica } = this;
-    replica.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
+    replica.role.handOver(new StrongroomError("NODE_NOT_LEADER", "this node hands over"));
     await this.drained();
     await replica.backup?.handOver();
     if (this.log.leads) await this.log.resign(successor, replica.guard.steady.follow());
   }
 
   private async drained(): Promise<void> {
-    const { proposer, node, applier } = this.replica;
-    if (applier.haltedBy !== null) return;
+    const { proposer, node, state } = this.replica;
+    if (state.haltedBy !== null) return;
     await withTimeout(node.scheduler, outcomeMsMax, proposer.drained());
   }
 

@@ -7,6 +7,7 @@
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { withTimeout } from "../base/timeout.ts";
 import type { Encryption } from "../control/guards.ts";
+import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
 import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -50,7 +51,8 @@ interface MembershipParts {
   readonly trust: ClusterTrust;
 }
 
-export class Membership {
+export class Membership implements ClusterRole {
+  joinsAt = 0;
   readonly leadership: Leadership;
   readonly contact: LeaderContact;
   /** Null if there is only one group. */
@@ -73,6 +75,9 @@ export class Membership {
   private readonly changed: () => void;
   private readonly repair: EntryRepair;
   private readonly spread = new LeaderSpread();
+  private hasJoined = false;
+  /** Null until the node serves. */
+  private rejoin: (() => Promise<void>) | null = null;
   private attempting = false;
   /** True while the log does not answer. */
   private cutOff = false;
@@ -99,10 +104,7 @@ export class Membership {
     this.trust = trust;
     this.enrolled = log.self.incarnation;
     this.changed = changed;
-    replica.onRole = changed;
-    replica.registerStore = async () => {
-      if (!(await this.registration.attempt(true))) throw new StrongroomError("CLUSTER_NO_LEADER");
-    };
+    replica.state.onChange(changed);
     this.leadership = new Leadership(replica, log, encryption);
     log.deferElections(() => replica.executor.waiting || this.refusesWrites);
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
@@ -110,7 +112,7 @@ export class Membership {
     this.repair = new EntryRepair(replica, log);
     this.registration = new StorageRegistration(replica, log, peers);
     this.publisher = new KeyringPublisher(root, replica.node);
-    replica.shareKeyring = () => this.publisher.published();
+    replica.attachCluster(this);
     this.introductions = new Introductions((group) => this.slotsOf(group), replica.node.clock);
     const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
@@ -126,16 +128,16 @@ export class Membership {
   async join(): Promise<void> {
     await this.catchUp();
     this.contact.reached();
-    this.replica.reach = this.contact;
+    this.hasJoined = true;
   }
 
   private async catchUp(): Promise<void> {
-    const { node, applier, machine, entryGuard } = this.replica;
+    const { node, state, applier, machine, entryGuard } = this.replica;
     const { last } = this.log;
-    this.replica.joinsAt = last;
-    this.replica.phase = "serving";
+    this.joinsAt = last;
+    this.replica.role.serve();
     this.leadership.start();
-    while (applier.haltedBy === null) {
+    while (state.haltedBy === null) {
       if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
       // A new block of a command must hold before clients are served.
       if (this.leadership.serves && entryGuard.dropped === null) return;
@@ -145,8 +147,8 @@ export class Membership {
     }
     // A node that cannot apply an entry starts halted, so that an operator can examine it.
     // The entry with a refusal of this node may arrive before the answer of the leader.
-    const isRefused = isStrongroomError(applier.haltedBy, ...finalRefusals);
-    if (applier.haltedAt === 0 || isRefused || this.mustReopen) throw applier.haltedBy;
+    const isRefused = isStrongroomError(state.haltedBy, ...finalRefusals);
+    if (applier.haltedAt === 0 || isRefused || this.mustReopen) throw state.haltedBy;
   }
 
   /** Call it a few times per second. */
@@ -222,21 +224,21 @@ export class Membership {
   }
 
   private checkLeader(): void {
-    const { applier, executor, node } = this.replica;
+    const { state, executor, node } = this.replica;
     const now = node.clock.monotonicMs();
     const refuses = this.leadership.serves && this.refusesWrites;
     if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
     else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
     const stuck = this.stuckSinceMs !== 0 && now - this.stuckSinceMs > stuckMsMax;
-    if (applier.haltedBy === null && !stuck) return;
+    if (state.haltedBy === null && !stuck) return;
     this.stuckSinceMs = 0;
     void this.handOver();
   }
 
   /** A leader that only refuses writes stays if no other node would accept them. */
   private async handOver(): Promise<void> {
-    const { applier, executor } = this.replica;
-    const fails = applier.haltedBy !== null || executor.waiting;
+    const { state, executor } = this.replica;
+    const fails = state.haltedBy !== null || executor.waiting;
     if (fails || (await this.othersWrite())) await this.leadership.resign();
   }
 
@@ -320,22 +322,24 @@ export class Membership {
 
   /** True while this node accepts writes. */
   get leads(): boolean {
-    return this.log.leads && this.replica.role.refusal === null && !this.cutOff;
+    return this.log.leads && this.replica.state.clientRefusal === null && !this.cutOff;
   }
 
   /** See `ClusterView.isStalled`. */
   get isStalled(): boolean {
-    return this.log.leads && this.replica.role.refusal === null && (this.cutOff || this.isExpired);
+    return (
+      this.log.leads && this.replica.state.clientRefusal === null && (this.cutOff || this.isExpired)
+    );
   }
 
   /** True while this node applies the entries of the log. */
   get follows(): boolean {
-    return this.replica.applier.haltedBy === null && this.replica.waits === null;
+    return this.replica.state.fault === null;
   }
 
   /** True if the log does not continue the state of this node. */
-  get mustReopen(): boolean {
-    return isDeparture(this.replica.applier.haltedBy);
+  private get mustReopen(): boolean {
+    return isDeparture(this.replica.state.haltedBy);
   }
 
   /** @throws CLUSTER_NONE, and as `GroupCalls.call`. */
@@ -349,9 +353,38 @@ export class Membership {
     );
   }
 
-  /** Resolves when this node does not apply entries any more: after a halt or `stop`. */
-  get ended(): Promise<void> {
-    return this.leadership.ended;
+  /** Sets how the node reopens its replica, which it does as soon as it has to leave the log. */
+  reopenWith(rejoin: () => Promise<void>): void {
+    this.rejoin = rejoin;
+    void this.leadership.ended.then(() => (this.mustReopen ? rejoin() : null));
+  }
+
+  async reopen(): Promise<void> {
+    await this.rejoin?.();
+  }
+
+  async registerStore(): Promise<void> {
+    if (!(await this.registration.attempt(true))) throw new StrongroomError("CLUSTER_NO_LEADER");
+  }
+
+  shareKeyring(): Promise<void> {
+    return this.publisher.published();
+  }
+
+  get reach(): LeaderReach {
+    return this.hasJoined ? this.contact : noClusterRole.reach;
+  }
+
+  get clockFloorMs(): number {
+    return this.leadership.clockFloorMs;
+  }
+
+  get knowsOldKey(): boolean {
+    return this.registration.knowsOldKey;
+  }
+
+  get migration(): ClusterRole["migration"] {
+    return this.slotMigrations?.copies ?? null;
   }
 
   stop(): Promise<void> {

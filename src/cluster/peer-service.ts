@@ -49,7 +49,7 @@ export class PeerService implements PeerCalls {
   /** Registers the storage incarnation of another node. */
   async propose(request: Uint8Array): Promise<LogIndex> {
     const { replica } = this;
-    if (replica.following !== null) throw replica.following;
+    if (replica.state.notLeader !== null) throw replica.state.notLeader;
     const registration = decodeRegistration(Buffer.from(request));
     const { control } = replica;
     if (control.keys.get(registration.dek)?.purpose !== "storage")
@@ -74,21 +74,19 @@ export class PeerService implements PeerCalls {
       hasData: store.durable.appliedIndex > 0 || !hasNoEpochs(node),
       follows: this.follows,
       settledIn: this.waiting?.settledIn ?? null,
-      haltReason: replica.waits === null ? replica.applier.haltReason : "",
+      haltReason: replica.state.waitReason === null ? replica.applier.haltReason : "",
     };
   }
 
   private get follows(): boolean {
-    const { phase, waits, applier, entryGuard } = this.replica;
+    const { state, entryGuard } = this.replica;
     // The state of a node that has omitted entries is not certain before the verdict.
-    const isCertain = applier.haltedBy === null && entryGuard.omittedFrom === 0;
-    return phase === "serving" && waits === null && isCertain;
+    return state.isServing && state.fault === null && entryGuard.omittedFrom === 0;
   }
 
   async digest(index: number): Promise<DigestReport> {
     if (!Number.isSafeInteger(index)) throw new StrongroomError("PEER_REFUSED", "no index");
-    const { applier, waits } = this.replica;
-    if (!this.follows) throw waits ?? applier.haltedBy ?? new StrongroomError("PEER_BEHIND");
+    if (!this.follows) throw this.replica.state.fault ?? new StrongroomError("PEER_BEHIND");
     if (this.running?.hasEnded !== false) this.running = new RunningDigest(this.replica);
     return this.running.report(index);
   }
@@ -99,8 +97,8 @@ export class PeerService implements PeerCalls {
   }
 
   async durable(): Promise<LogIndex> {
-    const { flusher, store, storageKeys, machine, waits } = this.replica;
-    if (waits !== null) throw waits;
+    const { flusher, store, storageKeys, machine, state } = this.replica;
+    if (state.waitReason !== null) throw state.waitReason;
     // The node has not compared its store with the log yet.
     if (this.waiting !== null) throw new StrongroomError("PEER_BEHIND");
     if (storageKeys.mayWrite && store.durable.appliedIndex < machine.appliedIndex)
@@ -114,8 +112,8 @@ export class PeerService implements PeerCalls {
   }
 
   async changeUsers(changes: readonly RowChange[]): Promise<boolean> {
-    const { following, machine, proposer } = this.replica;
-    if (following !== null) throw following;
+    const { state, machine, proposer } = this.replica;
+    if (state.notLeader !== null) throw state.notLeader;
     return new ReplicatedUsers(machine.databases.users, proposer).change(changes);
   }
 

@@ -45,6 +45,8 @@ const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_F
 const passingIfNew = [...passing, "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 
 export class StorageRegistration {
+  /** See `ClusterRole`. */
+  knowsOldKey = false;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly peers: PeerNetwork;
@@ -97,7 +99,7 @@ export class StorageRegistration {
       const isOld = isStrongroomError(error, ...this.passing);
       if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...finalRefusals)))
         throw error;
-      this.replica.knowsOldKey = isOld;
+      this.knowsOldKey = isOld;
       if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
       if (isOld) this.planned = null;
       else if (!error.retryable) this.report(error);

@@ -198,7 +198,7 @@ export class MemberView implements ClusterMembership {
   slotsOf(group: number): RemoteSide {
     if (this.groups === null) throw new StrongroomError("CLUSTER_NONE", "there is only one group");
     if (this.membership === null)
-      throw this.service?.replica.waits ?? new StrongroomError("PEER_BEHIND");
+      throw this.service?.replica.state.waitReason ?? new StrongroomError("PEER_BEHIND");
     return this.membership.slotsOf(group);
   }
 

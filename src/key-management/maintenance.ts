@@ -28,7 +28,7 @@ export function startKeyMaintenance(replica: Replica): () => void {
   const rotations = new RotationClock(requests, rotation, policy);
   const watch = new KekWatch(replica);
   const erasure = new ErasureWork(replica);
-  if (replica.applier.haltedBy === null) {
+  if (replica.state.haltedBy === null) {
     replica.rewrites.resume();
     void purge(replica);
     if (options.rotateOnStartup === true) rotations.rotateAtStart();
@@ -50,7 +50,7 @@ async function purge(replica: Replica): Promise<void> {
     await purgeRemovedWrappedKeys(replica);
   } catch (error) {
     // If a stop interrupts the purge, the next start repeats it.
-    if (replica.phase !== "stopping") replica.node.alarm("clearing", error as Error);
+    if (!replica.state.isStopping) replica.node.alarm("clearing", error as Error);
   }
 }
 
@@ -63,7 +63,7 @@ function purgeAsFollower(replica: Replica): () => void {
   let seen = control.keyringIndex;
   let busy = false;
   return () => {
-    if (busy || control.keyringIndex === seen || replica.following === null) return;
+    if (busy || control.keyringIndex === seen || replica.state.notLeader === null) return;
     seen = control.keyringIndex;
     busy = true;
     void purge(replica).finally(() => {

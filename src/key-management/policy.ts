@@ -116,8 +116,8 @@ export class RotationClock {
     if (this.busy || now < this.nextMs) return;
     this.nextMs = now + checkMs;
     const { control } = replica;
-    if (replica.applier.haltedBy !== null || replica.proposer.refusing !== null) return;
-    if (replica.following !== null) return;
+    if (replica.state.haltedBy !== null || replica.proposer.refusing !== null) return;
+    if (replica.state.notLeader !== null) return;
     const due = this.due(replica, now);
     if (due === null || !control.bootstrapped) return;
     this.busy = true;

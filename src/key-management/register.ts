@@ -16,8 +16,8 @@ import { Rotation } from "./rotation.ts";
 /** @throws the reason if the registration is refused. This node must not write then. */
 export async function register(replica: Replica, encryption: Encryption): Promise<void> {
   const purposes = await registerWriter(replica, encryption, () => true);
-  await replica.endOldWaits();
-  await replica.reportDrop();
+  await replica.role.endOldWaits();
+  await replica.role.reportDrop();
   await rotateSoon(replica, purposes);
 }
 
@@ -64,13 +64,13 @@ export async function rotateSoon(
   replica: Replica,
   purposes: readonly RotatedPurpose[],
 ): Promise<void> {
-  const { applier, node } = replica;
+  const { state, node } = replica;
   const rotation = new Rotation(new KeyRequests(replica));
   for (const purpose of purposes) {
     try {
       await rotation.because("epochs", purpose);
     } catch (error) {
-      if (applier.haltedBy !== null || isStrongroomError(error, "NODE_STOPPING")) throw error;
+      if (state.haltedBy !== null || isStrongroomError(error, "NODE_STOPPING")) throw error;
       node.alarm("rotation-failed", error as Error);
       // The next rotation would wait for the same KEK.
       return;

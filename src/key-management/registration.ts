@@ -14,7 +14,7 @@ import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** KeyOperations.registerWriter. If the registration is refused, only this node stops. */
 export function registerWriter(requests: KeyRequests, request: RequestId): Promise<Applied> {
-  if (requests.replica.following !== null) return renewIncarnation(requests);
+  if (requests.replica.state.notLeader !== null) return renewIncarnation(requests);
   return requests.mutate(request, doneBefore("register"), (id) => newIncarnation(requests, id));
 }
 
@@ -25,9 +25,9 @@ export function renewIncarnation(requests: KeyRequests): Promise<Applied> {
 
 async function newIncarnation(requests: KeyRequests, request: Buffer | null): Promise<Applied> {
   const { replica } = requests;
-  if (replica.following !== null) {
+  if (replica.state.notLeader !== null) {
     // A node that does not lead writes only its store. The leader proposes the entry.
-    await replica.registerStore();
+    await replica.clusterRole.registerStore();
     return { appliedIndex: replica.machine.appliedIndex, changed: true };
   }
   const { keeper, random } = replica.node;

@@ -104,7 +104,7 @@ export class KeyRequests {
     // An entry counts as applied only once its effects are durable.
     if (event !== null && !executor.effectsPending) return known(event);
     this.gate();
-    if (replica.following !== null) throw replica.following;
+    if (replica.state.notLeader !== null) throw replica.state.notLeader;
     return work(id);
   }
 
@@ -132,11 +132,10 @@ export class KeyRequests {
 
   /** @throws NODE_HALTED, NODE_STOPPING if the node does not serve. */
   gate(): void {
-    const { phase, applier } = this.replica;
-    const { haltedBy } = applier;
+    const { haltedBy, isServing } = this.replica.state;
     if (haltedBy !== null)
       throw new StrongroomError("NODE_HALTED", haltedBy.message, { cause: haltedBy });
-    if (phase !== "serving") throw new StrongroomError("NODE_STOPPING");
+    if (!isServing) throw new StrongroomError("NODE_STOPPING");
   }
 
   /** The request id (null: a request of the node itself, never repeated) and the present time. */
@@ -174,7 +173,7 @@ export class KeyRequests {
     for (let attempt = 1; ; attempt++) {
       let before = 0;
       let changed = false;
-      if (replica.following !== null) throw replica.following;
+      if (replica.state.notLeader !== null) throw replica.state.notLeader;
       try {
         const proposal = plan.make(plan.stamp);
         const index = await replica.propose(proposal, plan.opens ?? null, () => {

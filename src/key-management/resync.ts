@@ -37,8 +37,8 @@ export function resync(replica: Replica, note: PendingRequest | null): Promise<R
 }
 
 /** Stores the request. After a failure the repeated request finds nothing to repair. */
-async function remember({ flusher, applier }: Replica, note: PendingRequest): Promise<void> {
-  if (applier.haltedBy !== null) return;
+async function remember({ flusher, state }: Replica, note: PendingRequest): Promise<void> {
+  if (state.haltedBy !== null) return;
   note.add();
   await flusher.flush().catch(() => note.drop());
 }

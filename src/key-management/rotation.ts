@@ -99,7 +99,7 @@ export class Rotation {
     const kekIds = successorKeks(active, without);
     // An expired key would be copied to the new storage key, and its name logged under the new log
     // key.
-    if (purpose !== "peer") await this.requests.replica.deleteExpired();
+    if (purpose !== "peer") await this.requests.replica.maintenance.deleteExpired();
     const keyId =
       pendingRotation(control, purpose, kekIds) ?? (await this.add(request, purpose, kekIds));
     await requireHeld(this.requests.replica, keyId);
@@ -112,7 +112,7 @@ export class Rotation {
    */
   private async activatePeer(request: Buffer, keyId: KeyId, active: KeyRow): Promise<Applied> {
     const { requests } = this;
-    await requests.replica.shareKeyring();
+    await requests.replica.clusterRole.shareKeyring();
     const change = { keyId, purpose: "peer", previous: active.id, registrations: [] } as const;
     const applied = await requests.entry({
       stamp: requests.stamp(request),

@@ -83,8 +83,8 @@ function refuse(why: string): never {
   throw new StrongroomError("KEY_SKIP_REFUSED", why);
 }
 
-function requireHaltedAt({ applier }: Replica, index: number): void {
-  if (applier.haltedBy === null) refuse("the node has not halted");
+function requireHaltedAt({ state, applier }: Replica, index: number): void {
+  if (state.haltedBy === null) refuse("the node has not halted");
   if (applier.haltedAt === 0) refuse("the node did not halt at a log entry");
   if (index !== applier.haltedAt) refuse(`the node halted at entry ${applier.haltedAt}`);
 }
@@ -153,7 +153,7 @@ async function goOn(replica: Replica): Promise<void> {
   await applier.resume();
   proposer.restart();
   proposer.refuse(null);
-  const ended = replica.endOldWaits();
+  const ended = replica.role.endOldWaits();
   engine.progressed();
   await ended;
 }
@@ -185,6 +185,6 @@ async function skipInCluster(replica: Replica, index: number, reason: string): P
     alarm("entry-skipped", `entry ${index} and all later ones: ${reason}`);
   }
   replica.node.skipping.index = 0;
-  await replica.reopen();
+  await replica.clusterRole.reopen();
   return { appliedIndex: index, changed: true };
 }

@@ -42,7 +42,7 @@ export function keyringOf(replica: Replica): KeyringInfo {
   const { control, store, machine, applier, node } = replica;
   const { document } = node.keeper;
   const active = (purpose: KeyPurpose): number => control.active(purpose)?.id ?? 0;
-  const { haltedBy } = applier;
+  const { haltedBy, isStopping } = replica.state;
   return {
     clusterId: document.cluster.toString("hex"),
     nodeId: document.nodeId,
@@ -62,7 +62,7 @@ export function keyringOf(replica: Replica): KeyringInfo {
     configuredKekIds: node.kekSet.configuredIds,
     writers: [...control.writers.values()].map((row) => writerOf(replica, row)),
     rewrites: replica.rewrites.all(),
-    state: haltedBy !== null ? "halted" : replica.phase === "stopping" ? "stopping" : "serving",
+    state: haltedBy !== null ? "halted" : isStopping ? "stopping" : "serving",
     haltReason: applier.haltReason,
   };
 }

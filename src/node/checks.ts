@@ -10,7 +10,7 @@ import { type ErrorCode, isStrongroomError, StrongroomError } from "../base/erro
 import { controlTables } from "../control/records.ts";
 import { logDigestOf } from "../formats/codec/log-entry.ts";
 import { isDefect } from "../replica/apply/defect.ts";
-import { type LocalRow, readLocalRows } from "../replica/keystate/local-records.ts";
+import type { LocalRow, LocalRows } from "../replica/keystate/local-records.ts";
 import type { Replica } from "../replica/replica.ts";
 import { restoreRecord } from "../state/machine/records.ts";
 import type { LogEntry, ReplicatedLog } from "../storage/log/log.ts";
@@ -48,28 +48,21 @@ export function keyringFileRebuildReason(error: unknown, asked: boolean): "older
 }
 
 /** Restores the rows of state machine and node. The control state has its own already. */
-export function restoreRows(replica: Replica, records: readonly LocalRow[]): void {
+export function restoreRows(
+  replica: Replica,
+  records: readonly LocalRow[],
+  local: LocalRows,
+): void {
   const { nodeId, generation } = replica.node.keeper.document;
-  const local = readLocalRows(records);
   // A snapshot contains the id of the node that sent it.
   const isMember = replica.cluster !== null || generation > 0;
   if (local.nodeId !== null && local.nodeId !== nodeId && !isMember)
     throw new StrongroomError("SIDECAR_OTHER_NODE", `the store belongs to node ${local.nodeId}`);
-  replica.nodeKnown = local.nodeId === nodeId;
   replica.rewrites.restore(local.rewrites);
   replica.requests.restore(local.requests);
   const control = new Set<number>(Object.values(controlTables));
   for (const { table, value } of records)
     if (!control.has(table)) restoreRecord(replica.machine, table, value);
-}
-
-/** Continues after the last entry that the store has. */
-export function resumeAtStore({ machine, databases, store, control }: Replica): void {
-  const { durable } = store;
-  machine.appliedIndex = durable.appliedIndex;
-  control.logDigest = durable.logDigest;
-  for (let id = 1; id < databases.nextId; id++)
-    if (!databases.isLive(id) && store.recordsOf(id) > 0) store.dropKeyspace(id);
 }
 
 /** The entries of a log, as `ReplicatedLog` gives them, or read from its files. */

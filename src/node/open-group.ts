@@ -3,6 +3,7 @@
  * step fails, everything opened before it is closed in reverse order.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import { activeKey, bornEncrypted } from "../control/document.ts";
@@ -14,6 +15,7 @@ import type { GroupPlace } from "../replica/api/data-directory.ts";
 import { fileSizesOf } from "../replica/flush/file-sizes.ts";
 import { runBytesFor } from "../replica/flush/flusher.ts";
 import { WorkerExecutor } from "../replica/flush/worker-executor.ts";
+import { readLocalRows } from "../replica/keystate/local-records.ts";
 import { StorageKeyProvider } from "../replica/keystate/storage-keys.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import { LogSession } from "../replica/propose/log-session.ts";
@@ -72,9 +74,11 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const keys = keystore.physicalKeys(indexKey, group);
   closers.push(() => keys.dispose());
   const parts = { place, control: state, session, storageKeys: port, keys, store };
-  const replica = new Replica(node, { ...parts, log, cluster });
+  const local = readLocalRows(records);
+  const storesNodeId = local.nodeId === document.nodeId;
+  const replica = new Replica(node, { ...parts, log, cluster, storesNodeId });
   closers.push(() => replica.stop());
-  restoreRows(replica, records);
+  restoreRows(replica, records, local);
   return { replica, reconciled };
 }
 

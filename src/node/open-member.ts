@@ -124,7 +124,7 @@ export class MemberOpening {
     const { cluster: log, node } = replica;
     assert(log !== null);
     // Other nodes may still take this one for the leader, and ask it to propose.
-    replica.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
+    replica.role.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
     const waiting = new Waiting(replica, new SharedDocument(node), () =>
       requireNoNewerBackup(replica),
     );

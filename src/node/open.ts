@@ -47,6 +47,7 @@ import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
+import { resumeAtStore } from "../replica/resume.ts";
 import { openScripts } from "../replica/scripts.ts";
 import { NodeSettings } from "../replica/settings.ts";
 import {
@@ -55,7 +56,6 @@ import {
   closeAll,
   keyringFileRebuildReason,
   replayLog,
-  resumeAtStore,
 } from "./checks.ts";
 import { attach, detach, type StoppedNode } from "./convert.ts";
 import { refuseMember, refuseOwnLog, refuseUnfinished, requireData } from "./directory-kind.ts";
@@ -314,7 +314,7 @@ class Opening {
       });
     const waits = new Promise<{ replica: Replica; membership: null }>((resolve) => {
       opening.onGroup = (replica) => {
-        if (replica.waits !== null) resolve({ replica, membership: null });
+        if (replica.state.waitReason !== null) resolve({ replica, membership: null });
       };
     });
     const entering = enter();
@@ -382,7 +382,7 @@ class Opening {
         const opened = await open();
         const { replica } = opened.group;
         replica.space.makeRoom();
-        if (!(await this.replay(opened, false))) throw replica.applier.haltedBy;
+        if (!(await this.replay(opened, false))) throw replica.state.haltedBy;
         await this.complete(opened);
         return replica;
       },

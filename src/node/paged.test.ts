@@ -5,7 +5,7 @@
 import { expect, test, vi } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
-import { Replica } from "../replica/replica.ts";
+import { Maintenance } from "../replica/maintenance.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 import { contents, hset, rpush, sadd, texts, zadd } from "./testing/large-collections.ts";
 import { corruptPages, countPages, databasesOf, reclaimAll } from "./testing/page-audit.ts";
@@ -150,7 +150,7 @@ test("pages: compaction keeps an expired collection until its pages are deleted"
   await node.run("set", "k", "v");
   await node.node.checkpoint();
   // The keys stay, as if they had expired just after the rotation.
-  vi.spyOn(Replica.prototype, "deleteExpired").mockResolvedValueOnce(true);
+  vi.spyOn(Maintenance.prototype, "deleteExpired").mockResolvedValueOnce(true);
   await rewrite(node);
   expect(countPages(node.node)).toMatchObject({ collections: 4, missing: 0, leaked: 0 });
   // One key expires when a command replaces it, the others in the background.

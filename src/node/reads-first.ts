@@ -21,16 +21,17 @@ const turnCpuMsMax = 60_000;
 /** Starts the periodic work of a serving node. @returns A function that ends it. */
 export function beginServing(replica: Replica, membership: Membership | null): Close {
   const { destination, watchdog } = replica.node;
-  replica.phase = "serving";
+  // A member has been serving since it began to follow the log.
+  if (membership === null) replica.role.serve();
   const backup = destination === null ? null : new BackupWriter(replica, destination);
-  replica.backup = backup;
+  if (backup !== null) replica.attachBackup(backup);
   if (backup === null && typeof readTimelineRow(replica) === "object")
     replica.node.alarm("backup-missing", "the old backup is unchanged; --backup continues it");
   void prepareScripts(replica);
   const keysTick = startKeyMaintenance(replica);
   const timer = setInterval(() => {
     membership?.tick();
-    replica.tick();
+    replica.maintenance.tick();
     keysTick();
     backup?.tick();
   }, tickMs);
@@ -56,7 +57,7 @@ export async function completeLater(
   complete: () => Promise<void>,
 ): Promise<boolean> {
   const { space, node } = replica;
-  const stopped = (): boolean => replica.phase === "stopping";
+  const stopped = (): boolean => replica.state.isStopping;
   while (!stopped() && !space.allowsStart()) await node.scheduler.delay(pauseMs);
   if (stopped()) return false;
   try {

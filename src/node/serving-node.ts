@@ -163,11 +163,10 @@ export class ServingNode implements StrongroomNode {
 
   private serve(group: Replica, membership: Membership | null): void {
     this.closers.push(beginServing(group, membership));
-    group.reopen = () => {
+    membership?.reopenWith(() => {
       this.rejoining = this.rejoin();
       return this.rejoining;
-    };
-    void membership?.ended.then(() => (membership.mustReopen ? group.reopen() : null));
+    });
   }
 
   /** Opens the group again, with the data of another node if its own is too old. */

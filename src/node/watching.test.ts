@@ -3,7 +3,7 @@ import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import type { WatchToken } from "../replica/api/engine-api.ts";
-import { Replica } from "../replica/replica.ts";
+import { Maintenance } from "../replica/maintenance.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import { commandNamed } from "../state/commands/table.ts";
@@ -53,7 +53,7 @@ test("watch: a replay does not run a transaction that was refused", async () => 
   await node.run("set", "other", "1");
   await node.node.checkpoint();
   // The compactor drops the expired key, but the key is still in memory.
-  vi.spyOn(Replica.prototype, "deleteExpired").mockResolvedValueOnce(true);
+  vi.spyOn(Maintenance.prototype, "deleteExpired").mockResolvedValueOnce(true);
   await node.node.rotate("storage");
   await node.node.checkpoint();
   await until(() => node.node.status().keys.find(({ id }) => id === 1)?.bytes === 0);

@@ -45,7 +45,6 @@ import type {
   WatchToken,
 } from "./api/engine-api.ts";
 import type { Observers } from "./api/observers.ts";
-import type { ApplyLoop } from "./apply/apply-loop.ts";
 import { Histogram } from "./counters/histogram.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
@@ -95,7 +94,6 @@ const lookShare = 1 / 16;
 interface EngineDeps extends AdmissionDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
-  readonly applier: ApplyLoop;
   readonly flusher: Flusher;
   readonly blocks: CommandBlocks;
   readonly log: ReplicatedLog;
@@ -347,7 +345,7 @@ export class GroupEngine implements Engine {
    * reply. A full disk does not count, because it may have room again when the write is proposed.
    */
   private get proposes(): boolean {
-    return this.deps.applier.haltedBy === null;
+    return this.deps.state.haltedBy === null;
   }
 
   changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
@@ -374,8 +372,8 @@ export class GroupEngine implements Engine {
     user: string | null = null,
     wait?: DiskWait,
   ): void {
-    const { applier, machine } = this.deps;
-    if (applier.haltedBy !== null) throw halted(applier.haltedBy);
+    const { state, machine } = this.deps;
+    if (state.haltedBy !== null) throw halted(state.haltedBy);
     const isScript = spec.group === "scripting";
     // Observers see the commands of a script at once, so it must not run twice.
     if (isScript && wait !== undefined) this.prepareRead(spec, db, args, user, wait);
@@ -496,8 +494,8 @@ export class GroupEngine implements Engine {
     databases: Int32Array,
     count: number,
   ): void {
-    const { applier, machine } = this.deps;
-    if (applier.haltedBy !== null) return;
+    const { state, machine } = this.deps;
+    if (state.haltedBy !== null) return;
     machine.databases.prefetch.prefetch(buffer, starts, ends, databases, count);
   }
 

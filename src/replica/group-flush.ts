@@ -4,16 +4,15 @@
  * halts the group.
  * @module
  */
+
 import type { LogIndex } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Clock, Scheduler } from "../base/ports.ts";
 import { type ControlRow, takeChangedRecords } from "../control/records.ts";
 import { rowText } from "../control/row-text.ts";
-import type { ControlState } from "../control/state.ts";
 import type { PhysicalKeys } from "../crypto/physical-keys.ts";
 import { blockBytes } from "../formats/files/framing.ts";
 import type { Databases } from "../state/keyspace/databases.ts";
-import type { StateMachine } from "../state/machine/machine.ts";
 import {
   deletionsRecord,
   keyspacesRecord,
@@ -24,58 +23,24 @@ import {
   tableTime,
   timeRecord,
 } from "../state/machine/records.ts";
-import type { ReplicatedLog } from "../storage/log/log.ts";
-import type { SegmentStore } from "../storage/store/segments/store.ts";
 import type { CommitMeta, RunBuilder, Store } from "../storage/store/store.ts";
-import type { ApplyLoop } from "./apply/apply-loop.ts";
-import type { ControlExecutor } from "./apply/control-executor.ts";
-import type { GroupEngine } from "./engine.ts";
-import type { DiskSpace } from "./flush/disk-space.ts";
 import { fileSizesOf } from "./flush/file-sizes.ts";
-import type { Flusher, FlusherDeps, FlushLimits } from "./flush/flusher.ts";
-import type { PageReclaimer } from "./flush/page-reclaimer.ts";
+import type { FlusherDeps, FlushLimits } from "./flush/flusher.ts";
 import { nodeRow } from "./keystate/local-records.ts";
-import type { RequestLog } from "./keystate/request-log.ts";
-import type { RewriteJobs } from "./keystate/rewrites.ts";
-import type { StorageKeyProvider } from "./keystate/storage-keys.ts";
-import type { NodeContext } from "./node-context.ts";
-import type { Proposer } from "./propose/proposer.ts";
+import type { ReplicaParts } from "./parts.ts";
 import type { NodeKeyCatalog } from "./read/key-catalog.ts";
 import { flushLimitsOf } from "./settings.ts";
 
 const empty = Buffer.alloc(0);
 
-/** The parts of a group that take part in a flush. */
-export interface FlushedGroup {
-  readonly memory: { readonly needsFlush: boolean };
-  readonly node: NodeContext;
-  readonly control: ControlState;
-  readonly keys: PhysicalKeys;
-  readonly store: SegmentStore;
-  readonly log: ReplicatedLog;
-  readonly storageKeys: StorageKeyProvider;
-  readonly databases: Databases;
+interface FlushExtras {
   readonly catalog: NodeKeyCatalog;
-  readonly reclaimer: PageReclaimer;
-  readonly machine: StateMachine;
-  readonly executor: ControlExecutor;
-  readonly applier: ApplyLoop;
-  readonly proposer: Proposer;
-  readonly flusher: Flusher;
-  readonly space: DiskSpace;
-  readonly engine: GroupEngine;
-  readonly rewrites: RewriteJobs;
-  readonly requests: RequestLog;
-  readonly phase: "starting" | "serving" | "stopping";
-  /** True if the store has the row with the node id. */
-  nodeKnown: boolean;
-  /** The error for writes while another node leads; null on the leader. */
-  readonly following: Error | null;
-  /** The reason why the node does not follow the log of its cluster; null if it does. */
-  readonly waits: Error | null;
-  readonly entryGuard: { readonly omittedFrom: number };
+  /** True if the store has the row with this node's id. */
+  readonly storesNodeId: boolean;
+  /** True while the memory limit depends on a flush. */
+  needsFlush(): boolean;
   /** Called when a flush has ended. */
-  applied(): void;
+  ended(): void;
 }
 
 export class GroupFlush implements FlusherDeps {
@@ -85,16 +50,20 @@ export class GroupFlush implements FlusherDeps {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly limits: FlushLimits;
-  private readonly group: FlushedGroup;
+  private readonly group: ReplicaParts;
+  private readonly extras: FlushExtras;
+  private hasNodeRow: boolean;
   /** Changed control records that are not durable yet; `carried` are in the current run. */
   private readonly unflushed: ControlRow[] = [];
   private carried = 0;
   /** Ids of dropped keyspaces whose drop the current run makes durable. */
   private dropped: number[] = [];
 
-  constructor(group: FlushedGroup) {
+  constructor(group: ReplicaParts, extras: FlushExtras) {
     const { clock, scheduler, options, disk } = group.node;
     this.group = group;
+    this.extras = extras;
+    this.hasNodeRow = extras.storesNodeId;
     this.databases = group.databases;
     this.store = group.store;
     this.keys = group.keys;
@@ -115,13 +84,13 @@ export class GroupFlush implements FlusherDeps {
   }
 
   halted(): boolean {
-    const { applier, waits, storageKeys } = this.group;
+    const { state, storageKeys } = this.group;
     // A node that waits cannot register its store.
-    return applier.haltedBy !== null || (waits !== null && !storageKeys.mayWrite);
+    return state.haltedBy !== null || (state.waitReason !== null && !storageKeys.mayWrite);
   }
 
   hurried(): boolean {
-    return this.group.space.needsFlush || this.group.memory.needsFlush;
+    return this.group.space.needsFlush || this.extras.needsFlush();
   }
 
   appliedBytes(): number {
@@ -149,8 +118,8 @@ export class GroupFlush implements FlusherDeps {
     for (const record of takeChangedRecords(group.control))
       unflushed.push({ ...record, value: rowText(record.value) });
     unflushed.push(...group.rewrites.takeChanged(), ...group.requests.takeChanged());
-    if (!group.nodeKnown) unflushed.push(nodeRow(group.node.identity.id));
-    group.nodeKnown = true;
+    if (!this.hasNodeRow) unflushed.push(nodeRow(group.node.identity.id));
+    this.hasNodeRow = true;
     this.carried = 0;
     this.addControls(run, group.reclaimer.takeChanged());
     run.control(tableTime, false, empty, timeRecord(machine));
@@ -194,19 +163,19 @@ export class GroupFlush implements FlusherDeps {
     const { group, databases } = this;
     const { store, log } = group;
     this.unflushed.splice(0, this.carried);
-    group.catalog.flushed();
+    this.extras.catalog.flushed();
     for (const id of this.dropped)
       if (store.count(id) > 0 || store.recordsOf(id) > 0) store.dropKeyspace(id);
     databases.droppedKeyspaces.splice(0, this.dropped.length);
-    if (group.proposer.refusing !== null && group.phase === "serving" && !this.halted())
-      group.proposer.refuse(group.following);
+    if (group.proposer.refusing !== null && group.state.isServing && !this.halted())
+      group.proposer.refuse(group.state.notLeader);
     log.truncate((index + 1) as LogIndex).catch((error: Error) => {
       group.node.alarm("log-truncate", error);
     });
   }
 
   idle(): void {
-    this.group.applied();
+    this.extras.ended();
     this.group.proposer.wake();
   }
 

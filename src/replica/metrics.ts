@@ -58,8 +58,9 @@ export interface ClusterMetrics {
   readonly usedShare: number;
 }
 
-function clusterMetrics({ cluster, machine, reach }: Replica): ClusterMetrics | null {
+function clusterMetrics({ cluster, machine, clusterRole }: Replica): ClusterMetrics | null {
   if (cluster === null) return null;
+  const { reach } = clusterRole;
   const { members, last, space } = cluster;
   return {
     leads: reach.isLeader,
@@ -116,6 +117,6 @@ export function metricsOf(group: Replica): NodeMetrics {
     misses: databases.misses,
     expired: machine.expiredKeys,
     evicted: machine.evictedKeys,
-    queues: group.queues.totals,
+    queues: group.maintenance.queues.totals,
   };
 }

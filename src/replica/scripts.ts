@@ -22,7 +22,7 @@ const preparationMs = 200;
 export async function prepareScripts(replica: Replica): Promise<void> {
   const { machine, node } = replica;
   await node.scheduler.delay(preparationMs);
-  if (replica.phase !== "serving" || machine.midEntry) return;
+  if (!replica.state.isServing || machine.midEntry) return;
   machine.databases.beginCommand(true);
   try {
     const { scripts, functions } = countScripts(machine.databases);

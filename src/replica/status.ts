@@ -2,6 +2,7 @@
  * Makes the status report of a node. It contains no key names and no values.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
 import type { ControlState } from "../control/state.ts";
 import type { Databases } from "../state/keyspace/databases.ts";
@@ -11,27 +12,15 @@ import type { GroupLog } from "../storage/log/group-log.ts";
 import type { SegmentStore } from "../storage/store/segments/store.ts";
 import type { ClusterStatus, KeyStatus, NodeStatus } from "./api/api.ts";
 import type { GroupBackup } from "./api/backup-api.ts";
+import type { ClusterRole } from "./api/cluster-role.ts";
 import type { SaveStatus } from "./api/engine-api.ts";
 import type { ErasureSummary } from "./api/erasure-api.ts";
+import type { StateView } from "./api/replica-state.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
 import type { Flusher } from "./flush/flusher.ts";
 import type { NodeContext } from "./node-context.ts";
 import type { Proposer } from "./propose/proposer.ts";
-
-/** Whether the clients of a member of a cluster reach a leader. */
-export interface LeaderReach {
-  /** True while this node leads, accepts writes, and has a valid renewal. */
-  readonly isLeader: boolean;
-  /** The reason why it has not been such a leader, or reached one, for seconds; else null. */
-  readonly loss: StrongroomError | null;
-}
-
-/** The reach of a node until it has joined its group. */
-export const notJoined: LeaderReach = {
-  isLeader: false,
-  loss: new StrongroomError("CLUSTER_NOT_JOINED"),
-};
 
 /** The parts of a group that the status needs. */
 export interface StatusSource {
@@ -44,16 +33,14 @@ export interface StatusSource {
   readonly applier: ApplyLoop;
   readonly databases: Databases;
   readonly flusher: Flusher;
-  readonly phase: "starting" | "serving" | "stopping";
+  readonly state: StateView;
   readonly writeRefusal: Error | null;
-  readonly waits: Error | null;
   readonly control: ControlState;
   readonly store: SegmentStore;
   readonly log: GroupLog;
   readonly cluster: ClusterLog | null;
-  readonly reach: LeaderReach;
+  readonly clusterRole: ClusterRole;
   readonly erasures?: { readonly summary: ErasureSummary | null };
-  readonly move: { readonly scannedShare: number } | null;
   readonly backup: Pick<GroupBackup, "status"> | null;
 }
 
@@ -64,10 +51,10 @@ function refusalText(error: Error): string {
     : error.message;
 }
 
-function stateOf({ waits, applier, phase }: StatusSource): NodeStatus["state"] {
-  if (waits !== null) return "waiting";
-  if (applier.haltedBy !== null) return "halted";
-  return phase === "stopping" ? "stopping" : "serving";
+function stateOf({ waitReason, haltedBy, isStopping }: StateView): NodeStatus["state"] {
+  if (waitReason !== null) return "waiting";
+  if (haltedBy !== null) return "halted";
+  return isStopping ? "stopping" : "serving";
 }
 
 /** @param group - The group whose log holds the keyring. */
@@ -85,7 +72,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     records: usage.get(id)?.records ?? 0,
   }));
   const active = (purpose: KeyStatus["purpose"]): number => control.active(purpose)?.id ?? 0;
-  const state = stateOf(group);
+  const state = stateOf(group.state);
   const erasure = group.erasures?.summary ?? null;
   return {
     nodeId: document.nodeId,
@@ -127,13 +114,14 @@ export function incapacityOf({ node, executor }: Pick<StatusSource, "node" | "ex
 }
 
 function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
-  const { node, reach } = group;
+  const { node } = group;
+  const { reach, migration } = group.clusterRole;
   return {
     role: reach.isLeader ? "leader" : "follower",
     cutOff: reach.loss?.explain() ?? null,
     leader: log.leader?.nodeId ?? null,
     incapable: incapacityOf(group),
-    ...(group.move && { movedShare: group.move.scannedShare }),
+    ...(migration && { movedShare: migration.scannedShare }),
     kekIds: node.kekSet.keks.map(({ id }) => id),
     configuredKekIds: node.kekSet.configuredIds,
     peerKeyFloors: node.trust?.floors ?? {},
@@ -142,15 +130,15 @@ function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
 }
 
 interface Writers {
-  readonly role: { readonly refusal: unknown };
+  readonly state: StateView;
   readonly flusher: Flusher;
   readonly proposer: Proposer;
   readonly space: DiskSpace;
 }
 
 /** The state of the disk writes, for INFO persistence. */
-export function saveStatus({ flusher, proposer, space, role }: Writers): SaveStatus {
+export function saveStatus({ flusher, proposer, space, state }: Writers): SaveStatus {
   const { flushes, lastTookMs, failing } = flusher;
-  const logFails = (proposer.refusing !== null && role.refusal === null) || space.isShort;
+  const logFails = (proposer.refusing !== null && state.clientRefusal === null) || space.isShort;
   return { flushes, lastTookMs, storeFails: failing, logFails };
 }

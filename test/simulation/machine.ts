@@ -313,7 +313,7 @@ export class Machine {
   compareState(): void {
     const replica = this.process?.replica ?? null;
     if (replica === null || !this.serves || replica.machine.midEntry || this.disk.crashed) return;
-    if (replica.phase !== "serving" || replica.entryGuard.omittedFrom !== 0) return;
+    if (!replica.state.isServing || replica.entryGuard.omittedFrom !== 0) return;
     const hash = stateHash(replica.databases, (data) => primitives.sha256(data)).toString("hex");
     this.group.lineage.compare(this.applied, hash, this.name);
     for (const { clientAddress, nodeId } of this.node?.cluster?.members ?? [])

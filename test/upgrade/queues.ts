@@ -78,7 +78,7 @@ export async function useQueues(test: TestNode, c: Choices, pass: (ms: number) =
     await queues.ask("CancelMessageMoveTask", task);
   }
   // The node that replays the log must find nothing to expire.
-  await (Reflect.get(test.node, "replica") as Replica).queues.deleteExpired();
+  await (Reflect.get(test.node, "replica") as Replica).maintenance.queues.deleteExpired();
   queues.service.close();
   if (unused.size > 0) throw new Error(`test/upgrade/queues.ts lacks ${[...unused].join(", ")}`);
 }

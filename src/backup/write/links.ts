@@ -27,7 +27,8 @@ export interface LinkedState extends Point {
 }
 
 /** Notes the values that a base repeats after each entry. The flush chooses one of the entries. */
-function watchRows({ engine, machine, control, afterEntry }: Replica) {
+function watchRows(replica: Replica) {
+  const { engine, machine, control } = replica;
   const seen: { index: number; text: string; slotRows: SlotRows; featureLevel: number }[] = [];
   const note = (): void => {
     const values = { slotRows: [...engine.slots.rows], featureLevel: control.featureLevel };
@@ -35,10 +36,9 @@ function watchRows({ engine, machine, control, afterEntry }: Replica) {
     if (text !== seen.at(-1)?.text) seen.push({ index: machine.appliedIndex, text, ...values });
   };
   note();
-  afterEntry.add(note);
   return {
     at: (index: number) => seen.findLast((one) => one.index <= index) ?? seen[0],
-    end: () => afterEntry.delete(note),
+    end: replica.afterEntry(note),
   };
 }
 

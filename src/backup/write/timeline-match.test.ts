@@ -1,5 +1,5 @@
 // Goal: a timeline has one history. An old copy is refused, a failover never, and clones part.
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { closeAll, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
@@ -155,7 +155,9 @@ test("backup: each new leader continues the timeline, also behind a late record"
   expect(nodes.flatMap(eventsOf).filter((event) => /timeline|gap/.test(event))).toEqual([]);
   // The time of the entries is ahead after a takeover, and that of the backup is not.
   const leader = await leaderOf(nodes);
-  replicaOf(leader).clockFloorMs = Date.now() + 30_000;
+  vi.spyOn(replicaOf(leader).clusterRole, "clockFloorMs", "get").mockReturnValue(
+    Date.now() + 30_000,
+  );
   await leader.run("SET", "ahead", "1");
   await caughtUp(leader);
   expect(statusOf(leader).newestMs).toBeLessThanOrEqual(Date.now());

@@ -104,8 +104,8 @@ export class BackupWriter implements GroupBackup {
   }
 
   private get leads(): boolean {
-    const { following, cluster } = this.replica;
-    return !this.isStopped && following === null && (cluster === null || cluster.leads);
+    const { state, cluster } = this.replica;
+    return !this.isStopped && state.notLeader === null && (cluster === null || cluster.leads);
   }
 
   /** Call it a few times per second. */
@@ -223,8 +223,8 @@ export class BackupWriter implements GroupBackup {
       // Clients of a cluster go on writing during the slow part.
       if (isMember) await this.complete(leaderBackup);
       if (isMember && this.leaderBackup === leaderBackup)
-        replica.refuseWrites(new StrongroomError("NODE_NOT_LEADER", "this node stops"));
-      if (replica.applier.haltedBy === null) await replica.proposer.drained();
+        replica.role.handOver(new StrongroomError("NODE_NOT_LEADER", "this node stops"));
+      if (replica.state.haltedBy === null) await replica.proposer.drained();
       context.destination.isFinal = !isMember;
       await this.complete(leaderBackup);
     });

@@ -103,18 +103,17 @@ export class RunningDigest implements ChangeObserver {
     const { replica } = this;
     const { clock, scheduler, observers } = replica.node;
     const { changeObservers } = replica.databases.resident;
-    const finish = (): void => this.finish();
     changeObservers.add(this);
-    replica.afterEntry.add(finish);
+    const unwatch = replica.afterEntry(() => this.finish());
     const detach = observers.attach({ slotsChanged: () => this.allChanged() });
-    while (replica.phase === "serving" && clock.monotonicMs() - this.askedMs < idleMsMax) {
+    while (replica.state.isServing && clock.monotonicMs() - this.askedMs < idleMsMax) {
       if (this.failure === null) this.guarded(() => this.step());
       await scheduler.delay(stepMs);
     }
     this.hasEnded = true;
     this.allChanged();
     changeObservers.delete(this);
-    replica.afterEntry.delete(finish);
+    unwatch();
     detach();
   }
 
@@ -128,7 +127,7 @@ export class RunningDigest implements ChangeObserver {
   }
 
   private step(): void {
-    const { node, machine, proposer, following } = this.replica;
+    const { node, machine, proposer, state } = this.replica;
     const endMs = node.clock.monotonicMs() + stepMs;
     if (this.changedKeys.size > changedKeysMax)
       throw new StrongroomError("CLUSTER_NOT_COMPARED", "the keys change too fast");
@@ -140,7 +139,7 @@ export class RunningDigest implements ChangeObserver {
     }
     // An idle log would never reach the chosen entry.
     const isAwaited = [...this.results.keys()].some((index) => index > machine.appliedIndex);
-    if (isAwaited && following === null && proposer.writes === 0) proposer.expire(0, []);
+    if (isAwaited && state.notLeader === null && proposer.writes === 0) proposer.expire(0, []);
   }
 
   /** Runs reads at the time of the log. The node evicts what they have loaded afterwards. */

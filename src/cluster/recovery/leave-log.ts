@@ -31,25 +31,22 @@ export async function leaveLog(
   error: Error,
   stopping: () => boolean,
 ): Promise<Error> {
-  const { cluster: log, node, applier } = replica;
+  const { cluster: log, node, state } = replica;
   assert(log !== null && node.cluster !== null);
-  if (applier.haltedBy !== null) return error;
+  if (state.haltedBy !== null) return error;
   if (isStrongroomError(error, "LOG_TRUNCATED")) {
     await flush(replica).catch(() => {});
     return new StrongroomError("NODE_LEFT_BEHIND");
   }
   const reason = await reasonOf(replica, error);
   if (reason === null) return error;
-  replica.waits = reason;
+  replica.role.leave(reason);
   log.wait(true);
-  // Another node may have applied an entry that the log has lost, so no client gets an error.
-  replica.proposer.abandon();
-  replica.follow(reason);
   // After a failure, the node reports the loss while it waits.
   void reportLoss(replica, node.cluster.root.recovery).catch(() => {});
   // The flusher raises its own alarm. Any error but a full disk halts the group.
   await retry(node, { backoff: retryMs, retryIf: () => true }, async () => {
-    if (!stopping() && applier.haltedBy === null) await flush(replica);
+    if (!stopping() && state.haltedBy === null) await flush(replica);
   });
   return reason;
 }

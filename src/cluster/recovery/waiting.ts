@@ -88,7 +88,7 @@ export class Waiting {
         this.settledIn = null;
         this.log.wait(false);
         // The node may have applied entries, and etcd may have forgotten it.
-        return found === "follow" && replica.waits !== null ? "reopen" : found;
+        return found === "follow" && replica.state.waitReason !== null ? "reopen" : found;
       }
       await replica.node.scheduler.delay(pauseMs);
     }
@@ -106,8 +106,7 @@ export class Waiting {
 
   private wait(reason: StrongroomError): void {
     const { replica } = this;
-    replica.waits = reason;
-    replica.follow(reason);
+    replica.role.wait(reason);
     this.log.wait(true);
     if (reason.message === this.reported) return;
     this.reported = reason.message;
@@ -176,7 +175,7 @@ export class Waiting {
   private async settle({ closure }: LogCondition, last: LogIndex): Promise<StrongroomError> {
     const { applier, machine } = this.replica;
     if (this.logMatch === "continues" && machine.appliedIndex < last && this.stuck === null) {
-      this.replica.follow(this.lost());
+      this.replica.role.follow(this.lost());
       await applier.follow(last).catch((error: Error) => {
         if (applier.haltedAt === 0) throw error;
         this.stuck = error;

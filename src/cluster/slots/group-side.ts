@@ -34,10 +34,7 @@ export class OwnSide implements GroupSide {
 
   /** @throws NODE_NOT_LEADER, NODE_STOPPING, or the reason of a halt. */
   requireLeader(): void {
-    const { following, applier, phase } = this.replica;
-    const error = following ?? applier.haltedBy;
-    if (error !== null) throw error;
-    if (phase === "stopping") throw new StrongroomError("NODE_STOPPING");
+    this.replica.state.requireLeader();
   }
 
   async state(): Promise<SlotState> {

@@ -33,6 +33,8 @@ export interface GroupCalls {
 export class SlotMigrations {
   /** Resolves at the end of the present move. */
   running: Promise<void> = Promise.resolve();
+  /** The copies of the migration in progress; null if there is none. */
+  copies: SlotCopies | null = null;
   private readonly replica: Replica;
   private readonly own: OwnSide;
   private readonly deps: MoveDeps;
@@ -57,12 +59,12 @@ export class SlotMigrations {
       watch: (slots) => {
         const copies = new SlotCopies(this.source, slots);
         changeObservers.add(copies);
-        replica.move = copies;
+        this.copies = copies;
         return copies;
       },
       unwatch: (copies) => {
         changeObservers.delete(copies);
-        replica.move = null;
+        this.copies = null;
         copies.values.end();
       },
       hold: () => this.holdClients(),

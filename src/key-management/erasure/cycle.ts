@@ -105,8 +105,8 @@ type Step = (
 const prepare: Step = async (replica) => {
   const index = replica.machine.appliedIndex;
   await awaitMoves(replica);
-  if (!(await replica.node.keyTurns.run(() => replica.deleteExpired())))
-    throw replica.following ?? replica.writeRefusal ?? new StrongroomError("NODE_STOPPING");
+  if (!(await replica.node.keyTurns.run(() => replica.maintenance.deleteExpired())))
+    throw replica.state.notLeader ?? replica.writeRefusal ?? new StrongroomError("NODE_STOPPING");
   await write(replica, forgetEvaluated, new Args());
   return { index };
 };
@@ -183,7 +183,7 @@ const retireKeys: Step = async (replica, cycle, progressed) => {
   }
   // An earlier leader may have stopped before it removed the entries with wrapped keys.
   await purgeLog(clearing(replica));
-  await replica.shareKeyring();
+  await replica.clusterRole.shareKeyring();
   const nodes = await atEveryNode(replica, countCall, machine.appliedIndex, { keys, commitTs });
   const rewraps = [...control.history.events.values()].filter(
     ({ kind, keyId }) => kind === "rewrap" && keys.includes(keyId),

@@ -23,7 +23,7 @@ async function reach(replica: Replica, index: number): Promise<void> {
   for (let waitedMs = 0; ; waitedMs += pollMs) {
     requireServing(replica);
     const isThere = machine.appliedIndex >= index && !executor.effectsPending;
-    if (isThere && storageKeys.mayWrite && replica.phase === "serving") return;
+    if (isThere && storageKeys.mayWrite && replica.state.isServing) return;
     if (waitedMs >= behindMsMax)
       throw new StrongroomError("PEER_BEHIND", `at entry ${machine.appliedIndex} of ${index}`);
     await node.scheduler.delay(pollMs);

@@ -26,16 +26,13 @@ export function defineCall<Args extends unknown[], Result>(
 }
 
 /** @throws NODE_STOPPING, or the reason why the node does not apply the log. */
-export function requireServing({ phase, waits, applier }: Replica): void {
-  const error = waits ?? applier.haltedBy;
-  if (error !== null) throw error;
-  if (phase === "stopping") throw new StrongroomError("NODE_STOPPING");
+export function requireServing(replica: Replica): void {
+  replica.state.requireHealthy();
 }
 
 /** @throws NODE_NOT_LEADER, and as `requireServing`. */
 export function requireLeader(replica: Replica): void {
-  requireServing(replica);
-  if (replica.following !== null) throw replica.following;
+  replica.state.requireLeader();
 }
 
 export const ownGroup = ({ node }: Replica): number => node.cluster?.groups?.own ?? 0;
@@ -120,7 +117,7 @@ export async function atLeader<Args extends unknown[], Result>(
   for (let attempt = 1; ; attempt++) {
     const replica = present();
     try {
-      if (replica.following === null) return await call.run(replica, ...args);
+      if (replica.state.notLeader === null) return await call.run(replica, ...args);
       const member = replica.cluster?.leader ?? null;
       if (member === null || member.nodeId === replica.node.identity.id)
         throw new StrongroomError("CLUSTER_NO_LEADER");

@@ -70,7 +70,7 @@ async function rewrite(replica: Replica, keyId: number, progress: Progress): Pro
 async function eraseFiles(replica: Replica, progress: Progress, retry: Retry): Promise<void> {
   const { store, machine, node } = replica;
   const requests = new KeyRequests(replica);
-  await replica.deleteExpired();
+  await replica.maintenance.deleteExpired();
   await write(replica, forgetEvaluated, new Args());
   await flushDeletions(replica);
   const commitTs = lastCommitTs(replica);

@@ -73,11 +73,11 @@ class Task {
   };
 
   private failed(error: Error): void {
-    const { node, phase, erasures } = this.replica;
+    const { node, state, erasures } = this.replica;
     const now = node.clock.monotonicMs();
     this.failingMs ??= now;
     this.nextMs = now + Math.min(retryMsMin + (now - this.failingMs) * retryShare, retryMsMax);
-    if (now - this.failingMs < quietMsMax || phase !== "serving") return;
+    if (now - this.failingMs < quietMsMax || !state.isServing) return;
     // The message of a bug may quote data. The alarm names its place.
     const text = isStrongroomError(error) ? error.explain() : undefined;
     erasures.problems[this.kind] = text ?? "see the log of the leader";
@@ -109,7 +109,7 @@ export class ErasureWork {
   /** Call it a few times per second. */
   tick(): void {
     const { replica } = this;
-    if (replica.phase !== "serving" || replica.machine.midEntry) return;
+    if (!replica.state.isServing || replica.machine.midEntry) return;
     try {
       replica.erasures.all("cycle");
     } catch (error) {
@@ -117,7 +117,7 @@ export class ErasureWork {
       this.tasks.cycle.tick(() => Promise.reject(error));
       return;
     }
-    if (replica.applier.haltedBy === null) this.startTasks();
+    if (replica.state.haltedBy === null) this.startTasks();
     const { erasures } = replica;
     erasures.summary = summaryOf(replica);
     this.reportDelay(erasures.summary);
@@ -126,7 +126,7 @@ export class ErasureWork {
   private startTasks(): void {
     const { replica, tasks } = this;
     const { erasures } = replica;
-    const leads = replica.following === null;
+    const leads = replica.state.notLeader === null;
     const states = new Set(leads ? erasures.list("erasure").map(({ state }) => state) : []);
     tasks.deletion.tick(
       states.has("deleting") ? () => deleteKeys(replica, tasks.deletion.succeeded) : null,

@@ -14,7 +14,9 @@ import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import { requireLeader } from "./peers.ts";
 
 function refusalOf(replica: Replica, reply: string): StrongroomError {
-  return replica.following ?? parseError(reply) ?? new StrongroomError("ERASE_BLOCKED", reply);
+  return (
+    replica.state.notLeader ?? parseError(reply) ?? new StrongroomError("ERASE_BLOCKED", reply)
+  );
 }
 
 /** @returns false if a row had another content. Nothing has changed then. */

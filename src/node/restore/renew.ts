@@ -22,9 +22,7 @@ import { dropMove } from "../../state/keyspace/slots/steps.ts";
 
 async function lead(replica: Replica): Promise<void> {
   await replica.log.start();
-  replica.proposer.refuse(null);
-  replica.role.refusal = null;
-  replica.lead();
+  replica.role.promote();
   await register(replica, replica.node.options.encryption);
 }
 
@@ -57,7 +55,7 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   await withRetries(source, () => new Rewrapping(requests).adopt(random.bytes(requestBytes)));
   await repeatLaterErasures(replica, cut);
   // A rotation does this, too, but within a time limit.
-  await replica.deleteExpired();
+  await replica.maintenance.deleteExpired();
   // The first rotation may only complete one that was in progress in the backup.
   for (const purpose of ["storage", "log", "peer"] as const)
     while ((replica.control.active(purpose)?.created ?? 0) <= cut.index)

@@ -5,6 +5,7 @@
  * bounded. The directory's own log begins behind them. docs/decisions/0112-restore.md.
  * @module
  */
+
 import { writeBaseFiles } from "../../backup/read/base-files.ts";
 import { addKeys, historyAfter, keysOfBase } from "../../backup/read/history.ts";
 import type { Cut } from "../../backup/read/plan.ts";
@@ -30,8 +31,9 @@ import type { ShippedEntry } from "../../formats/backup/entries.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { resumeAtStore } from "../../replica/resume.ts";
 import { createSegmentLog } from "../../storage/log/segments/create.ts";
-import { type Close, closeAll, resumeAtStore } from "../checks.ts";
+import { type Close, closeAll } from "../checks.ts";
 import { openGroup } from "../open-group.ts";
 import { removeTree } from "./new-directory.ts";
 
@@ -180,8 +182,8 @@ export async function withReplayed<T>(replay: Replay, work: (replica: Replica) =
   const closers: Close[] = [];
   try {
     const replica = await openBase(replay, closers);
-    replica.follow(new StrongroomError("NODE_NOT_LEADER"));
-    replica.phase = "serving";
+    replica.role.follow(new StrongroomError("NODE_NOT_LEADER"));
+    replica.role.serve();
     await writeUnderActiveKey(replica);
     if (replay.cut.index > replay.cut.base.index) await applyEntries(replica, replay.cut);
     // The backup is no longer needed, and these links would keep erased records.

@@ -1,6 +1,7 @@
 // Goal: one loop applies entries that this process has appended and entries that the log delivers,
 // with the same result. Clients are answered in both cases.
 // Method: real proposers, apply loops and state machines over one log in memory.
+
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -14,6 +15,7 @@ import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { Rig } from "../../state/machine/testing/rig.ts";
 import type { AppendDone, LogEntry, ReplicatedLog } from "../../storage/log/log.ts";
 import type { Client } from "../api/engine-api.ts";
+import { StateHolder } from "../api/replica-state.ts";
 import { CommandProbe } from "../counters/latency-probe.ts";
 import { Proposer } from "../propose/proposer.ts";
 import type { EntrySealer } from "../propose/proposer-ports.ts";
@@ -86,6 +88,7 @@ function member(shared: SharedLog, isShared = false) {
     guard: new EntryGuard(alone as unknown as EntryGuardDeps),
     log,
     isShared,
+    replicaState: new StateHolder(),
     keeper: { document: planClearStart({ bytes: Buffer.alloc }, "node") },
     machine,
     state,

@@ -6,6 +6,7 @@
  * commands are the cause, `EntryGuard` may drop it after a restart.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -28,6 +29,7 @@ import { entryHeaderBytes, entryHeaderIn, opcode } from "../../formats/codec/log
 import { discardSink } from "../../state/machine/discard.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
 import type { LogEntry, ReplicatedLog } from "../../storage/log/log.ts";
+import type { StateHolder } from "../api/replica-state.ts";
 import { type CommittedEntry, type EntryOpener, LoggedEntry } from "../propose/logged-entry.ts";
 import type { PendingBatch, PendingControl } from "../propose/pending-batch.ts";
 import type { Proposer } from "../propose/proposer.ts";
@@ -64,6 +66,7 @@ export interface ApplyLoopDeps {
   readonly keeper: Pick<KeyringFileKeeper, "document">;
   readonly machine: StateMachine;
   readonly state: ControlState;
+  readonly replicaState: Pick<StateHolder, "haltedBy" | "change">;
   readonly executor: ControlExecutor;
   readonly guard: EntryGuard;
   readonly opener: EntryOpener;
@@ -71,8 +74,6 @@ export interface ApplyLoopDeps {
 }
 
 export class ApplyLoop implements Applier {
-  /** The reason of the halt. */
-  haltedBy: StrongroomError | null = null;
   /** Index of the entry that could not be applied; 0 if the halt has another cause. */
   haltedAt = 0;
   /** The reason of the halt with the entry's index; empty if the group is not halted. */
@@ -93,6 +94,10 @@ export class ApplyLoop implements Applier {
 
   constructor(deps: ApplyLoopDeps) {
     this.deps = deps;
+  }
+
+  private get haltedBy(): StrongroomError | null {
+    return this.deps.replicaState.haltedBy;
   }
 
   /** Called once, because the proposer and its apply loop need each other. */
@@ -435,9 +440,9 @@ export class ApplyLoop implements Applier {
    * @throws the error of the next entry that cannot be applied. The group is then halted again.
    */
   async resume(): Promise<void> {
-    assert(this.haltedBy !== null && !this.applying, "a group that is not halted");
+    assert(!this.applying, "an entry is still being applied");
     this.applying = true;
-    this.haltedBy = null;
+    this.deps.replicaState.change({ kind: "resume" });
     try {
       await this.follow();
       this.haltedAt = 0;
@@ -455,9 +460,10 @@ export class ApplyLoop implements Applier {
    */
   halt(error: Error): StrongroomError {
     if (this.haltedBy !== null) return this.haltedBy;
-    this.haltedBy = haltOf(error, this.haltedAt !== 0);
-    this.deps.observer.halted(this.haltedBy);
-    return this.haltedBy;
+    const reason = haltOf(error, this.haltedAt !== 0);
+    this.deps.replicaState.change({ kind: "halt", error: reason });
+    this.deps.observer.halted(reason);
+    return reason;
   }
 }
 

@@ -14,7 +14,7 @@ export interface DeletionDeps {
   readonly machine: StateMachine;
   readonly flusher: Flusher;
   readonly reclaimer: PageReclaimer;
-  readonly phase: "starting" | "serving" | "stopping";
+  readonly state: { readonly isStopping: boolean };
 }
 
 const pauseMs = 10;
@@ -30,7 +30,7 @@ export async function flushDeletions(replica: DeletionDeps): Promise<void> {
   // The flush finds the collections that a write has replaced without reading them.
   await flusher.flush();
   const goal = dropped.finishedCount + dropped.waiting;
-  while (dropped.finishedCount < goal && replica.phase !== "stopping") {
+  while (dropped.finishedCount < goal && !replica.state.isStopping) {
     if (flusher.backpressure || machine.midEntry) await flusher.flush();
     else reclaimer.step();
     await node.scheduler.delay(pauseMs);

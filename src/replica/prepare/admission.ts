@@ -11,6 +11,8 @@ import { outOfMemory, transactionRefused } from "../../state/commands/errors.ts"
 import { OverBudget } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { Client, QueuedCommand } from "../api/engine-api.ts";
+import { refusalText } from "../api/refusal-text.ts";
+import type { StateView } from "../api/replica-state.ts";
 import type { DiskSpace } from "../flush/disk-space.ts";
 import type { SharedSpace } from "./shared-space.ts";
 
@@ -23,8 +25,7 @@ export interface AdmissionDeps {
   readonly memory: { readonly isExceeded: boolean };
   /** False for a command of a later feature level. */
   readonly hasCommand: (spec: CommandSpec) => boolean;
-  /** `refusal`: the error reply for writes while another node leads; null on the leader. */
-  readonly role: { readonly refusal: CommandError | null };
+  readonly state: StateView;
 }
 
 /**
@@ -33,8 +34,9 @@ export interface AdmissionDeps {
  * @throws CommandError if the write must be refused.
  */
 export function admitWrite(deps: AdmissionDeps, spec: CommandSpec, args: Args, before = 0): number {
-  const { space, role } = deps;
-  if (role.refusal !== null) throw role.refusal;
+  const { space } = deps;
+  const { clientRefusal } = deps.state;
+  if (clientRefusal !== null) throw new CommandError(refusalText(clientRefusal));
   if (!deps.hasCommand(spec))
     throw commandErrorOf(new StrongroomError("FEATURE_LEVEL_TOO_LOW", spec.name), "ERR ");
   if (deps.memory.isExceeded && spec.flags.includes("denyoom")) throw new CommandError(outOfMemory);

@@ -8,7 +8,7 @@ import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
-import { Replica } from "../replica.ts";
+import { Maintenance } from "../maintenance.ts";
 import { Lifetimes } from "./active-expiry.ts";
 
 /** As in production, because the harness flushes after every few commands. */
@@ -34,7 +34,7 @@ test("expiry: 100,000 keys that expire at once are deleted without waiting for t
   await until(() => left === 0);
   aheadMs = 1_100_000;
   await until(() => engine.counters().expiredKeys > 0);
-  const tick = vi.spyOn(Replica.prototype, "tick").mockImplementation(() => {});
+  const tick = vi.spyOn(Maintenance.prototype, "tick").mockImplementation(() => {});
   onTestFinished(() => tick.mockRestore());
   const goal = Math.min(100_000, engine.counters().expiredKeys + 40_000);
   await until(() => engine.counters().expiredKeys >= goal);

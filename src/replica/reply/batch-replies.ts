@@ -6,7 +6,6 @@
  */
 
 import { type AuditEvent, failureIn } from "../../audit/event.ts";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { BatchDecoder } from "../../formats/codec/batch.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
@@ -19,6 +18,7 @@ import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 import type { Client, Engine, QueuedCommand } from "../api/engine-api.ts";
 import type { Observers } from "../api/observers.ts";
+import { refusalText } from "../api/refusal-text.ts";
 import { ownUser, userTag } from "../api/user-tag.ts";
 import type { AuditedWrite, PendingBatch, PendingTransaction } from "../propose/pending-batch.ts";
 import type { BlockedClients } from "./blocked-clients.ts";
@@ -298,17 +298,6 @@ export class BatchReplies implements BatchSink {
       this.watch.stop();
     }
   }
-}
-
-/**
- * The error reply for a write that was not executed. If this node cannot lead, it begins with a
- * word after which cluster clients look for the new leader and try again.
- */
-export function refusalText(error: unknown): string {
-  if (isStrongroomError(error, "NODE_NOT_LEADER", "CLUSTER_NO_LEADER"))
-    return `CLUSTERDOWN ${error.message}; the command was not executed, try again`;
-  const text = error instanceof StrongroomError ? error.message : "[NODE_HALTED] a bug";
-  return `ERR ${text}`;
 }
 
 /** Answers every client of a batch, from command `from` on, with the error. */

@@ -61,8 +61,9 @@ export async function killedWriterTest(objects: ObjectStore): Promise<void> {
     if (name.includes("/")) await check().catch((error) => failures.push(error));
   });
   const node = await rig.open(new MemoryDisk(), { backupIntervalMs: 60_000 }, { destination });
-  const { backup, afterEntry, machine, databases } = replicaOf(node);
-  afterEntry.add(() => {
+  const replica = replicaOf(node);
+  const { backup, machine, databases } = replica;
+  replica.afterEntry(() => {
     const hasNext = databases.database(0).exists(Buffer.from(`done${increments.length}`));
     if (hasNext) increments.push(machine.appliedIndex);
   });

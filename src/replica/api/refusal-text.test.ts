@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
-import { refusalText } from "../reply/batch-replies.ts";
+import { refusalText } from "./refusal-text.ts";
 
 test("refusal: clients try a write again that another leader may execute", () => {
   const deposed = refusalText(new StrongroomError("NODE_NOT_LEADER"));

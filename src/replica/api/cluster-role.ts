@@ -1,0 +1,44 @@
+/**
+ * What a replica and the key operations need from the node's membership in a cluster.
+ * `cluster/membership.ts` implements it.
+ * @module
+ */
+import { StrongroomError } from "../../base/errors.ts";
+
+/** Whether the clients of a cluster member can reach a leader. */
+export interface LeaderReach {
+  /** True while this node leads, accepts writes, and has a valid leader lease. */
+  readonly isLeader: boolean;
+  /** Set once the node has neither been such a leader nor reached one for several seconds. */
+  readonly loss: StrongroomError | null;
+}
+
+export interface ClusterRole {
+  readonly reach: LeaderReach;
+  /** The last index of the shared log when this node began to follow it. */
+  readonly joinsAt: number;
+  /** Lower limit for the time of new entries, in milliseconds since 1970. */
+  readonly clockFloorMs: number;
+  /** True if the leader refused to register this node, which must apply a key change first. */
+  readonly knowsOldKey: boolean;
+  /** The slot migration that this node drives; null if there is none. */
+  readonly migration: { readonly scannedShare: number } | null;
+  /** Closes the replica and opens a new one. Resolves once the node has joined again. */
+  reopen(): Promise<void>;
+  /** Registers a new incarnation of a follower's store. @throws CLUSTER_NO_LEADER. */
+  registerStore(): Promise<void>;
+  /** On the leader, resolves once etcd has the current keyring. */
+  shareKeyring(): Promise<void>;
+}
+
+/** The role of a single node, and of a member that has not begun to follow the log yet. */
+export const noClusterRole: ClusterRole = {
+  reach: { isLeader: false, loss: new StrongroomError("CLUSTER_NOT_JOINED") },
+  joinsAt: 0,
+  clockFloorMs: 0,
+  knowsOldKey: false,
+  migration: null,
+  reopen: () => Promise.resolve(),
+  registerStore: () => Promise.resolve(),
+  shareKeyring: () => Promise.resolve(),
+};

@@ -1,0 +1,174 @@
+/**
+ * The periodic work of a serving replica: it expires keys and messages, reclaims the pages of
+ * deleted data, starts due flushes, and compacts sooner while disk space is short.
+ * @module
+ */
+import { expireCode, expireFieldsCode } from "../formats/codec/batch.ts";
+import type { IsReady } from "./flush/page-reclaimer.ts";
+import type { ReplicaParts } from "./parts.ts";
+import type { SharedSpace } from "./prepare/shared-space.ts";
+import { QueueMaintenance } from "./queue-maintenance.ts";
+import type { ExpiryCycle } from "./read/active-expiry.ts";
+import { BackgroundFetch } from "./read/background-fetch.ts";
+import type { CommandBlocks } from "./shared/command-blocks.ts";
+
+/** Longest time without a commit. */
+const idleMsMax = 1_800_000;
+/** The keyring file learns of the store's progress at this interval. */
+const noteIntervalMs = 60_000;
+/**
+ * While many keys expire, the next step follows after this pause, or after a longer one. Expiry
+ * takes at most a quarter of the time, as in Redis.
+ */
+const pauseMsMin = 10;
+const pauseFactor = 3;
+/** Share of dead records at which a segment is compacted while disk space is scarce. */
+const scarceDeadShareMin = 0.25;
+/** The same while writers wait for space or get errors. */
+const urgentDeadShareMin = 0.05;
+
+export class Maintenance {
+  readonly queues: QueueMaintenance;
+  private readonly replica: ReplicaParts;
+  private readonly expiry: ExpiryCycle;
+  private readonly blocks: CommandBlocks;
+  private readonly sharedSpace: SharedSpace;
+  private readonly reclaiming: BackgroundFetch;
+  /** The monotonic time at which the keyring file last recorded the store's progress. */
+  private notedMs: number | null = null;
+  /** The reclaimer continues as soon as its pages have been fetched from the disk. */
+  private readonly hasPages: IsReady = (look) =>
+    this.reclaiming.isReady(look, () => {
+      if (this.replica.state.isRunning) this.reclaimPages();
+    });
+
+  constructor(
+    replica: ReplicaParts,
+    expiry: ExpiryCycle,
+    blocks: CommandBlocks,
+    shared: SharedSpace,
+  ) {
+    const { node, engine, store } = replica;
+    this.replica = replica;
+    this.expiry = expiry;
+    this.blocks = blocks;
+    this.sharedSpace = shared;
+    this.reclaiming = new BackgroundFetch(store.fetcher);
+    const isActive = (): boolean => this.canPropose && replica.hasQueues;
+    this.queues = new QueueMaintenance({ node, engine, isActive });
+  }
+
+  /** True while this node leads, and its own proposals reach the log. */
+  get canPropose(): boolean {
+    const { state, proposer, guard } = this.replica;
+    return state.isLeading && proposer.refusing === null && guard.sound;
+  }
+
+  /** Call it a few times per second. */
+  tick(): void {
+    const { state, machine, flusher, rewrites, store, engine, node } = this.replica;
+    if (!state.isServing) return;
+    if (state.isRunning) {
+      if (!machine.midEntry) this.reclaim();
+      flusher.tick();
+      rewrites.tick();
+      store.warmer.tick(node.clock.monotonicMs());
+      store.reader.trimBuffers();
+      this.saveSpace();
+      this.keepTime();
+      this.queues.tick();
+      this.noteDurable();
+    }
+    this.sharedSpace.tick(node.clock.monotonicMs());
+    // Clients that are held by backpressure continue now, or get an error after a halt.
+    engine.progressed();
+  }
+
+  /** The work that must keep pace with the writes. Called after each entry and each flush. */
+  keepUp(): void {
+    const { state, machine, reclaimer, flusher } = this.replica;
+    if (state.isRunning && !machine.midEntry) reclaimer.keepUp(this.hasPages);
+    if (state.isServing) flusher.tick();
+  }
+
+  /** Frees some pages of deleted collections. */
+  reclaimPages(): void {
+    this.replica.reclaimer.step(this.hasPages);
+  }
+
+  /** Lets a start after a crash recognize an older copy of store and log. */
+  private noteDurable(): void {
+    const { keeper, alarm, clock } = this.replica.node;
+    const nowMs = clock.monotonicMs();
+    this.notedMs ??= nowMs;
+    if (nowMs - this.notedMs < noteIntervalMs) return;
+    this.notedMs = nowMs;
+    const { appliedIndex } = this.replica.store.durable;
+    keeper.noteDurable(appliedIndex).catch((error: Error) => alarm("flush-failed", error));
+  }
+
+  /** Frees the pages and the memory of deleted data. */
+  private reclaim(): void {
+    const { eviction, entries } = this.replica.databases.resident;
+    this.reclaimPages();
+    eviction.sweep((keyspace) => this.replica.databases.isLive(keyspace));
+    for (const slab of entries.arena.takeIdle()) this.replica.node.disk.releasePages(slab);
+  }
+
+  /** Lets the store free space more eagerly while there is little. */
+  private saveSpace(): void {
+    const { space } = this.replica;
+    const { compactor } = this.replica.store;
+    space.check();
+    const { shortage, roomBytes, backpressure } = space;
+    const urgent = space.isShort || backpressure;
+    const deadShareMin = urgent ? urgentDeadShareMin : scarceDeadShareMin;
+    compactor.setShortage(shortage === "none" ? null : { deadShareMin, roomBytes, urgent });
+  }
+
+  /** Expires keys. An idle node also commits the time, for the clock check of its next start. */
+  private keepTime(): void {
+    const { machine, proposer, guard } = this.replica;
+    // Expired keys that are already proposed would be found again at each tick.
+    if (proposer.refusing !== null || proposer.expiring > 0 || !guard.sound) return;
+    if (this.sharedSpace.isShort) return;
+    const now = Math.max(machine.timeMs, guard.nowMs());
+    if (!this.expiry.busy) this.expire(now);
+    const due = now - machine.timeMs >= idleMsMax;
+    if (machine.timeMs > 0 && due && proposer.bytes === 0) proposer.expire(0, []);
+  }
+
+  /**
+   * Deletes all keys and messages that have expired until now, unless this node cannot write.
+   * @returns false in that case.
+   */
+  async deleteExpired(): Promise<boolean> {
+    const { machine, proposer, guard, node } = this.replica;
+    if (!this.canPropose) return false;
+    for (const _ of this.expiry.pass(Math.max(machine.timeMs, guard.nowMs()))) {
+      await node.scheduler.yieldNow();
+      while (proposer.expiring > 0 && this.canPropose) await node.scheduler.delay(1);
+      if (!this.canPropose) return false;
+    }
+    return this.queues.deleteExpired();
+  }
+
+  /** Runs steps of active expiry until few keys are found. */
+  private expire(nowMs: number): void {
+    const { expiry } = this;
+    const { guard, node, proposer, state } = this.replica;
+    const begin = guard.monotonicMs();
+    const isBlocked = this.blocks.refusalOf(expireCode) ?? this.blocks.refusalOf(expireFieldsCode);
+    if (node.observers.pauseExpiry || isBlocked !== null) expiry.busy = false;
+    // Keys that are already proposed would be found again.
+    else if (proposer.expiring === 0) expiry.step(nowMs);
+    const ms = guard.monotonicMs() - begin;
+    node.probe.measured("expire-cycle", ms);
+    if (!expiry.busy) return;
+    void node.scheduler.delay(Math.max(pauseMsMin, ms * pauseFactor)).then(() => {
+      const stopped = !state.isServing || proposer.refusing !== null || !guard.sound;
+      if (stopped || this.sharedSpace.isShort) expiry.busy = false;
+      else this.expire(Math.max(this.replica.machine.timeMs, guard.nowMs()));
+    });
+  }
+}

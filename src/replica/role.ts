@@ -1,0 +1,106 @@
+/**
+ * Changes the role of a replica. Each method makes one checked transition of
+ * `api/replica-state.ts`, and tells the proposer to refuse, hold or propose writes accordingly.
+ * @module
+ */
+
+import { assert } from "../base/assert.ts";
+import type { StrongroomError } from "../base/errors.ts";
+import type { StateHolder } from "./api/replica-state.ts";
+import { reportDrop } from "./dropped-entries.ts";
+import type { ReplicaParts } from "./parts.ts";
+import type { CommandBlocks } from "./shared/command-blocks.ts";
+
+type RoleDeps = Pick<ReplicaParts, "node" | "machine" | "proposer" | "engine" | "entryGuard">;
+
+export class Role {
+  private readonly state: StateHolder;
+  private readonly deps: RoleDeps;
+  private readonly blocks: CommandBlocks;
+
+  constructor(state: StateHolder, deps: RoleDeps, blocks: CommandBlocks) {
+    this.state = state;
+    this.deps = deps;
+    this.blocks = blocks;
+  }
+
+  /** Ends the start. A single node then leads, and a cluster member follows. */
+  serve(): void {
+    this.state.change({ kind: "serve" });
+  }
+
+  /** Refuses all writes, including those not yet proposed, because this node is not the leader. */
+  follow(error: StrongroomError): void {
+    this.refuse("follow", error);
+  }
+
+  /** As `follow`, for a member that cannot join its group yet. */
+  wait(reason: StrongroomError): void {
+    this.refuse("wait", reason);
+  }
+
+  /** As `follow`, for a running member whose data the log no longer continues. */
+  leave(reason: StrongroomError): void {
+    // Another node may have applied an entry that the log has lost, so no client gets an error.
+    this.deps.proposer.abandon();
+    this.refuse("leave", reason);
+  }
+
+  private refuse(kind: "follow" | "wait" | "leave", error: StrongroomError): void {
+    this.state.change({ kind, error });
+    this.deps.proposer.refuse(error);
+    this.deps.proposer.hold(false);
+  }
+
+  /** Refuses new writes from clients, and lets pending ones finish. Idempotent. */
+  handOver(error: StrongroomError): void {
+    if (this.state.clientRefusal === null) this.state.change({ kind: "hand-over", error });
+  }
+
+  /**
+   * Accepts writes, but holds them until `lead`. Only control entries are proposed meanwhile.
+   * @returns the promise of `endOldWaits`, whose entry precedes all writes.
+   */
+  takeOver(): Promise<void> {
+    const { node, machine, proposer, engine } = this.deps;
+    proposer.hold(true);
+    proposer.refuse(null);
+    const ended = this.endOldWaits();
+    const mayBeAlone = node.cluster?.groups?.own === 0 && machine.timeMs > 0;
+    // If this fails, the next leader tries again.
+    engine.slots.claim(mayBeAlone).catch(() => {});
+    this.state.change({ kind: "take-over" });
+    return ended;
+  }
+
+  /** Releases the held writes. Call it once this node is registered as the leader. */
+  lead(): void {
+    assert(this.deps.entryGuard.omittedFrom === 0, "the leader's verdict is not in the log");
+    this.state.change({ kind: "lead" });
+    this.deps.proposer.hold(false);
+  }
+
+  /** Makes a replica that has replayed a backup the leader of its own log. It has no clients. */
+  promote(): void {
+    this.deps.proposer.refuse(null);
+    this.state.change({ kind: "take-over" });
+    this.lead();
+  }
+
+  /**
+   * Unblocks clients that no longer exist: those of an earlier process or leader, or from before a
+   * halt. Call it before any client's write is proposed, because a push would otherwise give its
+   * element to a client that nobody can reply to.
+   * @throws StrongroomError if the log refuses the entry.
+   */
+  async endOldWaits(): Promise<void> {
+    const { node, machine, engine } = this.deps;
+    const old = machine.waiting.queue.all();
+    if (old.length > 0) await engine.blocked.endOld(node.identity.fullNodeId, old);
+  }
+
+  /** See `reportDrop` in `dropped-entries.ts`. A new leader calls it once it is registered. */
+  reportDrop(): Promise<void> {
+    return reportDrop(this.deps.node, this.deps.entryGuard, this.blocks);
+  }
+}
