@@ -1,5 +1,5 @@
 /**
- * The digits with which Redis prints a double: those of Grisu2 (F. Loitsch, "Printing
+ * Computes the digits that Redis prints for a double, using Grisu2 (F. Loitsch, "Printing
  * Floating-Point Numbers Quickly and Accurately with Integers", PLDI 2010). They always parse to
  * the same double. JavaScript's own digits differ for about one number in a thousand, because
  * Grisu2 stays clear of the edges of a double's interval.
@@ -34,7 +34,9 @@ function powerAt(index: number): Power {
   return powers[index];
 }
 
-/** A power that leaves 32 to 60 bits behind the point of a 64-bit number with this exponent. */
+/**
+ * A power that leaves 32 to 60 bits after the binary point of a 64-bit number with this exponent.
+ */
 function powerFor(binary: number): Power {
   let index = Math.trunc((Math.trunc(-(binary + 87) * Math.LOG10E * Math.LN2) - firstPower) / 8);
   while (binary + powerAt(index).binary + 64 < -60) index++;
@@ -55,7 +57,7 @@ export function shortDigits(n: number): Decimal {
   const shift = biased === 0 ? 64 - significand.toString(2).length : 11;
   const binary = Math.max(biased, 1) - 1075 - shift;
   const power = powerFor(binary);
-  // The neighbours of the double are twice as far away as these edges.
+  // The double's neighbours are twice as far away as these edges.
   const product = (BigInt(significand) * power.significand) << BigInt(shift);
   const above = power.significand << BigInt(shift - 1);
   const below = significand === 2 ** 52 ? above >> 1n : above;
@@ -68,10 +70,10 @@ export function shortDigits(n: number): Decimal {
 }
 
 /**
- * Takes digits of the upper edge in `view` until the rest is within the interval.
- * @param bits - Behind the point.
- * @param width - Of the interval, in units of the last bit.
- * @param distance - From the double to the upper edge, in the same units.
+ * Generates digits of the upper edge in `view` until the remainder is within the interval.
+ * @param bits - Number of bits after the binary point.
+ * @param width - Width of the interval, in units of the last bit.
+ * @param distance - Distance from the double to the upper edge, in the same units.
  */
 function digitsOfUpper(bits: number, width: number, distance: number): Decimal {
   const highOne = 1 << (bits - 32);
@@ -101,7 +103,7 @@ function digitsOfUpper(bits: number, width: number, distance: number): Decimal {
   }
 }
 
-/** By how much the last digit must be lowered to come closest to the double. */
+/** How much the last digit must be lowered to come closest to the double. */
 function stepsDown(rest: number, unit: number, width: number, distance: number): number {
   let steps = 0;
   for (let at = rest; at < distance && width - at >= unit; at += unit, steps++)

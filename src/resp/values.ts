@@ -53,14 +53,14 @@ function keyOf(value: Value): Value {
   return Buffer.isBuffer(value) ? value.toString("latin1") : value;
 }
 
-/** The memory of a Buffer, besides its bytes. */
+/** The memory overhead of a Buffer, beyond its bytes. */
 const bufferBytes = 96;
 
 export class ValueReply implements Reply {
   resp3: boolean;
   private readonly stack: Open[] = [];
   private readonly done: Value[] = [];
-  /** The memory of the bulk strings in the incomplete reply: now, and before the current read. */
+  /** Memory used by the bulk strings of the incomplete reply, now and before the current read. */
   private bytes = 0;
   private bytesBefore = 0;
   private bytesMax: number | null = null;
@@ -69,7 +69,7 @@ export class ValueReply implements Reply {
     this.resp3 = resp3;
   }
 
-  /** Number of complete replies that were not taken yet. */
+  /** Number of complete replies that have not been taken yet. */
   get complete(): number {
     return this.done.length;
   }

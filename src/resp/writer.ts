@@ -58,7 +58,7 @@ export interface OutputGuard {
 export class RespWriter implements Reply, ChunkHolder {
   /** RESP3 is selected by HELLO. */
   resp3 = false;
-  /** True: output is discarded (CLIENT REPLY OFF and SKIP, and after `close`). */
+  /** If true, output is discarded (CLIENT REPLY OFF and SKIP, and after `close`). */
   get muted(): boolean {
     return this.silent;
   }
@@ -169,7 +169,7 @@ export class RespWriter implements Reply, ChunkHolder {
     } else this.pool.give(chunk);
   }
 
-  /** Releases the chunk, so that other writers can continue behind the current region. */
+  /** Releases the chunk, so that other writers can continue after the current region. */
   private leave(): void {
     this.chunk.at = this.at;
     this.pool.release(this, this.chunk);
@@ -254,7 +254,7 @@ export class RespWriter implements Reply, ChunkHolder {
       codes |= text.charCodeAt(n);
       shortText[n] = text.charCodeAt(n);
     }
-    // A short text in ASCII needs no buffer of its own.
+    // A short ASCII string needs no buffer of its own.
     if (length < shortBytes && codes < 128) this.bulkFrom(shortText, 0, length);
     else this.bulk(Buffer.from(text));
   }
@@ -328,7 +328,8 @@ export class RespWriter implements Reply, ChunkHolder {
 
   /**
    * Writes replies that are already in protocol format.
-   * @param isWhole - False: the rest of the last one follows. Messages of `unmuted` wait for it.
+   * @param isWhole - False if the rest of the last reply is still to come. Messages from `unmuted`
+   *   wait for it.
    */
   forward(replies: Uint8Array, isWhole: boolean): void {
     this.copy(replies, 0, replies.length);

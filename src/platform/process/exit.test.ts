@@ -1,4 +1,4 @@
-// Goal: a look-up of a name that never ends does not keep the process from ending.
+// Goal: a lookup of a name that never ends does not keep the process from ending.
 // Method: it waits behind the only thread of the pool, which opens a pipe without a writer.
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
-test("exit: a pending look-up does not delay it, and the status stays", () => {
+test("exit: a pending lookup does not delay it, and the status stays", () => {
   const folder = mkdtempSync(join(tmpdir(), "exit-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   execFileSync("mkfifo", [join(folder, "pipe")]);

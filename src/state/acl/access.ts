@@ -1,6 +1,6 @@
 /**
- * The keys and channels that a command accesses, as far as permissions and COMMAND GETKEYS need
- * them. The positions come from the key specs of the command.
+ * The keys and channels that a command accesses, for permission checks and COMMAND GETKEYS. The
+ * positions come from the command's key specs.
  * @module
  */
 import { type Args, parseInt64 } from "../commands/args.ts";
@@ -31,7 +31,7 @@ export interface FoundKey {
   readonly flags: string;
 }
 
-/** Bits: a key pattern allows them, and a command needs them for a key. */
+/** Permission bits, which a key pattern grants and a command requires for each key. */
 export const reads = 1;
 export const writes = 2;
 export const readsAndWrites = reads | writes;
@@ -40,14 +40,14 @@ export const readsAndWrites = reads | writes;
 interface FixedKeys {
   /** Position in the arguments. */
   readonly first: number;
-  /** Below 0: counts from the end. */
+  /** A negative value counts from the end. */
   readonly last: number;
   readonly step: number;
   readonly need: number;
 }
 
 const noKeys: KeyRange = { first: 0, last: 0, step: 0 };
-/** Flag of shard channels, which have a hash slot like keys. */
+/** Marks shard channels, which have a hash slot like keys. */
 const notKey = "not_key";
 
 /** The permissions that flags such as "RW access update" need. */
@@ -57,7 +57,10 @@ export function needOf(flags: string): number {
 }
 
 export class CommandAccess {
-  /** Position in `listedCommands`. -1: not listed, so only unrestricted users may run it. */
+  /**
+   * Position in `listedCommands`, or -1 if it is not listed, in which case only unrestricted users
+   * may run it.
+   */
   readonly id: number;
   readonly name: string;
   readonly keys: KeyRange;
@@ -99,7 +102,10 @@ export class CommandAccess {
     return found;
   }
 
-  /** Finds the keys. None if the arguments are invalid, as the command will report. */
+  /**
+   * Finds the keys. Returns none if the arguments are invalid, which the command itself will
+   * report.
+   */
   findKeys(args: Args): FoundKey[] {
     const { keySpecs, rules } = this;
     if (rules.findKeys !== undefined) {

@@ -1,5 +1,6 @@
 /**
- * Numbers all commands that ACL rules can name, and finds them by name and by category.
+ * Assigns a number to every command that ACL rules can refer to, and finds them by name and by
+ * category.
  * @module
  */
 import { categoriesOf, serverCategories } from "../commands/categories.ts";
@@ -28,7 +29,7 @@ function listed(): ListedCommand[] {
   const all = new Map(serverCategories);
   for (const spec of commands.flatMap((each) => [each, ...(each.subcommands ?? [])]))
     all.set(spec.name, categoriesOf(spec));
-  // Without categories, so that no rule for a category changes all of its subcommands.
+  // Has no categories, so that a category rule cannot affect all of its subcommands.
   all.set(queueContainer, []);
   for (const [action, kind] of Object.entries(queueActions))
     all.set(queueCommandName(action), kind.categories);
@@ -41,7 +42,7 @@ function listed(): ListedCommand[] {
   }));
 }
 
-/** @param name - In any case. */
+/** @param name - Case-insensitive. */
 export function findListed(name: string): ListedCommand | undefined {
   return byName.get(name.toLowerCase());
 }

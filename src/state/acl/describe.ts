@@ -1,5 +1,5 @@
 /**
- * Writes the permissions of a selector as rules that create it again, for ACL LIST and for the
+ * Writes the permissions of a selector as rules that recreate it, for ACL LIST and for the
  * replicated state.
  * @module
  */

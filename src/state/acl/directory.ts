@@ -1,7 +1,8 @@
 /**
- * The ACL users of this node. Their rules are replicated. The `requirepass` of a start replaces the
- * passwords of the user "default" at once, and `storeRequired` then makes that durable. Rows whose
- * names have a space are no users. They keep settings that must change together with users.
+ * The ACL users of this node. Their rules are replicated. The `requirepass` given at startup
+ * immediately replaces the passwords of the "default" user, and `storeRequired` then makes that
+ * durable. Rows whose names contain a space are not users; they hold settings that must change
+ * atomically with users.
  * @module
  */
 
@@ -17,7 +18,7 @@ const defaultRules = "on nopass sanitize-payload ~* &* +@all";
  * also has a row for its own file, with a space and its id after this name.
  */
 const fileRow = "acl file";
-/** The row with the digests of start passwords that a later change has replaced, newest first. */
+/** The row with the digests of startup passwords that were later replaced, newest first. */
 const replacedRow = "replaced passwords";
 const replacedMax = 32;
 /** Precedes the name of a CONFIG parameter. The text of such a row is "=" and the value. */
@@ -25,8 +26,8 @@ export const parameterRows = "config ";
 /** Precedes the id of an access key. The text of such a row is "user secret created". */
 const accessKeyRows = "access key ";
 /**
- * The row that counts new access keys, and users who were deleted or reset. Two such changes at the
- * same time conflict in it, so no key escapes a revocation.
+ * The row that counts new access keys, and users who were deleted or reset. Concurrent changes of
+ * this kind conflict on this row, so no key escapes a revocation.
  */
 const accessKeyGuard = "access keys";
 /** Precedes a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
@@ -34,7 +35,7 @@ export const blockRows = "blocked command ";
 export const blockRowName = (user: string, code: number): string => `${blockRows}${code} ${user}`;
 const accessKeysMax = 10_000;
 const usersMax = 10_000;
-/** Attempts to change a user that others change at the same time. */
+/** Maximum number of attempts to change a user that others are changing concurrently. */
 const attemptsMax = 100;
 
 /** The rules of the ACL users, which all replicas share. */
@@ -42,7 +43,7 @@ export interface SharedUsers {
   readonly all: ReadonlyMap<string, string>;
   /**
    * Changes users. Resolves when the change is durable and applied, or with false if nothing
-   * changed, because one of the users had other rules.
+   * changed, because one of the users had different rules than expected.
    * @throws CommandError if the node does not accept writes.
    */
   change(changes: readonly RowChange[]): Promise<boolean>;
@@ -65,7 +66,7 @@ export interface Hasher {
   readonly sha256: (data: Uint8Array) => Buffer;
 }
 
-/** Compares in a time that depends only on the lengths. */
+/** Compares in constant time for given lengths. */
 function isEqual(one: string, other: string): boolean {
   let difference = one.length ^ other.length;
   for (let n = 0; n < one.length; n++) difference |= one.charCodeAt(n) ^ other.charCodeAt(n);
@@ -77,7 +78,7 @@ const isReset = (rule: string): boolean => /^reset(pass)?$/i.test(rule);
 
 /**
  * True if the line of an ACL file amounts to such a rule: it replaces all passwords, or leaves a
- * user who is off and has none. The password of "default" may come from `requirepass` instead.
+ * user who is disabled and has none. The password of "default" may come from `requirepass` instead.
  */
 function isResetByFile(before: User, after: User): boolean {
   if (before.toString() === after.toString()) return false;
@@ -91,15 +92,15 @@ export class UserDirectory {
   private shared: SharedUsers;
   readonly host: Hasher;
   private readonly users = new Map<string, User>();
-  /** Digest of `requirepass` ("": no password); null if the stored passwords count. */
+  /** Digest of `requirepass` ("" for no password), or null if the stored passwords apply. */
   private required: string | null = null;
   /** In a cluster: digest of the `requirepass` with which this node was started. */
   private started: string | null = null;
-  /** Digest of an ACL file whose rules do not hold yet; null if there is none. */
+  /** Digest of an ACL file whose rules are not in effect yet; null if there is none. */
   private awaitedFile: string | null = null;
   /** In a cluster: the id of this node, if it has an ACL file. */
   fileOwner: string | null = null;
-  /** Belongs to the engine. Called with the name of a user who was changed or deleted. */
+  /** Set by the engine. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
 
   constructor(shared: SharedUsers, host: Hasher) {
@@ -118,7 +119,7 @@ export class UserDirectory {
     };
   }
 
-  /** Takes all users from `shared` from now on. */
+  /** Reads all users from `shared` from now on. */
   use(shared: SharedUsers): void {
     const before = this.shared.all;
     const names = new Set([defaultName, ...before.keys(), ...shared.all.keys()]);
@@ -135,7 +136,7 @@ export class UserDirectory {
     if (name === fileRow) {
       if (this.awaitedFile !== this.shared.all.get(fileRow)) return;
       this.awaitedFile = null;
-      // Its connections may need no password any more.
+      // Its connections may no longer need a password.
       this.onChange(defaultName);
       return;
     }
@@ -154,7 +155,7 @@ export class UserDirectory {
   /** The user "default" without the effect of `require`. */
   private storedDefault(): User {
     const rules = this.shared.all.get(defaultName) ?? defaultRules;
-    // Rules of a later version may be unknown here. Then nobody may log in as this user.
+    // Rules from a later version may be unknown here. In that case, nobody can log in as this user.
     return User.parse(defaultName, rules) ?? new User(defaultName);
   }
 
@@ -178,7 +179,7 @@ export class UserDirectory {
     return this.users.get(name);
   }
 
-  /** All users in the order of their names. */
+  /** All users, sorted by name. */
   get all(): User[] {
     return [...this.users.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
   }
@@ -190,15 +191,15 @@ export class UserDirectory {
   }
 
   /**
-   * As `require`, at the start of a node of a cluster. It has no effect if the group has replaced
-   * this password: otherwise a restart would bring it back at this node.
+   * Like `require`, for the startup of a cluster node. It has no effect if the group has replaced
+   * this password, because a restart would otherwise bring it back on this node.
    */
   requireAtStart(digest: Buffer): void {
     this.started = digest.toString("hex");
     if (!this.replaced.includes(this.started)) this.require(digest);
   }
 
-  /** True if the group has replaced the password of `requireAtStart`, which is refused now. */
+  /** True if the group has replaced the password of `requireAtStart`, which is now rejected. */
   get ignoresStartPassword(): boolean {
     const { started } = this;
     if (started === null || !this.replaced.includes(started)) return false;
@@ -206,7 +207,7 @@ export class UserDirectory {
   }
 
   /**
-   * Stores the password of `require` or `requireAtStart` as the only one of the user "default".
+   * Stores the password of `require` or `requireAtStart` as the "default" user's only password.
    * Otherwise a start without it would accept the former passwords again.
    * @param write - Default: a write of this node.
    * @throws CommandError if the node does not accept writes.
@@ -214,7 +215,7 @@ export class UserDirectory {
   storeRequired(write?: SharedUsers["change"]): Promise<void> {
     return this.commit(write, () => {
       const { started } = this;
-      // A follower that catches up may apply older changes of the user after its start.
+      // A follower that is catching up may apply older changes to the user after it has started.
       const digest = started === null || this.replaced.includes(started) ? this.required : started;
       if (digest === null || digest === "") return [];
       if (this.storedDefault().passwords.join() === digest) return [];
@@ -236,7 +237,7 @@ export class UserDirectory {
 
   /**
    * Stores CONFIG parameters for all replicas.
-   * @param password - The only password of the user "default" from now on; "": it needs none.
+   * @param password - The "default" user's only password from now on, or "" for none.
    * @throws CommandError if the node does not accept writes.
    */
   configure(values: ReadonlyMap<string, string>, password?: string): Promise<void> {
@@ -248,7 +249,7 @@ export class UserDirectory {
     });
   }
 
-  /** Null if the user does not exist or is off, or if the password is wrong. */
+  /** Null if the user does not exist or is disabled, or if the password is wrong. */
   login(name: string, password: Uint8Array): User | null {
     const digest = this.host.sha256(password).toString("hex");
     const user = this.users.get(name);
@@ -259,8 +260,9 @@ export class UserDirectory {
   }
 
   /**
-   * The user for a login at any node. Each group has its own users, so the same name may mean
-   * another person there. Null unless each password of that login is right here, too.
+   * Resolves a login that was made on any node. Each group has its own users, so the same name may
+   * refer to a different person there. Returns null unless every password of that login is also
+   * valid here.
    */
   resume({ name, passwords }: Login): User | null {
     const user = this.users.get(name);
@@ -301,7 +303,7 @@ export class UserDirectory {
     return user;
   }
 
-  /** Deletes users. @returns the number of those that existed. @throws CommandError */
+  /** Deletes users. @returns how many of them existed. @throws CommandError */
   async delete(names: readonly string[]): Promise<number> {
     if (names.includes(defaultName))
       throw new CommandError("ERR The 'default' user cannot be removed");
@@ -314,8 +316,8 @@ export class UserDirectory {
   }
 
   /**
-   * Lifts the blocks of a user's commands; with null, all blocks.
-   * @returns their number.
+   * Unblocks a user's commands, or all commands if the user is null.
+   * @returns the number of blocks removed.
    * @throws CommandError if the node does not accept writes.
    */
   async unblock(user: string | null): Promise<number> {
@@ -367,14 +369,14 @@ export class UserDirectory {
     return this.shared.all.has(fileRow);
   }
 
-  /** True while nobody can log in. */
+  /** True while all logins are refused. */
   get isLocked(): boolean {
     return this.awaitedFile !== null;
   }
 
   /**
-   * Lets nobody in until this ACL file is loaded.
-   * @returns false if it is the group's newest file, or if it has not changed at this node.
+   * Refuses all logins until this ACL file is loaded.
+   * @returns false if it is the group's newest file, or if it has not changed on this node.
    */
   lockUntilLoaded(text: string): boolean {
     const rows = this.fileChanges(text);
@@ -388,7 +390,7 @@ export class UserDirectory {
     return this.commit(write, () => own().filter(({ from, to }) => from !== to));
   }
 
-  /** The row of the group, then that of this node. */
+  /** The group's row, then this node's. */
   private fileChanges(text: string): RowChange[] {
     const digest = this.host.sha256(Buffer.from(text, "latin1")).toString("hex");
     const own = this.fileOwner === null ? [] : [`${fileRow} ${this.fileOwner}`];
@@ -396,8 +398,8 @@ export class UserDirectory {
   }
 
   /**
-   * Replaces all users by those of an ACL file. The user "default" stays if the file does not name
-   * it: otherwise it would lose its password.
+   * Replaces all users with those in an ACL file. The "default" user is kept if the file does not
+   * mention it, because it would otherwise lose its password.
    * @param text - The whole file.
    * @param write - Default: a write of this node.
    * @throws CommandError if the node does not accept writes.
@@ -430,12 +432,12 @@ export class UserDirectory {
       const keys = this.accessKeys.filter(({ user }) => revoked.has(user));
       rows.push(...keys.map(({ id }) => this.row(accessKeyRows + id, "")), this.nextGuard);
     }
-    // The ACL file of a start does not replace `requirepass`, which is applied after it.
+    // The ACL file loaded at startup does not replace `requirepass`, which is applied after it.
     if (users.has(defaultName) && !this.isLocked) rows.push(...this.endPasswords());
     return rows;
   }
 
-  /** Records the present passwords of "default", which other nodes may have in their settings. */
+  /** Records the current passwords of "default", which other nodes may have in their settings. */
   private endPasswords(except = ""): RowChange[] {
     const present = [...this.default.passwords, ...this.storedDefault().passwords];
     if (this.started !== null) present.unshift(this.started);
@@ -449,7 +451,7 @@ export class UserDirectory {
     return { name, from: this.shared.all.get(name) ?? "", to };
   }
 
-  /** `rows` runs again if others have changed the same rows at the same time. */
+  /** `rows` runs again if the same rows were changed concurrently. */
   private async commit(write: SharedUsers["change"] | undefined, rows: () => RowChange[]) {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const changes = rows();

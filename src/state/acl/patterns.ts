@@ -1,6 +1,6 @@
 /**
- * Patterns of keys and channels. Most of them are a name with a star at its end. These are compared
- * in place, without a view of the key.
+ * Key and channel patterns. Most are a prefix followed by a star. These are compared in place,
+ * without creating a view of the key.
  * @module
  */
 import { globMatches } from "../commands/glob.ts";
@@ -12,7 +12,7 @@ export class NamePattern {
   /** One character per byte. */
   readonly text: string;
   private readonly bytes: Buffer;
-  /** The bytes before a star at the end; null for other patterns. */
+  /** The bytes before a trailing star. Null for other patterns. */
   private readonly prefix: Buffer | null;
 
   constructor(text: string) {

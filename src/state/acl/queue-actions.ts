@@ -1,6 +1,7 @@
 /**
  * The actions of the SQS port as ACL commands: SendMessage is `sqs|sendmessage`, and its queue is
- * the key `sqs:NAME`. As in AWS's policies, a batch has the permission of its single action.
+ * the key `sqs:NAME`. As in AWS's policies, a batch action requires the same permission as its
+ * single-message form.
  * @module
  */
 
@@ -38,7 +39,7 @@ export const queueActions = {
 
 export type QueueAction = keyof typeof queueActions;
 
-/** The actions that also exist with "Batch" after their name. */
+/** The actions that also have a "Batch" form. */
 export const batchedActions = ["ChangeMessageVisibility", "DeleteMessage", "SendMessage"] as const;
 
 export const queueContainer = "sqs";

@@ -1,6 +1,6 @@
 /**
- * Checks a command by its definition, and words the refusals as Redis does. Callers without a
- * command table use it: the library, and scripts for each command that they call.
+ * Checks a command against its definition, and phrases refusals as Redis does. It is used by
+ * callers without a command table: the library, and scripts for each command that they call.
  * @module
  */
 import type { Args } from "../commands/args.ts";
@@ -22,7 +22,7 @@ export function accessOf(spec: CommandSpec): CommandAccess {
 const knownNames = new Map<string, CommandAccess>();
 
 /**
- * For commands of Redis that the server answers itself, such as PUBLISH and CONFIG GET. Only those
+ * For Redis commands that the server handles itself, such as PUBLISH and CONFIG GET. Only those
  * that scripts can call need rules for their arguments.
  * @param name - In lower case, without subcommand.
  */
@@ -46,19 +46,19 @@ export function denialOf(user: User, spec: CommandSpec, args: Args): Denial | nu
 }
 
 /**
- * The reason without a code. It names no key or channel.
- * @param name - Full name of the command, "config|get".
+ * The reason, without an error code. It does not include any key or channel name.
+ * @param name - Full name of the command, such as "config|get".
  */
 function reasonText({ reason }: Denial, user: User, name: string): string {
   if (reason !== "command") return `No permissions to access a ${reason}`;
   return `User ${user.name} has no permissions to run the '${name}' command`;
 }
 
-/** The error of a client. */
+/** The error returned to a client. */
 export const denialText = (denial: Denial, user: User, name: string): string =>
   `NOPERM ${reasonText(denial, user, name)}`;
 
-/** The error of `redis.call`. */
+/** The error raised by `redis.call`. */
 export const scriptDenialText = (denial: Denial, user: User, name: string): string =>
   `ERR ACL failure in script: ${reasonText(denial, user, name)}`;
 

@@ -1,6 +1,6 @@
 /**
  * Applies the rules of ACL SETUSER that concern commands, keys and channels (redis.io, ACL rules),
- * with the error texts of Redis.
+ * with Redis's error messages.
  * @module
  */
 import { reads, readsAndWrites, writes } from "./access.ts";

@@ -1,7 +1,7 @@
 /**
  * A set of permissions: commands, keys and channels. A command may run if one of the selectors of
  * its user allows it completely. Hazard: a command must not access a key that its selector does not
- * allow, so every key of the command is checked, with what the command does to it.
+ * allow, so every key of the command is checked, together with the kind of access.
  * @module
  */
 import { longNameBytesMax } from "../../base/long-names.ts";
@@ -10,7 +10,7 @@ import { type CommandAccess, needOf } from "./access.ts";
 import { listedCommands } from "./catalog.ts";
 import type { KeyPattern, NamePattern } from "./patterns.ts";
 
-/** Reasons against a command. A greater number is the better explanation if several apply. */
+/** Reasons for denying a command. If several apply, the highest one is the best explanation. */
 export const denials = { command: 1, key: 2, channel: 3 } as const;
 
 export interface Denial {
@@ -26,7 +26,7 @@ export class Selector {
   readonly commands = new Uint8Array(listedCommands.length);
   /** Commands that later versions add are allowed, too. */
   future = false;
-  /** For commands that are not allowed: first arguments with which they are, `+select|0`. */
+  /** For denied commands: the first arguments with which they are allowed, as in `+select|0`. */
   readonly firstArguments = new Map<number, readonly string[]>();
   /** The rules for commands since `+@all` or `-@all`, without those that later ones replace. */
   commandRules: readonly string[] = [];
@@ -58,7 +58,7 @@ export class Selector {
     return allowed.some((word) => args.is(0, word.toLowerCase()));
   }
 
-  /** Position of the first key that is not allowed; -1: none. */
+  /** Position of the first key that is not allowed, or -1 if there is none. */
   private deniedKey(access: CommandAccess, args: Args): number {
     if (access.fixed === null) {
       for (const { at, flags } of access.findKeys(args))

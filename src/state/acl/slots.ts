@@ -1,6 +1,6 @@
 /**
  * The rules for commands in a cluster with several groups: all keys of a command must be in one
- * hash slot, and there is only database 0. The texts are those of Redis.
+ * hash slot, and there is only database 0. The error messages match Redis's.
  * @module
  */
 import { parseSlots } from "../../base/slots.ts";
@@ -9,7 +9,7 @@ import { slotIn } from "../commands/slot.ts";
 import type { TextRows } from "../keyspace/stored-rows.ts";
 import type { CommandAccess } from "./access.ts";
 
-/** Instead of a slot: a command without keys, and keys in different slots. */
+/** Special slot values, for a command without keys and for keys in different slots. */
 export const noSlot = -1;
 export const crossing = -2;
 
@@ -39,7 +39,7 @@ export function slotOfKeys(access: CommandAccess, args: Args): number {
   return slot;
 }
 
-/** True if the text names another database than 0. */
+/** True if the text refers to a database other than 0. */
 function isOther(args: Args, at: number): boolean {
   return at < args.count && !/^[+-]?0+$/.test(args.beginning(at, 32));
 }
@@ -58,7 +58,10 @@ export function dividedRefusal({ name, rules }: CommandAccess, args: Args): stri
   return option === null ? null : `ERR ${option} option of SORT denied in Cluster mode.`;
 }
 
-/** Checks the commands of scripts. The slots are replicated state, so all replicas decide alike. */
+/**
+ * Checks the commands of scripts. The slots are replicated state, so all replicas reach the same
+ * decision.
+ */
 export class ScriptSlots {
   private readonly rows: Pick<TextRows, "all">;
   private text = "";

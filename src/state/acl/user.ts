@@ -1,6 +1,6 @@
 /**
- * A user with its passwords and permissions. It is stored as the text of its rules, so that new
- * versions with other commands understand it.
+ * A user with its passwords and permissions. It is stored as the text of its rules, so that later
+ * versions with different commands can still read it.
  * @module
  */
 import type { Args } from "../commands/args.ts";
@@ -15,7 +15,7 @@ const badHash =
   "characters";
 const noPassword = "The password you are trying to remove from the user does not exist";
 
-/** Flags for the checks of RESTORE. They are stored and shown, but have no effect. */
+/** Flags that control RESTORE's checks in Redis. They are stored and shown, but have no effect. */
 const payloadFlags = ["sanitize-payload", "skip-sanitize-payload"];
 
 /** SHA-256 (FIPS 180-4). */
@@ -30,7 +30,7 @@ export class User {
   /** One character per byte. */
   readonly name: string;
   enabled = false;
-  /** Every password is right. */
+  /** Any password is accepted. */
   nopass = false;
   /** SHA-256 of the passwords, as lower-case hexadecimal text. */
   passwords: readonly string[] = [];
@@ -132,7 +132,7 @@ export class User {
     return found;
   }
 
-  /** Null, or the option of SORT that this user may not use, because it reads any key. */
+  /** The SORT option that this user may not use because it reads arbitrary keys, or null. */
   deniedOption(access: CommandAccess, args: Args): string | null {
     const option = access.rules.readsOtherKeys?.(args) ?? null;
     if (option === null) return null;
@@ -189,7 +189,7 @@ export function mergeSelectors(words: readonly string[]): {
   return { merged, open: parts[0] ?? null };
 }
 
-/** Replaces a password by its digest: `>` becomes `#`, `<` becomes `!`. */
+/** Replaces a password with its digest: `>` becomes `#`, `<` becomes `!`. */
 export function withDigest(rule: string, sha256: Sha256): string {
   if (!/^[<>]/.test(rule)) return rule;
   const digest = sha256(Buffer.from(rule.slice(1), "latin1")).toString("hex");

@@ -1,5 +1,5 @@
 /**
- * The arguments of one command without its name. They are views into a buffer of the caller and are
+ * The arguments of one command without its name. They are views into the caller's buffer and are
  * valid only during the call. One object is reused for many commands.
  * @module
  */
@@ -83,7 +83,7 @@ export class Args {
   }
   /**
    * Argument i as latin1 text, one character per byte.
-   * @throws CommandError if it is too long: the strings of V8 are limited to 512 MiB.
+   * @throws CommandError if it is too long: V8 strings are limited to 512 MiB.
    */
   text(i: number): string {
     if (this.length(i) > textBytesMax) throw new CommandError("ERR argument is too long");
@@ -96,12 +96,12 @@ export class Args {
     return this.buffer.toString("latin1", start, Math.min(this.end(i), start + bytesMax));
   }
 
-  /** The same, but only up to the first zero byte: all that functions in C see. */
+  /** The same, but only up to the first zero byte, which is all that C functions see. */
   beginningInC(i: number, bytesMax = 128): string {
     return this.beginning(i, bytesMax).split("\0", 1)[0];
   }
 
-  /** True if argument i equals `word` in any case. `word` must be in lower case. */
+  /** True if argument i equals `word`, ignoring case. `word` must be lower case. */
   is(i: number, word: string): boolean {
     const start = this.start(i);
     if (this.end(i) - start !== word.length) return false;
@@ -113,7 +113,7 @@ export class Args {
     return true;
   }
 
-  /** Parses a canonical signed 64-bit integer, like string2ll of Redis. */
+  /** Parses a canonical signed 64-bit integer, like Redis's string2ll. */
   int64(i: number, error = notAnInteger): bigint {
     const value = parseInt64(this.buffer, this.start(i), this.end(i));
     if (value === null) throw new CommandError(error);
@@ -136,7 +136,7 @@ export class Args {
     return Number.isNaN(small) ? Number(this.int64(i, error)) : small;
   }
 
-  /** Parses a double like string2d of Redis: inf is valid; NaN, overflow and underflow are not. */
+  /** Parses a double like Redis's string2d: inf is valid; NaN, overflow and underflow are not. */
   double(i: number, error = notAFloat): number {
     const short = shortDouble(this.buffer, this.start(i), this.end(i));
     const value = Number.isNaN(short) ? parseDouble(this.text(i)) : short;
@@ -145,7 +145,7 @@ export class Args {
   }
 }
 
-/** string2ll of Redis: optional minus, no plus, no leading zeros, no spaces. Null if invalid. */
+/** Redis's string2ll: optional minus, no plus, no leading zeros, no spaces. Null if invalid. */
 export function parseInt64(buffer: Uint8Array, start: number, end: number): bigint | null {
   const length = end - start;
   if (length === 0 || length > 20) return null;
@@ -173,7 +173,8 @@ export function parseInt64(buffer: Uint8Array, start: number, end: number): bigi
 }
 
 /**
- * string2ull of Redis: an unsigned 64-bit integer, also after spaces and a sign. Null if invalid.
+ * Redis's string2ull: an unsigned 64-bit integer, optionally after spaces and a sign. Null if
+ * invalid.
  */
 export function parseUint64(text: string): bigint | null {
   const match = /^([ \t-\r]*)([+-]?)(\d+)$/.exec(text);
@@ -182,7 +183,7 @@ export function parseUint64(text: string): bigint | null {
   const value = BigInt(digits);
   if (value >= 2n ** 64n) return null;
   if (sign !== "-") return value;
-  // Redis refuses a canonical negative number, and wraps any other one.
+  // Redis rejects a canonical negative number, but lets any other negative number wrap around.
   const isCanonical = space === "" && digits[0] !== "0" && -value >= int64Min;
   return isCanonical ? null : BigInt.asUintN(64, -value);
 }

@@ -1,5 +1,5 @@
 /**
- * Shared code of the blocking commands (BLPOP, BLMOVE, BZPOPMIN …).
+ * Code shared by the blocking commands (BLPOP, BLMOVE, BZPOPMIN …).
  * @module
  */
 
@@ -16,7 +16,7 @@ export interface Blocking {
 
 /**
  * Serves the command, if that is possible now.
- * @returns false if it is not. Nothing was written then.
+ * @returns false if it is not. In that case nothing was written.
  * @throws CommandError WRONGTYPE for a key of another type before that key.
  */
 export function serveFirst<Parsed>(
@@ -29,7 +29,7 @@ export function serveFirst<Parsed>(
   const { db } = context;
   for (const key of waits.keys(parsed)) {
     const { length } = waits.type === "list" ? db.list(key) : db.sortedSet(key);
-    // A client that is served has paid for its keys only in the entry in which it began to wait.
+    // A blocked client paid for its keys only in the entry in which it started to wait.
     if (length === 0) {
       db.budget.need(0, 0);
       continue;
@@ -44,7 +44,7 @@ type Parts<Parsed> = Omit<CommandSpec<Parsed>, "run" | "preload"> & {
   readonly waits: Waits<Parsed>;
 };
 
-/** Defines a blocking command. In a transaction it replies nil if no key has elements. */
+/** Defines a blocking command. In a transaction it replies with nil if no key has elements. */
 export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed> {
   const { waits } = parts;
   return {
@@ -56,7 +56,7 @@ export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed
     },
     run(context, parsed, reply) {
       if (serveFirst(waits, context, parsed, reply)) return;
-      // Redis replies as the command would that does not block: LMOVE, or LMPOP.
+      // Redis replies like the non-blocking command: LMOVE or LMPOP.
       if (waits.target === undefined) reply.nilArray();
       else reply.nil();
     },
@@ -65,7 +65,7 @@ export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed
 
 export const timeoutMs = ({ timeoutMs: ms }: Blocking): number => ms;
 
-/** Redis refuses a timeout whose end exceeds 2^63 ms. This limit stands for the year 2109. */
+/** Redis refuses a timeout whose end exceeds 2^63 ms. This limit corresponds to the year 2109. */
 const timeoutMsMax = 2 ** 63 - 2 ** 42;
 
 /** @throws CommandError */

@@ -1,7 +1,7 @@
 /**
- * The ACL categories of all commands. Those of a data command follow from its definition. Those of
- * the server's own commands are listed here, because every replica and the library must understand
- * the same ACL rules, whether a server runs or not.
+ * The ACL categories of all commands. A data command's categories follow from its definition. The
+ * server commands' categories are listed here, because every replica and the library must
+ * understand the same ACL rules, whether or not a server is running.
  * @module
  */
 import { type Category, type CommandSpec, categories, type Group } from "./command.ts";

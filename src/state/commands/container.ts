@@ -1,5 +1,5 @@
 /**
- * Builds containers such as XGROUP and SCRIPT, which find and run their subcommands.
+ * Builds containers such as XGROUP and SCRIPT, which dispatch to their subcommands.
  * @module
  */
 import type { Reply } from "../../resp/reply.ts";
@@ -10,14 +10,14 @@ import { type CommandSpec, defineCommand } from "./command.ts";
 import { arityFits, wrongArity } from "./errors.ts";
 import { usageOf } from "./syntax.ts";
 
-/** A subcommand with arguments that it does not know. @param container - In lower case. */
+/** The error for a subcommand with unknown arguments. @param container - In lower case. */
 export const subcommandSyntax = (container: string, subcommand: string): CommandError =>
   new CommandError(
     `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. ` +
       `Try ${container.toUpperCase()} HELP.`,
   );
 
-/** The subcommand that the first argument names. */
+/** The subcommand that the first argument selects. */
 export function subcommandOf(
   { name, subcommands }: Pick<CommandSpec, "name" | "subcommands">,
   args: Args,
@@ -37,7 +37,7 @@ type HelpRow = Pick<CommandSpec, "name" | "summary" | "arguments">;
 
 export const helpSummary = "Lists the subcommands with their arguments";
 
-/** Writes the reply of HELP: a title, then the syntax and the summary of each subcommand. */
+/** Writes the HELP reply: a title, then the syntax and the summary of each subcommand. */
 export function writeHelp(reply: Reply, container: string, rows: readonly HelpRow[]): void {
   reply.array(1 + 2 * rows.length);
   reply.simple(`${container.toUpperCase()} <subcommand> [argument ...], with one of these:`);
@@ -49,11 +49,11 @@ export function writeHelp(reply: Reply, container: string, rows: readonly HelpRo
 
 interface Container extends Pick<CommandSpec, "name" | "group" | "summary"> {
   readonly since?: string;
-  /** The first version of Redis with HELP, if it came later than the container. */
+  /** The first Redis version with HELP, if it was added later than the container. */
   readonly helpSince?: string;
 }
 
-/** Defines a container of these subcommands and HELP. */
+/** Defines a container with these subcommands plus HELP. */
 export function defineContainer(
   { helpSince, ...container }: Container,
   others: readonly CommandSpec[],

@@ -1,12 +1,12 @@
 /**
- * Defines the look-ups that count for keyspace_hits and keyspace_misses of INFO: all look-ups of
+ * Defines the lookups that count for keyspace_hits and keyspace_misses of INFO: all lookups of
  * read commands, and those of writes that read a value for their reply or result
- * (https://redis.io/docs/latest/commands/info/, lookupKeyRead of Redis).
+ * (https://redis.io/docs/latest/commands/info/, Redis's lookupKeyRead).
  * @module
  */
 import type { Keyspace } from "../keyspace/api.ts";
 
-/** Counts the look-ups of `read` within a write command. */
+/** Counts the lookups of `read` within a write command. */
 export function countingHits<Result>(keyspace: Keyspace, read: () => Result): Result {
   keyspace.counting = true;
   const result = read();
@@ -14,7 +14,7 @@ export function countingHits<Result>(keyspace: Keyspace, read: () => Result): Re
   return result;
 }
 
-/** Does not count the look-ups of `read`, for a key that was counted already. */
+/** Does not count the lookups of `read`, for a key that has already been counted. */
 export function withoutHits<Result>(keyspace: Keyspace, read: () => Result): Result {
   const { counting } = keyspace;
   keyspace.counting = false;

@@ -1,16 +1,19 @@
 /**
- * Makes byte strings usable as keys of a Map or a Set. Hazard: V8 hashes only the length of a text
- * above 16,383 characters, so many long texts in one Map take quadratic time. The length of a text
- * is also limited.
+ * Makes byte strings usable as keys of a Map or a Set. Hazard: V8 hashes only the length of a
+ * string of more than 16,383 characters, so many long strings in one Map take quadratic time.
+ * String length is also limited.
  * @module
  */
 import { shortNameBytesMax as partBytesMax } from "../../base/long-names.ts";
 
 export class ByteNames {
-  /** Numbers of the beginnings of long byte strings, by the previous number and the next part. */
+  /**
+   * Ids for the prefixes of long byte strings, keyed by the previous prefix's id and the next
+   * chunk.
+   */
   private parts: Map<string, number> | null = null;
 
-  /** A short text that is the same exactly for the same bytes `buffer[start, end)`. */
+  /** A short string that uniquely identifies the bytes `buffer[start, end)`. */
   of(buffer: Buffer, start = 0, end = buffer.length): string {
     if (end - start <= partBytesMax) return buffer.toString("latin1", start, end);
     this.parts ??= new Map();
@@ -21,7 +24,7 @@ export class ByteNames {
       number = parts.get(part) ?? parts.size;
       parts.set(part, number);
     }
-    // No byte has this character.
+    // This character cannot occur in a byte string.
     return `\u0100${number}`;
   }
 }

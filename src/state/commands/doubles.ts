@@ -1,6 +1,6 @@
 /**
- * Parses doubles like strtod of C, which Redis uses for scores and for ranges of scores: decimal
- * and hexadecimal numbers and infinity, rounded once to the nearest double.
+ * Parses doubles like C's strtod, which Redis uses for scores and for ranges of scores: decimal and
+ * hexadecimal numbers and infinity, rounded once to the nearest double.
  * @module
  */
 import { bitLength, hexPattern, infinitePattern, roundShift } from "./long-double.ts";
@@ -64,14 +64,14 @@ export function doubleOf(text: string): number {
   return parseHex(text);
 }
 
-/** string2d of Redis: null for text that is not a number, or beyond the range of doubles. */
+/** Redis's string2d: null for text that is not a number, or beyond the range of doubles. */
 export function parseDouble(text: string): number | null {
   const value = doubleOf(text);
   if (Number.isFinite(value)) return value === 0 && nonZeroPattern.test(text) ? null : value;
   return infinitePattern.test(text) ? value : null;
 }
 
-/** Like %.*f of printf: exactly `digits` digits after the point. */
+/** Like printf's %.*f: exactly `digits` digits after the point. */
 export function fixedText(value: number, digits: number): string {
   if (!Number.isFinite(value)) return value < 0 ? "-inf" : "inf";
   const view = new DataView(new ArrayBuffer(8));

@@ -1,5 +1,5 @@
 /**
- * Error replies that several commands share, with the exact texts of Redis: clients and their
+ * Error replies that several commands share, with Redis's exact wording, because clients and their
  * test suites compare them.
  * @module
  */
@@ -20,7 +20,10 @@ export const databaseRange = (): CommandError => new CommandError("ERR DB index 
 
 const nameInErrorBytesMax = 1 << 16;
 
-/** A name for an error reply. Redis ends it at a zero byte. Two whole names may not fit a text. */
+/**
+ * Formats a name for an error reply. Redis truncates it at a zero byte, and two full names might
+ * not fit in a string.
+ */
 export const nameInError = (name: Buffer): string =>
   name.toString("latin1", 0, nameInErrorBytesMax).split("\0", 1)[0];
 
@@ -34,9 +37,9 @@ export const arityText = (command: string): string =>
   `ERR wrong number of arguments for '${command}' command`;
 export const wrongArity = (command: string): CommandError => new CommandError(arityText(command));
 
-/** Begins the error of a transaction of which no command was executed. */
+/** The start of the error for a transaction in which no command was executed. */
 export const transactionRefused = "EXECABORT Transaction discarded because of: ";
 
-/** The reply to a write while fewer nodes follow than `min-replicas-to-write` asks for. */
+/** The reply to a write while there are fewer followers than `min-replicas-to-write` requires. */
 export const outOfMemory = "OOM command not allowed when used memory > 'maxmemory'.";
 export const noReplicas = "NOREPLICAS Not enough good replicas to write.";

@@ -1,7 +1,7 @@
 /**
- * Converts expiry times of commands: seconds or milliseconds, relative or since 1970. Redis accepts
- * numbers up to 2^63. Times beyond the safe integers of JavaScript (the year 287396) are stored as
- * the largest safe integer.
+ * Converts the expiry times in commands: seconds or milliseconds, relative or since 1970. Redis
+ * accepts numbers up to 2^63. Times beyond JavaScript's safe integers (the year 287396) are stored
+ * as the largest safe integer.
  * @module
  */
 import { badExpire } from "./errors.ts";

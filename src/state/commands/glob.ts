@@ -1,9 +1,9 @@
 /**
- * Matches glob patterns over bytes like stringmatchlen of Redis 7.0: `*`, `?`, `[a-z]`, `[^a]`,
+ * Matches glob patterns over bytes like stringmatchlen in Redis 7.0: `*`, `?`, `[a-z]`, `[^a]`,
  * backslash. Hazard: clients choose the pattern, so matching must not take exponential time. When a
  * star fails to match up to the end of the string, no earlier star can succeed, so the search ends.
- * That still leaves the product of both lengths, so each match has a limit of steps.
- * More than 1000 stars match nothing. Bytes in a range compare as signed characters, as in Redis.
+ * That still leaves the product of both lengths, so each match has a step limit. More than 1000
+ * stars match nothing. Bytes in a range compare as signed characters, as in Redis.
  * @module
  */
 import { type Budget, OverBudget } from "../keyspace/budget.ts";
@@ -12,7 +12,9 @@ const nestingMax = 1000;
 const stepUnits = 2;
 const matchUnits = 10;
 const stepsPerCheck = 1 << 18;
-/** Steps of a match outside of any budget: for a start, and for each byte of the text. */
+/**
+ * Step limit for a match outside any budget: a base amount, plus an amount per byte of the text.
+ */
 const freeSteps = 1 << 16;
 const freeStepsPerByte = 32;
 const freeStepsMax = 1 << 28;
@@ -22,11 +24,11 @@ class Matcher {
   private readonly text: Uint8Array;
   private readonly textEnd: number;
   private exhausted = false;
-  /** Below 0, the match has ended without a result. */
+  /** A negative value means that the match was aborted. */
   stepsLeft: number;
-  /** Its time limit can end the match. */
+  /** Its time limit can abort the match. */
   budget: Budget | null = null;
-  /** The value of `stepsLeft` at which the match looks at that limit. */
+  /** The value of `stepsLeft` at which the match checks that limit. */
   private checkAt: number;
 
   constructor(pattern: Uint8Array, text: Uint8Array, textEnd: number, stepsMax: number) {
@@ -124,7 +126,7 @@ function inRange(byte: number, one: number, other: number): boolean {
 
 /**
  * True if the pattern matches the whole `text`. For channels, permissions and names of settings: a
- * match whose steps are not linear in the length of the text ends as a mismatch.
+ * match that takes more than linear time in the length of the text is treated as a mismatch.
  */
 export function globMatches(pattern: Uint8Array, text: Uint8Array, meter?: StepMeter): boolean {
   const stepsMax = Math.min(freeSteps + freeStepsPerByte * text.length, freeStepsMax);
@@ -139,7 +141,10 @@ export interface StepMeter {
   steps: number;
 }
 
-/** The same for `text[start, end)` in a data command, which pays each step. @throws OverBudget */
+/**
+ * The same for `text[start, end)` in a data command, which is charged for each step. @throws
+ * OverBudget
+ */
 export function paidMatch(
   budget: Budget,
   pattern: Uint8Array,

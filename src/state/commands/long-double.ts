@@ -1,8 +1,8 @@
 /**
- * Floats of INCRBYFLOAT: the x87 extended format (64-bit significand, exponents to 16384), which is
- * Redis's `long double` on x86-64, in exact integer arithmetic. Results must equal those of Redis
- * and be the same on every replica and CPU, so native floats are not used. Each operation
- * rounds once, to nearest, ties to even (IEEE 754).
+ * The floats used by INCRBYFLOAT: the x87 extended format (64-bit significand, exponents to 16384),
+ * which is Redis's `long double` on x86-64, in exact integer arithmetic. Results must match Redis's
+ * and be the same on every replica and CPU, so native floats are not used. Each operation rounds
+ * once, to nearest, ties to even (IEEE 754).
  * @module
  */
 
@@ -18,7 +18,7 @@ const precision = 64;
 /** Exponent of the last bit of the smallest denormal. */
 const exponentMin = -16445;
 const exponentMax = 16384;
-/** MAX_LONG_DOUBLE_CHARS of Redis: longer text is not parsed as a number. */
+/** Redis's MAX_LONG_DOUBLE_CHARS. Longer text is not parsed as a number. */
 export const textMax = 5 * 1024;
 /** Beyond these powers of ten every number is infinite or zero. */
 const decimalMax = 5000;
@@ -111,7 +111,7 @@ function underflow(value: LongDouble): LongDouble | null {
 }
 
 /**
- * string2ld of Redis: decimal or hexadecimal text, inf, infinity; no spaces.
+ * Redis's string2ld: decimal or hexadecimal text, inf, infinity; no spaces.
  * @param text - One character per byte.
  * @returns null for anything else, including NaN, overflow and underflow.
  */
@@ -147,7 +147,7 @@ function signed(value: LongDouble): bigint {
 }
 
 /**
- * Like %.17Lf of printf, without trailing zeros and without the sign of zero. Finite values only.
+ * Like printf's %.17Lf, without trailing zeros and without the sign of zero. Finite values only.
  */
 export function formatLongDouble(value: LongDouble): string {
   const scaled = roundShift(value.significand * 10n ** 17n, -value.exponent);
@@ -176,7 +176,7 @@ export const negated = (value: LongDouble): LongDouble => ({ ...value, negative:
 
 /** True if `one` is less than `other`. */
 export function isLess(one: LongDouble, other: LongDouble): boolean {
-  // Infinite numbers, then powers of two, decide without an integer that spans both exponents.
+  // Compare infinities and magnitudes first, to avoid an integer that spans both exponents.
   const rank = (value: LongDouble): number => {
     if (!value.infinite && value.significand === 0n) return 0;
     const size = bitLength(value.significand) + value.exponent - exponentMin;

@@ -4,7 +4,7 @@
  * @module
  */
 
-/** Parses a canonical integer (string2ll of Redis) of at most 15 digits. NaN for anything else. */
+/** Parses a canonical integer (Redis's string2ll) of at most 15 digits. NaN for anything else. */
 export function smallInteger(bytes: Uint8Array, start: number, end: number): number {
   const negative = end > start && bytes[start] === 0x2d;
   let at = negative ? start + 1 : start;

@@ -1,6 +1,6 @@
 /**
- * Random elements for HRANDFIELD, SRANDMEMBER and ZRANDMEMBER: a positive count asks for different
- * elements, a negative one for elements with repetitions. Every element is equally likely.
+ * Random elements for HRANDFIELD, SRANDMEMBER and ZRANDMEMBER: a positive count asks for distinct
+ * elements, and a negative one allows repetitions. Every element is equally likely.
  * @module
  */
 
@@ -23,7 +23,7 @@ export function pickCount(args: Args, i: number): bigint {
 }
 
 /**
- * Refuses a count that is too large. Redis does this after its check of the other arguments.
+ * Refuses a count that is too large. Redis does this after checking the other arguments.
  * @param perElement - Values in the reply for one element: 1 or 2.
  * @throws CommandError
  */

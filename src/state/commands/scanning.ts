@@ -1,5 +1,5 @@
 /**
- * Shared grammar of SCAN, HSCAN, SSCAN and ZSCAN: the cursor, and the options.
+ * Grammar shared by SCAN, HSCAN, SSCAN and ZSCAN: the cursor, and the options.
  * https://redis.io/docs/latest/commands/scan/
  * @module
  */
@@ -28,7 +28,7 @@ export function scanCursor(args: Args, i: number): bigint {
   return cursor;
 }
 
-/** Parses the options behind the cursor. @throws CommandError */
+/** Parses the options after the cursor. @throws CommandError */
 export function scanOptions(
   args: Args,
   command: "scan" | "hscan" | "sscan" | "zscan",

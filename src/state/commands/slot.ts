@@ -1,6 +1,6 @@
 /**
  * The hash slot of a key: CRC-16 (XMODEM) of the key modulo 16384. If the key contains a `{…}` that
- * is not empty, only the part between the first `{` and the next `}` counts. Redis cluster
+ * is not empty, only the part between the first `{` and the next `}` counts. See the Redis cluster
  * specification, "Key distribution model".
  * @module
  */

@@ -23,7 +23,7 @@ export function addend(args: Args, i: number): number | bigint {
  * @param value - Null counts as 0.
  * @param by - A number of at most 15 digits, or a bigint.
  * @param invalid - Error text if the value is not an integer.
- * @throws CommandError also for an overflow.
+ * @throws CommandError on overflow too.
  */
 export function sumOf(value: Buffer | null, by: number | bigint, invalid: string): number | bigint {
   const old = value === null ? 0 : smallInteger(value, 0, value.length);

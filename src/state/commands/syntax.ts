@@ -23,7 +23,7 @@ export interface Argument {
   /** Null for a group of arguments. */
   readonly shown: string | null;
   readonly type: string;
-  /** -1: not a key. */
+  /** -1 if it is not a key. */
   readonly keySpec: number;
   readonly token: string | null;
   readonly since: string | null;
@@ -112,7 +112,7 @@ function argumentUsage({ shown, type, token, flags, inner }: Argument): string {
   return isOptional ? `[${all}]` : all;
 }
 
-/** The syntax for people: "hdel" and "key@0 field*" give "HDEL key field [field ...]". */
+/** The human-readable syntax: "hdel" and "key@0 field*" give "HDEL key field [field ...]". */
 export function usageOf(name: string, text = ""): string {
   return [name.toUpperCase(), ...parseArguments(text).map(argumentUsage)].join(" ");
 }

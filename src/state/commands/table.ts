@@ -72,16 +72,16 @@ const byCode = new Map(writes.map((spec) => [spec.code, spec]));
 /**
  * Finds a command by name, for tools and tests. Servers look up names by their bytes in a table
  * that also contains their own commands.
- * @param name - In any case.
+ * @param name - Case-insensitive.
  */
 export function commandNamed(name: string): CommandSpec | undefined {
   return byName.get(name.toLowerCase());
 }
 
 /**
- * The subcommand that the first argument names. Moves `args` past this name. Only the subcommand of
- * a container such as XGROUP shows whether it writes. A wrong call remains one of the container,
- * which refuses it.
+ * The subcommand that the first argument selects. Moves `args` past this name. Only the subcommand
+ * of a container such as XGROUP shows whether it writes. An invalid call stays with the container,
+ * which rejects it.
  */
 export function withoutContainer(spec: CommandSpec, args: Args): CommandSpec {
   const found = subcommandOf(spec, args);

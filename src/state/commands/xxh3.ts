@@ -66,7 +66,7 @@ function shortHash(data: Buffer): bigint {
   return shifted(u64((mixed ^ ((mixed >> 35n) + BigInt(length))) * mixers[1]), 28n);
 }
 
-/** Mixes 16 bytes with those of the secret from `keyAt` on. */
+/** Mixes 16 bytes with the secret's bytes starting at `keyAt`. */
 const mix = (data: Buffer, at: number, keyAt: number): bigint =>
   folded(
     data.readBigUInt64LE(at) ^ secretAt(keyAt),

@@ -37,7 +37,7 @@ export interface SetOptions {
   /** Absolute expiry in ms since 1970; 0: none. Default: none, or the old one with `keepTtl`. */
   readonly expireAt?: number;
   readonly keepTtl?: boolean;
-  /** The value follows from the old one, as for INCR. So it is not reported as overwritten. */
+  /** The value is derived from the old one, as with INCR, so it is not reported as overwritten. */
   readonly isUpdate?: boolean;
   /** OBJECT ENCODING reports raw, whatever the value is. */
   readonly isRaw?: boolean;
@@ -58,36 +58,36 @@ export interface Accesses {
   readonly frequency: number | null;
 }
 
-/** Accesses of a new key, as COPY makes it. */
+/** The access statistics of a new key, as created by COPY. */
 export const accessesOfNew: Accesses = { idleSeconds: 0, frequency: 5 };
 
 export interface AccessNotes {
-  /** Note look-ups as accesses. Set for each command; false for TYPE, TTL and others. */
+  /** Whether lookups count as accesses. Set for each command; false for TYPE, TTL and others. */
   noting: boolean;
 }
 
 /** Maximum number of keys that `Database.prefetch` prepares in one call. */
 export const prefetchKeysMax = 16;
 
-/** One of the databases at one moment. Do not keep it over an await. */
+/** One of the databases at one moment. Do not hold it across an await. */
 export interface Database {
   readonly number: number;
   /** Milliseconds since 1970. Writes see the entry's time, reads max(applied, local clock). */
   readonly nowMs: number;
-  /** The budget of the current request. Look-ups, visits and changes charge it. */
+  /** The budget of the current request. Lookups, visits and changes charge it. */
   readonly budget: Budget;
   /** For hash tables of elements that clients have chosen. */
   readonly secret: HashSecret;
 
   /**
-   * Announces the value that will replace that of `key`. Call it before the first change.
+   * Announces the value that will replace the value of `key`. Call before the first change.
    * @throws OverBudget if the request cannot afford it.
    */
   reserve(key: Uint8Array, size: ValueSize): void;
 
   /**
    * Announces that the next calls will read keys[from], keys[from + 1] …, at most `prefetchKeysMax`
-   * keys. The call is a hint: it prepares several look-ups together and changes no result.
+   * keys. The call is a hint: it prepares several lookups together and changes no result.
    */
   prefetch(keys: readonly Uint8Array[], from: number): void;
 
@@ -98,9 +98,10 @@ export interface Database {
   /** 0: no expiry. -1: the key does not exist. */
   expireAt(key: Uint8Array): number;
   /**
-   * Sets the expiry; 0 removes it. A time at or before nowMs deletes the key. False: no such key.
-   * @throws OverBudget, also from `rename` and `copy`. They write a whole record again, so they
-   * must come before the reply and before other changes.
+   * Sets the expiry; 0 removes it. A time at or before nowMs deletes the key. Returns false if
+   * there is no such key.
+   * @throws OverBudget, as do `rename` and `copy`. They rewrite a whole record, so they must come
+   *   before the reply and before other changes.
    */
   setExpireAt(key: Uint8Array, expireAt: number): boolean;
   /** Moves value and expiry to `to` and replaces its value. @returns false if `from` is absent. */
@@ -111,8 +112,8 @@ export interface Database {
 
   /**
    * View or copy of a string's bytes, or null. The caller charges for the bytes that it uses.
-   * @param bytesMax - The caller has no use for a longer string, which may therefore be cut. The
-   * part is still longer than this.
+   * @param bytesMax - The caller has no use for a longer string, which may therefore be truncated,
+   *   though never to this length or less.
    * @throws CommandError WRONGTYPE for other types.
    */
   getString(key: Uint8Array, bytesMax?: number): Buffer | null;
@@ -141,25 +142,27 @@ export interface Database {
   stream(key: Uint8Array): StreamView;
 
   /**
-   * Reports a keyspace event, such as "hset". Commands call it where Redis does, in the same
+   * Reports a keyspace event, such as "hset". Commands call this where Redis does, in the same
    * order. It changes no data.
    * @param fields - The fields of a hash that the event concerns. Needed only if `wantsFields`.
    */
   notify(type: EventClass, event: string, key: Uint8Array, fields?: readonly Uint8Array[]): void;
-  /** Node-local: it may decide nothing but the `fields` of `notify`. */
+  /** Node-local, so it must not affect anything except the `fields` of `notify`. */
   readonly wantsFields: boolean;
 
   /**
-   * Clients that wait for this key may get a reply now. Not needed for a new key, which wakes them
-   * in any case.
+   * Signals that clients blocked on this key may now be served. Not needed for a new key, which
+   * always wakes them.
    */
   wake(key: Uint8Array): void;
 
-  /** Encoding as OBJECT ENCODING of Redis names it (int, embstr, raw …), or null. */
+  /** The encoding as Redis's OBJECT ENCODING reports it (int, embstr, raw …), or null. */
   encoding(key: Uint8Array): string | null;
   /** Node-local, and not an access itself: what is known about the accesses of a key. */
   accesses(key: Uint8Array): Accesses | null;
-  /** Replaces the part of it that the node keeps. No effect on a key that is not resident. */
+  /**
+   * Replaces the access statistic that the node keeps. Has no effect on a key that is not resident.
+   */
   setAccesses(key: Uint8Array, known: Partial<Accesses>): void;
   /** Memory of a resident entry in bytes, with overhead (MEMORY USAGE); -1 if absent. */
   memoryBytes(key: Uint8Array): number;
@@ -176,7 +179,7 @@ export interface ScanPage {
 export interface KeyCatalog {
   /** DBSIZE. */
   count(database: number): number;
-  /** The same without the expired keys that are not deleted yet. It may pass the whole index. */
+  /** The same, excluding expired keys that have not been deleted yet. May scan the whole index. */
   unexpired(database: number): number;
   /** Keys with an expiry. Expired keys that are not deleted yet are included. */
   expiring(database: number): number;
@@ -191,7 +194,7 @@ export interface KeyCatalog {
    */
   step(database: number, cursor: bigint, count: number): ScanPage;
   /**
-   * Visits the names of all unexpired keys, in an order of this node.
+   * Visits the names of all unexpired keys, in a node-specific order.
    * @returns false, without a visit, if some keys are only on disk.
    */
   eachInMemory?(database: number, visit: MemberVisitor): boolean;
@@ -202,9 +205,9 @@ export interface KeyCatalog {
 /** All databases of a group. */
 export interface Keyspace {
   readonly databaseCount: number;
-  /** Call it before each command. */
+  /** Call before each command. */
   beginCommand(isRead: boolean): void;
-  /** Count look-ups as hits and misses. `beginCommand` sets it for reads. */
+  /** Count lookups as hits and misses. `beginCommand` sets it for reads. */
   counting: boolean;
   readonly accesses: AccessNotes;
   readonly directory: KeyCatalog;
@@ -215,13 +218,13 @@ export interface Keyspace {
   readonly slots: TextRows;
   /** The progress of erasures, and their certificates. */
   readonly erasures: TextRows;
-  /** The number of the database that has this keyspace id now; -1 after its FLUSHDB. */
+  /** The number of the database that has this keyspace id now; -1 if FLUSHDB has replaced it. */
   numberOf(keyspaceId: number): number;
   /** The timeline of the group's backup. See `commands/server/backup-rows.ts`. */
   readonly backup: TextRows;
   /**
    * A pseudorandom integer in [0, bound). In a write, every replica gets the same sequence, which
-   * nobody can predict without the keys.
+   * cannot be predicted without the keys.
    */
   random(bound: number): number;
   database(number: number): Database;

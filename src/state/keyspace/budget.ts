@@ -1,10 +1,10 @@
 /**
- * Measures and limits what requests do: their work, and the bytes that they change. Hazard: a
- * write is logged before it runs, so a write without an end would also block every later start.
+ * Measures and limits what requests do: their work, and the bytes that they change. Hazard: a write
+ * is logged before it runs, so a write that never finishes would also block every later start.
  *
  * Both counts decide replies, so they must be the same on every replica. They follow from
  * arguments, keys and elements, never from pages, the cache, replies or events. Only databases,
- * views and commands charge. docs/decisions/0103-work-budget.md.
+ * views and commands charge. See docs/decisions/0103-work-budget.md.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -12,17 +12,17 @@ import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import { CommandError } from "./errors.ts";
 import { type MemoryLimits, widestLimits } from "./memory-limits.ts";
 
-/** The greatest budget of a request, and the default: about ten seconds. */
+/** The maximum and default budget of a request: about ten seconds. */
 export const budgetMax = 2 ** 31 - 1;
 
 /**
- * Prices in units of work. A unit is one call or one pass of a loop in Lua, about 5 ns. The prices
+ * Prices in units of work. A unit is one call or one loop iteration in Lua, about 5 ns. The prices
  * are part of the meaning of a log entry.
  */
 export const price = {
   command: 100,
   argument: 20,
-  /** The look-up of a key. */
+  /** The lookup of a key. */
   key: 150,
   /** The search for an element by its name or position. */
   search: 100,
@@ -36,9 +36,9 @@ export const price = {
   comparison: 8,
   /** A byte that is copied, or read from the store. */
   copiedByte: 1 / 16,
-  /** A byte that JavaScript looks at. */
+  /** A byte that JavaScript examines. */
   examinedByte: 1 / 4,
-  /** A byte in a text of JavaScript. This keeps the texts of one request below 1 GiB. */
+  /** A byte in a JavaScript string. This keeps the strings of one request below 1 GiB. */
   textByte: 2,
 } as const;
 
@@ -54,7 +54,7 @@ export const keptTextUnits = (length: number): number => price.kept + length * p
 /** Units to keep a view of an element, and so the page that it lies in. */
 export const keptViewUnits = (length: number): number => price.kept + length / 2;
 
-/** Units to sort `count` elements that have `bytes` together. */
+/** Units to sort `count` elements with a total size of `bytes`. */
 export function sortingUnits(count: number, bytes: number): number {
   return (32 - Math.clz32(count)) * (count * price.comparison + (bytes * price.copiedByte) / 4);
 }
@@ -64,10 +64,10 @@ type Limit =
   | ("COMMAND_CHANGES_TOO_MUCH" | "ENTRY_CHANGES_TOO_MUCH")
   | ("REQUEST_TOO_LARGE" | "STRING_TOO_LONG" | "READ_TIMED_OUT");
 
-/** Work between two looks at a deadline: about a quarter of a millisecond. */
+/** Work between two deadline checks: about a quarter of a millisecond. */
 const deadlineUnits = 50_000;
 
-/** V8 collects smaller copies soon enough by itself. */
+/** V8 collects smaller copies soon enough on its own. */
 const largeCopyBytes = 1 << 20;
 
 /** The time limit of a read outside the log. The layer that has a clock provides it. */
@@ -77,7 +77,7 @@ export interface Deadline {
 
 const explanations = new Map<Limit, string>();
 
-/** A request has reached a limit. The command that gets it has changed nothing. */
+/** A request has reached a limit. The command that throws it has changed nothing. */
 export class OverBudget extends CommandError {
   readonly limit: Limit;
   /** The message without "ERR". */
@@ -94,7 +94,7 @@ export class OverBudget extends CommandError {
 
 /** The bytes of a collection's pages that were counted as changed. */
 export interface CountedPages {
-  /** Of all pages before the first change. The count cannot get larger. */
+  /** The size of all pages before the first change. The count cannot exceed it. */
   readonly all: number;
   counted: number;
   /** Part of `counted`: members that range removals took from a sorted set's first tree. */
@@ -108,25 +108,27 @@ export class Budget {
   /** Bytes of values and pages that were changed. They stay in memory until the next flush. */
   changed = 0;
   /**
-   * True while the command may be stopped at any place: in a read, and inside `reading`. Otherwise
+   * True while the command may be stopped at any point: in a read, and inside `reading`. Otherwise
    * `charge` only counts, because a write must not end between two changes.
    */
   isStrict = false;
-  /** By the entry of a collection's root. A changed root keeps its entry until it is flushed. */
+  /**
+   * Keyed by the entry of a collection's root. A changed root keeps its entry until it is flushed.
+   */
   readonly pages = new Map<number, CountedPages>();
-  /** Digests of the scripts whose compilation was paid, and the bytes of their code. */
+  /** Digests of the scripts whose compilation has been charged, and the bytes of their code. */
   readonly compiled = new Set<string>();
   compiledBytes = 0;
   /** Work that no request reaches unless a command forgets to pay in advance. */
   ceiling = Number.POSITIVE_INFINITY;
-  /** The limit that has stopped a command last. */
+  /** The limit that most recently stopped a command. */
   reached: OverBudget | null = null;
   memory: MemoryLimits = widestLimits;
   /** Bytes of the temporary copies that the current command has made. */
   held = 0;
   /** Null in a log entry, whose result must not depend on time. */
   deadline: Deadline | null = null;
-  /** The count of work at which `pay` looks at the deadline. */
+  /** The work count at which `pay` checks the deadline. */
   private deadlineAt = Number.POSITIVE_INFINITY;
   private usedMax = Number.POSITIVE_INFINITY;
   private changedMax = Number.POSITIVE_INFINITY;
@@ -151,7 +153,7 @@ export class Budget {
     this.compiledBytes = 0;
   }
 
-  /** Lets the next request use `units` more. */
+  /** Allows the next request to use `units` more. */
   allow(units: number, tooLong: Limit = "REQUEST_TOO_LONG"): void {
     this.usedMax = this.used + units;
     this.tooLong = tooLong;
@@ -174,15 +176,17 @@ export class Budget {
   }
 
   /**
-   * Lets a deadline stop the next read. A short read never looks at it.
-   * @param graceUnits - Work before the first look.
+   * Lets a deadline stop the next read. A short read never checks it.
+   * @param graceUnits - Work before the first check.
    */
   limitTime(deadline: Deadline | null, graceUnits = deadlineUnits): void {
     this.deadline = deadline;
     this.deadlineAt = deadline === null ? Number.POSITIVE_INFINITY : this.used + graceUnits;
   }
 
-  /** For a long loop that does not pay as it goes. @throws OverBudget if the time is over. */
+  /**
+   * For a long loop that does not pay as it goes. @throws OverBudget if the deadline has passed.
+   */
   checkTime(): void {
     if (this.deadline === null) return;
     if (this.deadline.hasPassed()) this.stop("READ_TIMED_OUT");
@@ -213,8 +217,8 @@ export class Budget {
 
   /**
    * Counts work.
-   * @throws OverBudget if the budget is spent and `isStrict`; REQUEST_OVERRAN at the `ceiling`.
-   *   The latter is no reply: it fails the whole log entry.
+   * @throws OverBudget if the budget is spent and `isStrict`; REQUEST_OVERRAN at the `ceiling`. The
+   *   latter is not a reply; it fails the whole log entry.
    */
   charge(units: number): void {
     if (this.isStrict) {
@@ -226,8 +230,8 @@ export class Budget {
   }
 
   /**
-   * Counts work before the first change of a command. If the budget does not suffice, the rest of
-   * it is spent, so that the count does not depend on the order of the payments.
+   * Counts work before the first change of a command. If the budget is insufficient, the rest of it
+   * is spent, so that the count does not depend on the order of the payments.
    * @throws OverBudget
    */
   pay(units: number): void {
@@ -246,9 +250,9 @@ export class Budget {
   }
 
   /**
-   * Checks that the request can afford the changes that follow. Call it before the first change
-   * and the first byte of the reply. It counts nothing: the changes do.
-   * @param units - Without the work to write `bytes`.
+   * Checks that the request can afford the changes that follow. Call before the first change and
+   * the first byte of the reply. It counts nothing: the changes do.
+   * @param units - Excluding the work to write `bytes`.
    * @throws OverBudget
    */
   need(units: number, bytes: number): void {
@@ -257,7 +261,7 @@ export class Budget {
     if (this.used + units + bytes * price.copiedByte > this.usedMax) this.stop(this.tooLong);
   }
 
-  /** @throws OverBudget if a count has passed its limit. */
+  /** @throws OverBudget if a count has exceeded its limit. */
   check(): void {
     if (this.changed > this.changedMax) this.stop(this.tooLarge);
     if (this.used > this.usedMax) this.stop(this.tooLong);
@@ -283,7 +287,7 @@ export class Budget {
   }
 }
 
-/** Longer elements have a page of their own, which they fill. */
+/** Longer elements fill a page of their own. */
 const inlineBytesMax = 512;
 /** The slot and the lengths of an element. */
 export const elementBytes = 8;
@@ -297,7 +301,7 @@ export function storedBytes(bytes: number): number {
 
 /** The cost of a new value, before it is stored. */
 export class ValueSize {
-  /** Without the work to write `bytes`. */
+  /** Excludes the work to write `bytes`. */
   units = 0;
   bytes = 0;
 

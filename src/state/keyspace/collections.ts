@@ -5,9 +5,9 @@
  * The expiry stays.
  *
  * A view is valid until the end of the command, or until its key changes in another way (DEL,
- * RENAME, a second view of the same key). A returned Buffer and the positions that a visitor gets
- * are valid until the next call that changes data. A visitor must not change data. It ends the
- * visit by returning false.
+ * RENAME, a second view of the same key). A returned Buffer and the positions that a visitor
+ * receives are valid until the next call that changes data. A visitor must not change data. It ends
+ * the visit by returning false.
  *
  * The order of elements is part of the replicated state. It never depends on which data is
  * resident.
@@ -15,12 +15,12 @@
  */
 import type { Members } from "./members.ts";
 
-/** Gets the element `buffer[start, end)`. */
+/** Receives the element `buffer[start, end)`. */
 export type MemberVisitor = (buffer: Buffer, start: number, end: number) => unknown;
 
 export type ScoredVisitor = (buffer: Buffer, start: number, end: number, score: number) => unknown;
 
-/** Gets a field and its value, which may lie in different buffers. */
+/** Receives a field and its value, which may be in different buffers. */
 export type FieldVisitor = (
   field: Buffer,
   fieldStart: number,
@@ -28,19 +28,19 @@ export type FieldVisitor = (
   value: Buffer,
   valueStart: number,
   valueEnd: number,
-  /** Of a field of a hash, in ms since 1970; 0: none. */
+  /** The expiry of a hash field in ms since 1970, or 0 for none. */
   expireAt?: number,
 ) => unknown;
 
-/** Decides by the name of a field whether its long value is loaded. If not, the value is empty. */
+/** Decides from a field's name whether its long value is loaded. If not, the value is empty. */
 export type ValueFilter = (field: Buffer, start: number, end: number) => boolean;
 
-/** Gets a part of a string, and its offset in the string. */
+/** Receives part of a string, and its offset in the string. */
 export type PieceVisitor = (piece: Buffer, offset: number) => unknown;
 
 /**
  * The bytes of a string. A long string costs only the parts that are used. Ranges are [from, to),
- * and end with the string.
+ * and are clamped to the string.
  */
 export interface StringView {
   readonly exists: boolean;
@@ -48,7 +48,7 @@ export interface StringView {
   readonly length: number;
   /** A view or a copy. The caller charges for the bytes that it uses. */
   read(from: number, to: number): Buffer;
-  /** Visits a range in order. The memory does not grow with the range. */
+  /** Visits a range in order. Memory use does not grow with the range. */
   visit(from: number, to: number, visitor: PieceVisitor): void;
   /**
    * Checks that the request can afford `count` short writes before the offset `end`. The check
@@ -72,30 +72,30 @@ interface Collection<Visitor> {
   /** Visits `count` elements from position `from` on, or fewer at the end. */
   visit(from: number, count: number, visitor: Visitor): void;
   /**
-   * Checks that the request can afford to change `count` elements at any places. A command whose
-   * arguments do not bound its changes calls it before the first one, and before its reply.
+   * Checks that the request can afford to change `count` elements at arbitrary positions. A command
+   * whose arguments do not bound its changes calls it before the first one, and before its reply.
    * @throws OverBudget
    */
   requireChangeBudget(count: number): void;
-  /** The same for the removal of `count` neighbours. @throws OverBudget */
+  /** The same for the removal of `count` adjacent elements. @throws OverBudget */
   requireRemovalBudget(count: number): void;
 }
 
 interface Fillable {
   /**
-   * Gives an absent key at least one element, with the same result as adding them one by one.
-   * Call `Database.reserve` first. Except in a list, the members must be different.
+   * Gives an absent key at least one element, with the same result as adding them one by one. Call
+   * `Database.reserve` first. Except in a list, the members must be distinct.
    */
   fill(members: Members): void;
 }
 
 interface Scannable<Visitor> extends Collection<Visitor> {
   /**
-   * One step of HSCAN, SSCAN or ZSCAN, with the guarantees of Redis: an element that is present
-   * during the whole iteration is visited at least once.
+   * One step of HSCAN, SSCAN or ZSCAN, with Redis's guarantees: an element that is present during
+   * the whole iteration is visited at least once.
    * @param cursor - 0n starts the iteration.
    * @param count - Approximate number of elements. A collection in its compact encoding is visited
-   * as a whole.
+   *   as a whole.
    * @returns the next cursor; 0n: the iteration is complete.
    */
   scan(cursor: bigint, count: number, visitor: Visitor): bigint;
@@ -105,7 +105,7 @@ interface Scannable<Visitor> extends Collection<Visitor> {
 export interface HashView extends Scannable<FieldVisitor> {
   /** The key exists until an entry removes its last field, even if `length` is 0. */
   readonly exists: boolean;
-  /** The earliest expiry of a field, even of a due one; 0: none. */
+  /** The earliest expiry of any field, even one that has already passed, or 0 for none. */
   readonly firstExpireAt: number;
   visit(from: number, count: number, visitor: FieldVisitor, needsValue?: ValueFilter): void;
   scan(cursor: bigint, count: number, visitor: FieldVisitor, needsValue?: ValueFilter): bigint;
@@ -114,7 +114,7 @@ export interface HashView extends Scannable<FieldVisitor> {
   get(field: Uint8Array): Buffer | null;
   /** Length of the field's value in bytes; -1: no such field. */
   valueLength(field: Uint8Array): number;
-  /** Call it before several changes, with the length of the longest field or value. */
+  /** Call before a series of changes, with the length of the longest field or value. */
   beginSets(bytesMax: number): void;
   /** @param expireAt - 0, the default: none; or `keptExpiry`. @returns whether the field is new. */
   set(field: Uint8Array, value: Uint8Array, expireAt?: number): boolean;
@@ -126,7 +126,7 @@ export interface SetView extends Scannable<MemberVisitor>, Fillable {
   has(member: Uint8Array): boolean;
   /**
    * Chooses the encoding before `count` members are added, as Redis does. `add` must follow.
-   * @param hasText - A new set does not begin as one of integers.
+   * @param hasText - If true, a new set does not start as an integer set.
    */
   beginAdds(count: number, hasText: boolean): void;
   /** @returns whether the member is new. */
@@ -143,7 +143,7 @@ export interface ListView extends Collection<MemberVisitor>, Fillable {
   insert(index: number, value: Uint8Array): void;
   /** Removes `count` elements from `index` on. */
   delete(index: number, count: number): void;
-  /** @param bytesMax - Of a longer element, the visitor may use only the length `end - start`. */
+  /** @param bytesMax - For a longer element, the visitor may use only its length, `end - start`. */
   visit(from: number, count: number, visitor: MemberVisitor, bytesMax?: number): void;
   /** Visits `count` elements from position `from` on towards the first one. */
   visitBackwards(from: number, count: number, visitor: MemberVisitor, bytesMax?: number): void;
@@ -176,9 +176,9 @@ export interface SortedSetView extends Scannable<ScoredVisitor>, Fillable {
  */
 export interface StreamView extends Collection<FieldVisitor> {
   /**
-   * Only in a dry run that may need pages from the store. Call it for a write that takes the
-   * first records of something, because pending writes may take those before it.
-   * @param load - Gets the number of records that pending writes take, and reads those behind
+   * Only in a dry run that may need pages from the store. Call this for a write that takes the
+   * first records of a sequence, because pending writes may take the ones before them.
+   * @param load - Receives the number of records that pending writes take, and reads the ones after
    *   them. Returns the number that this write takes.
    * @param part - Names the records, if the tree has several such sequences.
    */
@@ -190,9 +190,12 @@ export interface StreamView extends Collection<FieldVisitor> {
   set(section: number, key: Uint8Array, value: Uint8Array): boolean;
   /** @returns whether the record existed. */
   delete(section: number, key: Uint8Array): boolean;
-  /** Removes records that exist, but not the last one of the stream. Their keys must ascend. */
+  /**
+   * Removes records that exist, but not the last one of the stream. Their keys must be in ascending
+   * order.
+   */
   deleteAll(section: number, keys: Members): void;
-  /** Number of records before this place; with `orEqual`, also a record at it. */
+  /** Number of records before this key; with `orEqual`, including a record with this key. */
   countBelow(section: number, key: Uint8Array, orEqual?: boolean): number;
   /** Removes `count` records from position `from` on. */
   deleteRange(from: number, count: number): void;
@@ -201,9 +204,9 @@ export interface StreamView extends Collection<FieldVisitor> {
 }
 
 /**
- * Classes of keyspace events, with the letters of `notify-keyspace-events`: g generic, $ string,
- * l list, s set, h hash, z sorted set, t stream, x expired, e evicted, m miss, n new key, d module,
- * o overwritten, c type changed. "f" is no class: a listener that wants it gets the fields of
+ * Classes of keyspace events, with the letters of `notify-keyspace-events`: g generic, $ string, l
+ * list, s set, h hash, z sorted set, t stream, x expired, e evicted, m miss, n new key, d module, o
+ * overwritten, c type changed. "f" is not a class: a listener that wants it gets the fields of
  * hashes.
  */
 export type EventClass =

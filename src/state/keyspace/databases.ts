@@ -28,7 +28,7 @@ import { Collections } from "./types/collections.ts";
 /** The first keyspace id of a database above the default number. FLUSHDB never reaches these. */
 export const firstIdOf = (number: number): number =>
   number < databasesDefault ? number + 1 : 0x7000_0000 + number;
-/** Units of FLUSHDB and SWAPDB. They mark all keys, and leave work for the store. */
+/** Units for FLUSHDB and SWAPDB, which mark all keys and leave work for the store. */
 const remappingUnits = 20_000;
 
 export class Databases implements Keyspace, SharedState {
@@ -61,15 +61,15 @@ export class Databases implements Keyspace, SharedState {
   /** If the resident set is larger, GET keeps a value in memory only if it is read again soon. */
   fullBytes = Number.POSITIVE_INFINITY;
   readonly accesses: AccessRecorder;
-  /** Counted look-ups that found a key, and counted look-ups that did not. */
+  /** Counted lookups that found a key, and counted lookups that did not. */
   hits = 0;
   misses = 0;
   private readonly views: ResidentDatabase[] = [];
   /** Replicated data that no command can reach. */
   readonly internal: ResidentDatabase;
   /**
-   * Called after SWAPDB with the two databases, and after FLUSHDB with one, twice. Null if nobody
-   * waits for keys.
+   * Called after SWAPDB with the two databases, and after FLUSHDB with one, twice. Null if no
+   * client is blocked.
    */
   remappedKeys: ((one: number, other: number) => void) | null = null;
 
@@ -79,7 +79,7 @@ export class Databases implements Keyspace, SharedState {
   readonly erasures: StoredRows;
   readonly backup: StoredRows;
   readonly collections: Collections;
-  /** Receives keyspace events; null if nobody wants them. */
+  /** Receives keyspace events; null if there are no subscribers. */
   listener: KeyEventListener | null = null;
   readonly implied = new ImpliedEvents(this);
   readonly timedHashes = new TimedHashes(this);

@@ -4,7 +4,7 @@
  *
  * Keys hash into 1024 buckets. Each bucket holds the index of the last log entry that deleted one
  * of its keys or gave one an expiry, because an expired key disappears without a log entry. Two
- * keys may share a bucket, so a few transactions abort without need and their clients retry. The
+ * keys may share a bucket, so a few transactions abort unnecessarily and their clients retry. The
  * buckets are replicated state: every replica aborts the same transactions.
  * @module
  */

@@ -1,6 +1,7 @@
 /**
  * Pseudorandom numbers for commands such as SPOP. In a write they follow from the position in the
- * log, so all replicas draw the same. They also depend on a secret, so clients cannot predict them.
+ * log, so all replicas draw the same numbers. They also depend on a secret, so clients cannot
+ * predict them.
  * @module
  */
 import { putSafe64, putU32 } from "../../base/bytes.ts";
@@ -18,7 +19,7 @@ export class Draws {
   /** Reads draw from numbered sequences, which may differ between nodes. */
   private sequence = 0;
   private readDraws = 0;
-  /** The log index at the first read, so that each start has other numbers. */
+  /** The log index at the first read, so that each start yields different numbers. */
   private readIndex = 0;
   private isRead = true;
 
@@ -26,7 +27,7 @@ export class Draws {
     this.secret = secret;
   }
 
-  /** Call it before each command. The commands of a transaction continue one sequence. */
+  /** Call before each command. The commands of a transaction continue one sequence. */
   begin(isRead: boolean, index: number, ordinal: number): void {
     this.isRead = isRead;
     this.readIndex ||= index;

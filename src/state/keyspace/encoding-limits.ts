@@ -1,8 +1,8 @@
 /**
  * Thresholds of the compact encodings, under the names of their CONFIG parameters. A value that
- * exceeds one leaves its compact encoding for good. They are replicated state, because the encoding
- * determines the order of the elements of a collection, and the bytes of a HyperLogLog. The
- * defaults for new streams are replicated in the same way.
+ * exceeds one leaves its compact encoding permanently. They are replicated state, because the
+ * encoding determines the order of the elements of a collection, and the bytes of a HyperLogLog.
+ * The defaults for new streams are replicated in the same way.
  * @module
  */
 import { fieldBytesMax, slotsMax } from "./pages/page/layout.ts";
@@ -43,7 +43,7 @@ const streamNodeBytesMax = 1 << 30;
 const streamNodeEntriesMax = 0xffff;
 
 export class EncodingLimits {
-  /** The values that CONFIG GET shows, i64, with the defaults of Redis. */
+  /** The values that CONFIG GET shows, i64, with Redis's defaults. */
   readonly values: Record<LimitName, bigint> = {
     "hash-max-listpack-entries": 512n,
     "hash-max-listpack-value": 64n,
@@ -75,10 +75,10 @@ export class EncodingLimits {
   /** Size of a node of a stream. */
   streamNodeBytes = 0;
   streamNodeEntries = 0;
-  /** Most entries that an approximate trim without LIMIT removes. */
+  /** Maximum number of entries that an approximate trim without LIMIT removes. */
   streamTrimEntries = 0;
 
-  /** The number of databases. It is no threshold, but is replicated in the same way. */
+  /** The number of databases. It is not a threshold, but is replicated in the same way. */
   databases = 0;
 
   constructor() {
@@ -86,7 +86,7 @@ export class EncodingLimits {
   }
 
   set(name: LimitName, value: bigint): void {
-    // A database may have keys, so it never disappears.
+    // A database may contain keys, so the count never decreases.
     if (name === "databases" && (value < this.values[name] || value > databasesMax)) return;
     this.values[name] = value;
     this.changed = true;
@@ -108,7 +108,7 @@ export class EncodingLimits {
     this.setEntries = entries("set-max-listpack-entries");
     this.setValue = bytes("set-max-listpack-value");
     this.hyperLogLogSparse = Number(values["hll-sparse-max-bytes"]);
-    // 0 means no limit. The bounds of a trim are those of Redis.
+    // 0 means no limit. The bounds for a trim are the same as in Redis.
     const nodeBytes = Number(values["stream-node-max-bytes"]);
     const nodeEntries = Number(values["stream-node-max-entries"]);
     this.streamNodeBytes = Math.min(nodeBytes || streamNodeBytesMax, streamNodeBytesMax);

@@ -9,7 +9,8 @@ export class CommandError extends Error {
 
   /** @param text - The whole error reply, such as "ERR syntax error". Never contains user data. */
   constructor(text: string) {
-    // Clients may cause many errors. The stack would take most of the time, and nobody reads it.
+    // Clients may cause many errors. Capturing the stack would take most of the time, and it is
+    // never read.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(text);

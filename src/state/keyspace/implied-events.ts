@@ -1,8 +1,8 @@
 /**
  * Reports the keyspace events that follow from the data: "new" for a created key, "expired" when a
  * write finds an expired key, "overwritten" and "type_changed" for a replaced value, and "keymiss".
- * Commands report all other events. It works only while somebody listens, and never changes the
- * replicated state.
+ * Commands report all other events. It is active only while there are subscribers, and never
+ * changes the replicated state.
  * @module
  */
 
@@ -14,7 +14,7 @@ import { flag } from "./resident/entries.ts";
 import { type ResidentSet, typeString, visibleType } from "./resident/resident.ts";
 
 export interface KeyEventListener {
-  /** Whether somebody wants events of this class. */
+  /** Whether any subscriber wants events of this class. */
   wants(type: EventClass): boolean;
   /** @param database - Number of the database. */
   keyEvent(
@@ -45,7 +45,7 @@ const eventsBeforeReplacement = ["rename_from", "rename_to", "copy_to", "restore
 export class ImpliedEvents {
   /** True while a write command runs. */
   writing = false;
-  /** The key that the current command has deleted last, with its keyspace id. */
+  /** The key that the current command deleted most recently, with its keyspace id. */
   private removed: Buffer | null = null;
   private removedFrom = 0;
   /** Type of its value; 0 if it was not replaced as a whole. */
@@ -59,7 +59,7 @@ export class ImpliedEvents {
     this.owner = owner;
   }
 
-  /** A look-up has found no key. */
+  /** Called when a lookup finds no key. */
   missed(database: number, buffer: Buffer, start: number, end: number): void {
     const { owner } = this;
     if (database < 0) return;
@@ -67,7 +67,10 @@ export class ImpliedEvents {
     if (owner.counting) this.report("m", "keymiss", database, buffer.subarray(start, end));
   }
 
-  /** The value of a key will be replaced by a string. @param isUpdate - See `SetOptions`. */
+  /**
+   * Called when a key's value is about to be replaced by a string. @param isUpdate - See
+   * `SetOptions`.
+   */
   replacing(database: number, buffer: Buffer, start: number, end: number, isUpdate: boolean): void {
     if (database < 0 || !(this.wants("n") || this.wants("x") || this.wantsReplacements)) return;
     const key = buffer.subarray(start, end);
@@ -81,14 +84,14 @@ export class ImpliedEvents {
       this.replaces(database, key, this.removedType, typeString);
   }
 
-  /** A command deletes a key if it exists, and creates it again with this type. */
+  /** Called when a command deletes a key, if it exists, and recreates it with this type. */
   recreating(database: number, key: Buffer, type: number): void {
     this.findExpired(database, key, 0, key.length);
     this.created(database, key);
     this.replaces(database, key, this.typeBefore(database, key), type);
   }
 
-  /** A command reports an event of its own. */
+  /** Called when a command reports an event of its own. */
   announce(
     type: EventClass,
     event: string,
@@ -118,7 +121,7 @@ export class ImpliedEvents {
     return this.wants("o") || this.wants("c");
   }
 
-  /** Type of a key's value; 0 if it has none or nobody asks, -1 if it is not known. */
+  /** Type of a key's value; 0 if it has none or no subscriber needs it, -1 if it is not known. */
   typeBefore(database: number, key: Buffer): number {
     if (database < 0 || !this.wantsReplacements) return 0;
     if (!this.isLive(database, key, 0, key.length)) return 0;
@@ -142,20 +145,20 @@ export class ImpliedEvents {
     return this.removedFrom === keyspace && this.removed?.equals(key) === true;
   }
 
-  /** Call it before each command. */
+  /** Call before each command. */
   begin(): void {
     this.removed = this.replaced = null;
   }
 
-  /** A command creates a key. */
+  /** Called when a command creates a key. */
   created(database: number, key: Buffer): void {
     this.reported.delete(nameOf(this.owner.ids[database], key));
     this.report("n", "new", database, key);
   }
 
   /**
-   * A command adds the first element to a key. The key is not new if the same command has deleted
-   * it, because commands such as SINTERSTORE replace a value in this way.
+   * Called when a command adds the first element to a key. The key is not new if the same command
+   * has deleted it, because commands such as SINTERSTORE replace a value in this way.
    */
   createdCollection(keyspace: number, key: Buffer, type: number): void {
     const database = this.owner.ids.indexOf(keyspace);
@@ -164,7 +167,8 @@ export class ImpliedEvents {
   }
 
   /**
-   * A command has deleted a key. @param type - Result of `typeBefore`, if it replaces the value.
+   * Called when a command has deleted a key. @param type - Result of `typeBefore`, if it replaces
+   * the value.
    */
   deleted(keyspace: number, key: Buffer, type = 0): void {
     this.removedType = type;
@@ -172,7 +176,7 @@ export class ImpliedEvents {
     this.removedFrom = keyspace;
   }
 
-  /** The state machine has deleted an expired key. */
+  /** Called when the state machine has deleted an expired key. */
   expired(database: number, buffer: Buffer, start: number, end: number): void {
     const key = buffer.subarray(start, end);
     if (this.reported.delete(nameOf(this.owner.ids[database], key))) return;
@@ -222,7 +226,7 @@ export class ImpliedEvents {
   }
 }
 
-/** Long keys that differ only in their middle count as one. */
+/** Long keys that differ only in their middle are treated as the same key. */
 function nameOf(keyspace: number, key: Buffer): string {
   if (key.length <= shortNameBytesMax) return `${keyspace} ${key.toString("latin1")}`;
   const half = shortNameBytesMax / 2;

@@ -1,6 +1,6 @@
 /**
  * Copies of members, with scores: the result of a command that combines or sorts collections. All
- * bytes lie in one buffer, because a Buffer or a text for each member costs more than the rest of
+ * bytes lie in one buffer, because a Buffer or a string for each member costs more than the rest of
  * such a command.
  * @module
  */
@@ -27,7 +27,7 @@ export class Members {
   scores: number[] = [];
   private readonly budget: Budget | null;
 
-  /** @param budget - Pays for each member. Null: the caller bounds their size. */
+  /** @param budget - Charged for each member. Null if the caller bounds their size. */
   constructor(budget: Budget | null) {
     this.budget = budget;
   }
@@ -82,7 +82,7 @@ export class Members {
     return this;
   }
 
-  /** The indexes in the order of a sorted set: by score, then by bytes. */
+  /** The indexes in sorted set order: by score, then by bytes. */
   scoreOrder(): number[] {
     const { scores, compare } = this;
     const prefixes = scores.map((score) => {
@@ -104,8 +104,8 @@ export class Members {
 }
 
 /**
- * Members that are all different, with a hash table. Hazard: clients choose the members, so the
- * hash has a secret. No result depends on it.
+ * Distinct members, with a hash table. Hazard: clients choose the members, so the hash is keyed
+ * with a secret. No result depends on it.
  */
 export class DistinctMembers {
   readonly members: Members;
@@ -113,7 +113,7 @@ export class DistinctMembers {
   private readonly secret: HashSecret;
   /** Pairs of a hash and an index + 1, with linear probing. At most half of them are used. */
   private table = new Int32Array(16);
-  /** The hash and the place in the table at which the last search has ended. */
+  /** The hash of the last search, and the table position at which it ended. */
   private hash = 0;
   private place = 0;
 

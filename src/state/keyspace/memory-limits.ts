@@ -4,25 +4,27 @@
  * container, and a logged write would exceed it again at each start.
  *
  * The limits decide replies, so a log entry carries the value of the node that proposed it, and the
- * formulas are part of the log's format. docs/decisions/0103-work-budget.md.
+ * formulas are part of the log's format. See docs/decisions/0103-work-budget.md.
  * @module
  */
 
 const mebibyte = 1 << 20;
-/** From this size of a value on, the work budget alone bounds temporary memory. */
+/** For values of this size or larger, the work budget alone bounds temporary memory. */
 const unlimitedValueBytes = 512 * mebibyte;
 
 const within = (bytes: number, mebibytesMin: number, mebibytesMax: number): number =>
   Math.min(Math.max(bytes, mebibytesMin * mebibyte), mebibytesMax * mebibyte);
 
-/** All sizes are bytes. */
+/** All sizes are in bytes. */
 export class MemoryLimits {
   readonly valueBytesMax: number;
   /** Changes of a command or transaction beyond its arguments, and the length of a string. */
   readonly requestChangeMax: number;
   /** Changes of a script, including the messages that it publishes. */
   readonly scriptChangeMax: number;
-  /** A request starts only while its log entry has changed at most so much beyond its own size. */
+  /**
+   * A request starts only while its log entry has changed at most this much beyond its own size.
+   */
   readonly entryChangeMax: number;
   /** Temporary copies of one command, and the reply of one read. */
   readonly temporaryMax: number;

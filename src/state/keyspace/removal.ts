@@ -1,19 +1,19 @@
 /**
  * Deletes keys whose record cannot be opened. Their values are lost, but the in-memory index of the
- * store still knows whether a key exists and when it expires. docs/decisions/0080.
+ * store still knows whether a key exists and when it expires. See docs/decisions/0080.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
 import { expirySecondsMax } from "./resident/ports.ts";
 import { type ResidentSet, typeString } from "./resident/resident.ts";
 
-/** Errors of a record that exists and cannot be read. */
+/** Errors for a record that exists but cannot be read. */
 export const unreadable = ["STORE_RECORD_DAMAGED", "STORE_READ_FAILED"] as const;
 
 /**
  * Deletes a key. If its record cannot be opened, the store's index decides whether the key exists.
  * @returns whether the key existed at `nowMs`.
- * @throws the error of the look-up if the index cannot decide.
+ * @throws the error of the lookup if the index cannot decide.
  */
 export function deleteKey(
   resident: ResidentSet,
@@ -35,11 +35,11 @@ export function deleteKey(
 }
 
 /**
- * Deletes a key if its expiry is at or before `nowMs`. Some replicas may have removed the record
- * already, so an absent key is noted as deleted, too. If the record cannot be opened, the store's
+ * Deletes a key if its expiry is at or before `nowMs`. Some replicas may already have removed the
+ * record, so an absent key is recorded as deleted, too. If the record cannot be opened, the store's
  * index decides, except within the second in which the key expires.
  * @returns whether an expired key was deleted here.
- * @throws the error of the look-up if the index cannot decide.
+ * @throws the error of the lookup if the index cannot decide.
  */
 export function expireKey(
   resident: ResidentSet,
@@ -68,7 +68,7 @@ export function expireKey(
 }
 
 /**
- * Decides after a failed look-up whether the key exists at `nowMs`. The value is lost in any case,
+ * Decides after a failed lookup whether the key exists at `nowMs`. The value is lost in any case,
  * so the caller may delete the key through an entry without a value.
  * @throws `error` if the index cannot decide.
  */

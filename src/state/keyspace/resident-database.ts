@@ -44,9 +44,9 @@ const typeNames = [null, "string", "list", "set", "zset", "hash", "stream"] as c
 
 const noKey = Buffer.alloc(0);
 
-/** A shorter string counts each time that it is replaced, which saves a look-up. */
+/** A shorter string counts each time that it is replaced, which saves a lookup. */
 const recountedBytes = 256;
-/** So small a change never fails. It may follow other changes of its command. */
+/** A change this small never fails. It may follow other changes by its command. */
 const uncheckedBytesMax = 64 * 1024;
 
 /** What the databases of a group share. */
@@ -174,7 +174,7 @@ export class ResidentDatabase implements Database {
     return this.find(asBuffer(key), 0, key.length);
   }
 
-  /** For WATCH and MEMORY USAGE, which read no value: finds the key, but notes no access. */
+  /** For WATCH and MEMORY USAGE, which read no value: finds the key, but records no access. */
   private findUncounted(key: Uint8Array): number {
     this.owner.counting = this.owner.accesses.noting = false;
     return this.findKey(key);
@@ -286,7 +286,7 @@ export class ResidentDatabase implements Database {
     return true;
   }
 
-  /** Enters a key that has got the value of another one into the index of timed hashes. */
+  /** Adds a key that has taken over another key's value to the index of timed hashes. */
   private indexTimed(id: number, key: Uint8Array): void {
     if ((this.resident.entries.flags(id) & flag.timed) === 0) return;
     const { firstExpireAt } = this.hash(key);
@@ -413,7 +413,10 @@ export class ResidentDatabase implements Database {
     return id;
   }
 
-  /** Counts a new string. One that the log entry has written before makes room for it. */
+  /**
+   * Counts a new string. If the log entry has written the key before, the old string's size is
+   * credited.
+   */
   private countString(key: Buffer, start: number, end: number, length: number): void {
     const { resident } = this;
     if (!resident.budget.hasLimits) return;
@@ -471,7 +474,7 @@ export class ResidentDatabase implements Database {
   }
 
   encoding(key: Uint8Array): string | null {
-    // Redis reports no miss of OBJECT.
+    // Redis does not report a miss for OBJECT.
     const id = this.find(asBuffer(key), 0, key.length, false);
     if (id === 0) return null;
     if (this.typeAt(id) !== typeList) return encodingOf(this.resident.entries, id);

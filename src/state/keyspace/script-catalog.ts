@@ -8,20 +8,20 @@
 import type { KeyCatalog, Keyspace, ScanPage } from "./api.ts";
 import { keyOverheadBytes } from "./budget.ts";
 
-/** Most keys that are read before they are paid. */
+/** Maximum number of keys that are read before they are charged. */
 const stepKeys = 1000;
 /** Units for each step. */
 const stepUnits = 5000;
 const cursorEnd = 2 ** 32;
-/** RANDOMKEY chooses among so many keys. */
+/** Number of keys among which RANDOMKEY chooses. */
 const randomKeys = 8;
 /** Units for one key, whose record may have to be read and decrypted. */
 const keyUnits = 1000;
-/** Units to pass one record in the index. */
+/** Units to scan one record in the index. */
 const recordUnits = 32;
 
 export class ScriptCatalog implements KeyCatalog {
-  /** Records in the index of the node that proposed the script. Each index has another size. */
+  /** Records in the index of the node that proposed the script. The size differs between nodes. */
   indexRecords = 0;
   private readonly catalog: KeyCatalog;
   private readonly keyspace: Pick<Keyspace, "random" | "budget">;
@@ -31,7 +31,7 @@ export class ScriptCatalog implements KeyCatalog {
     this.keyspace = keyspace;
   }
 
-  /** Pays for a share of one pass over the index, and over the keys that the entry has added. */
+  /** Charges for a share of one pass over the index, and over the keys that the entry has added. */
   private payForPass(share = 1): void {
     const { budget } = this.keyspace;
     const records = this.indexRecords + budget.changed / keyOverheadBytes;
@@ -73,7 +73,10 @@ export class ScriptCatalog implements KeyCatalog {
     return page;
   }
 
-  /** One of the keys behind a random place. Several make up for the uneven gaps between them. */
+  /**
+   * One of the keys after a random position. Using several compensates for the uneven gaps between
+   * them.
+   */
   random(database: number): Buffer | null {
     const { keys } = this.step(database, BigInt(this.keyspace.random(cursorEnd)), randomKeys);
     if (keys.length < randomKeys) keys.push(...this.step(database, 0n, randomKeys).keys);

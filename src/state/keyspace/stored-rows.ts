@@ -1,6 +1,7 @@
 /**
- * Named texts that all replicas share, in a hash of the internal database: so they are encrypted,
- * and become durable in the same commit as the data. This module does not interpret them.
+ * Named strings that all replicas share. They are stored in a hash in the internal database, so
+ * they are encrypted and become durable in the same commit as the data. This module does not
+ * interpret them.
  * @module
  */
 import type { HashView } from "./collections.ts";
@@ -8,13 +9,13 @@ import type { HashView } from "./collections.ts";
 /** Names and texts are latin1, one character per byte. */
 export interface TextRows {
   readonly all: ReadonlyMap<string, string>;
-  /** Only a write may call it. @param text - "": deletes the row. */
+  /** Must be called only from a write. @param text - "" deletes the row. */
   set(name: string, text: string): void;
 }
 
 export interface RowChange {
   readonly name: string;
-  /** The text that the row must still have; "": there must be no row. */
+  /** The text that the row must still have, or "" if the row must not exist. */
   readonly from: string;
   readonly to: string;
 }

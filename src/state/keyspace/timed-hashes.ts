@@ -1,8 +1,8 @@
 /**
  * The index of the hashes whose fields expire. It is a sorted set in the internal database, from
  * `keyspace id u32 | key` to a time that is not after the first expiry of a field. Writes only add
- * members and lower scores. The entries of the active expiry raise scores and remove members, also
- * those of deleted keys. docs/decisions/0109-field-expiry.md.
+ * members and lower scores. Active expiry entries raise scores and remove members, including those
+ * of deleted keys. See docs/decisions/0109-field-expiry.md.
  * @module
  */
 import type { KeyEventListener } from "./implied-events.ts";
@@ -15,7 +15,7 @@ import type { StoredSortedSet } from "./types/sorted-set.ts";
 const indexKey = Buffer.from("timed");
 const idBytes = 4;
 
-/** One command of the active expiry removes at most so many fields. */
+/** Maximum number of fields that one active expiry command removes. */
 export const removedFieldsMax = 2000;
 
 interface Owner {
@@ -47,7 +47,7 @@ export class TimedHashes {
     return this.owner.internal.sortedSet(indexKey) as StoredSortedSet;
   }
 
-  /** A field of this key expires at `expireAt`, in ms since 1970. */
+  /** Records that a field of this key expires at `expireAt`, in ms since 1970. */
   lower(keyspace: number, key: Uint8Array, expireAt: number): void {
     const { index } = this;
     const member = memberOf(keyspace, key);
@@ -68,7 +68,7 @@ export class TimedHashes {
     this.owner.listener?.keyEvent("h", "hexpired", this.owner.ids.indexOf(keyspace), key, fields);
   }
 
-  /** Copies of up to `max` members whose time has come, from position `from` on. */
+  /** Copies of up to `max` members that are due, from position `from` on. */
   due(from: number, max: number): Buffer[] {
     const members: Buffer[] = [];
     this.index.visit(from, max, (buffer, start, end, score) => {
@@ -78,7 +78,7 @@ export class TimedHashes {
     return members;
   }
 
-  /** One step of a walk through all members, as of ZSCAN. */
+  /** One step of a scan through all members, like ZSCAN. */
   scan(cursor: bigint, count: number): { cursor: bigint; members: Buffer[] } {
     const members: Buffer[] = [];
     const next = this.index.scan(cursor, count, (buffer, start, end) =>
@@ -87,7 +87,7 @@ export class TimedHashes {
     return { cursor: next, members };
   }
 
-  /** True if a member's key is no timed hash any more. The key does not become resident. */
+  /** True if a member's key is no longer a timed hash. Does not make the key resident. */
   isStale(member: Buffer): boolean {
     const { resident, ids, nowMs } = this.owner;
     const keyspace = member.readUInt32BE();
@@ -97,7 +97,7 @@ export class TimedHashes {
     return resident.readThrough(keyspace, member, idBytes, member.length, nowMs)?.timed !== true;
   }
 
-  /** Null if the key of a member is no hash. */
+  /** Null if a member's key is not a hash. */
   private hashOf(member: Buffer): StoredHash | null {
     const number = member.length < idBytes ? -1 : this.owner.ids.indexOf(member.readUInt32BE());
     if (number < 0) return null;

@@ -1,7 +1,7 @@
 /**
  * The exports of the Lua module that this folder uses: the C API of Lua 5.1
  * (https://www.lua.org/manual/5.1/manual.html#3) and a few functions of the C library. Pointers are
- * positions in the memory. `L` is a Lua thread.
+ * offsets in the module's memory. `L` is a Lua thread.
  * @module
  */
 import type { WasmGlobal, WasmMemory, WasmTable } from "./webassembly.ts";

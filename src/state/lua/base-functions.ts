@@ -1,7 +1,7 @@
 /**
- * Global functions that differ from those of Lua 5.1: `pcall` returns the text of an error reply
- * instead of its table, `load` reads all pieces before it parses them, and `tonumber` reads 64-bit
- * integers in other bases.
+ * Global functions that differ from Lua 5.1's: `pcall` returns the text of an error reply instead
+ * of its table, `load` reads all pieces before it parses them, and `tonumber` reads 64-bit integers
+ * in other bases.
  * @module
  */
 import { luaType, multipleResults } from "./api.ts";
@@ -16,7 +16,7 @@ export interface Originals {
   readonly loadstring: HostFunction;
 }
 
-/** Lua's own `tonumber` reads at most 32 bits in other bases than 10. */
+/** Lua's own `tonumber` reads at most 32 bits in bases other than 10. */
 function toNumber(lua: LuaInstance, original: HostFunction): HostFunction {
   const { api } = lua;
   return (L) => {
@@ -32,7 +32,7 @@ function toNumber(lua: LuaInstance, original: HostFunction): HostFunction {
   };
 }
 
-/** Like `strtoul` of C with 64 bits. */
+/** Like C's `strtoul` with 64 bits. */
 function parseInteger(text: string, base: number): number | null {
   const pattern = base === 16 ? /^\s*([+-]?)(?:0x)?([\da-z]+)\s*$/i : /^\s*([+-]?)([\da-z]+)\s*$/i;
   const [, sign, digits] = pattern.exec(text) ?? [];
@@ -65,7 +65,7 @@ function protectedCall(lua: LuaInstance): HostFunction {
   };
 }
 
-/** Pushes what `load` returns after an error of its function. */
+/** Pushes what `load` returns when its reader function fails. */
 function refuse(lua: LuaInstance, L: number, text: string): number {
   lua.api.lua_pushnil(L);
   lua.pushField(L, "err", `ERR ${text}`);

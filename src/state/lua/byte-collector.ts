@@ -1,5 +1,5 @@
 /**
- * Collects the bytes of a string that a library makes. Lua gets it as a whole at the end.
+ * Collects the bytes of a string that a library builds. Lua receives it in one piece at the end.
  * @module
  */
 import { detachBuffer } from "../../base/bytes.ts";

@@ -1,6 +1,6 @@
 /**
  * Runs scripts. A run depends only on its inputs: it starts from a copy of the memory that was made
- * when the script was loaded, and it ends at the latest when its fuel is used up.
+ * when the script was loaded, and it stops when its fuel is used up, if not before.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -33,11 +33,11 @@ const compileFuel = 1_000_000_000;
 /** Fuel for the code of a library, about half a second as in Redis. */
 const libraryFuel = 100_000_000;
 export const fuelMax = 2 ** 31 - 1;
-/** Fuel to create a new instance, after a script that has crashed or used much memory. */
+/** Fuel to create a new instance, after a script that crashed or used a lot of memory. */
 const renewalFuel = 1_000_000;
 /** Fuel to begin a run or a compilation, besides the copy of the memory. */
 const beginningFuel = 500;
-/** An instance whose heap has become larger is replaced, to free its memory. */
+/** An instance whose heap has grown larger than this is replaced, to free its memory. */
 const heapKeptBytesMax = 8 << 20;
 const sourceName = "@user_script";
 const librarySourceName = "@user_function";
@@ -64,7 +64,7 @@ export interface ScriptCall {
   readonly budget?: ScriptBudget;
 }
 
-/** The limits of a run besides its fuel. */
+/** The limits of a run, other than its fuel. */
 export interface ScriptBudget {
   /** In bytes. */
   readonly memory: { readonly scriptHeapMax: number; readonly scriptReplyMax: number };
@@ -107,7 +107,7 @@ const stopText = (reason: StopReason): string => {
 
 /**
  * The reason why a script was stopped; null for an error that is not the script's. An invalid
- * access to the memory depends only on the script, so it happens on every replica.
+ * memory access depends only on the script, so it happens on every replica.
  */
 function stopReason(error: unknown, thrown: unknown): StopReason | null {
   if (error instanceof ScriptStopped) return error.reason;
@@ -118,7 +118,7 @@ export class LuaEngine {
   private readonly module: WasmModule;
   private readonly state: LibraryState;
   private lua!: LuaInstance;
-  /** Place of the error handler in the module's table. */
+  /** Index of the error handler in the module's table. */
   private handler = 0;
   private register = 0;
   /** Functions of the library that is being loaded; null at other times. */
@@ -159,7 +159,7 @@ export class LuaEngine {
     this.base = takeImage(this.lua);
   }
 
-  /** Size of the heap that scripts have used. It runs no code of Lua, which would need fuel. */
+  /** Size of the heap that scripts have used. It runs no Lua code, which would need fuel. */
   get heapBytes(): number {
     return heapEnd(this.lua) - this.lua.stackBase;
   }
@@ -176,7 +176,7 @@ export class LuaEngine {
   }
 
   private restore(image: MemoryImage, fuel: number): void {
-    // The functions of the module need fuel, too.
+    // The module's own functions need fuel too.
     this.lua.fuel = fuelMax;
     this.renewIfSpent();
     restoreImage(this.lua, image);
@@ -185,13 +185,13 @@ export class LuaEngine {
     this.state.json = new JsonOptions();
     this.state.tape.resp3 = false;
     this.state.tape.bytesMax = tapeBytesMax;
-    // A library may draw numbers while it is loaded.
+    // A library may generate random numbers while it is being loaded.
     this.state.random.seed(0);
   }
 
   /**
    * Compiles a script.
-   * @param fuel - The attempt fails after so much. It has no influence on a successful one.
+   * @param fuel - The attempt fails when this is used up. It does not affect a successful attempt.
    * @throws ScriptError
    */
   load(name: string, source: Buffer, fuel = fuelMax): LoadedScript {
@@ -254,7 +254,7 @@ export class LuaEngine {
   }
 
   private loading<Result>(fuel: number, load: () => Result): Result {
-    assert(!this.isRunning, "a script loads another one");
+    assert(!this.isRunning, "a script was loaded inside another script");
     this.loadingFuel = Math.min(compileFuel, fuel);
     this.restore(this.base, this.loadingFuel);
     try {
@@ -281,11 +281,11 @@ export class LuaEngine {
 
   /**
    * Runs a script and writes exactly one reply.
-   * @returns the fuel that it has used, and that to prepare the memory.
-   * @throws what a command throws that the script has called, except errors for clients.
+   * @returns the fuel that it used, plus the fuel to prepare the memory.
+   * @throws whatever a command called by the script throws, except errors meant for clients.
    */
   run(script: LoadedScript, call: ScriptCall, reply: Reply): number {
-    assert(!this.isRunning, "a script runs another one");
+    assert(!this.isRunning, "a script was run inside another script");
     this.restore(script.image, call.fuel);
     const { state } = this;
     this.isRunning = true;
@@ -319,7 +319,10 @@ export class LuaEngine {
     return fuel;
   }
 
-  /** The heap is checked at fixed counts of fuel, so a script ends alike on every replica. */
+  /**
+   * The heap is checked at fixed counts of fuel, so a script stops at the same point on every
+   * replica.
+   */
   private limit({ budget }: ScriptCall): void {
     if (budget === undefined) return;
     const { scriptHeapMax, scriptReplyMax } = budget.memory;
@@ -375,7 +378,7 @@ export class LuaEngine {
     }
   }
 
-  /** The error handler: makes a table of any error, and adds its place in the script. */
+  /** The error handler: wraps any error in a table, and adds its location in the script. */
   private describeError(L: number): number {
     const { lua } = this;
     const { api } = lua;

@@ -1,13 +1,13 @@
 /**
- * Makes functions of TypeScript callable from Lua. The table of the Lua module accepts only
- * functions of WebAssembly, so a small module imports ours and exports them again.
+ * Makes TypeScript functions callable from Lua. The Lua module's table accepts only WebAssembly
+ * functions, so a small module imports ours and re-exports them.
  * @module
  */
 import type { LuaApi } from "./api.ts";
 import { unsigned } from "./meter.ts";
 import { compile, instantiate, type WasmFunction } from "./webassembly.ts";
 
-/** A function of Lua's C API: takes its arguments from the stack, and returns how many results. */
+/** A Lua C API function: takes its arguments from the stack, and returns the number of results. */
 export type HostFunction = (L: number) => number;
 
 const i32 = 0x7f;
@@ -33,7 +33,7 @@ function forTable(functions: readonly HostFunction[]): WasmFunction[] {
   return functions.map((_, n) => exports[n]);
 }
 
-/** Adds functions to the table of the module. @returns the place of the first one. */
+/** Adds functions to the module's table. @returns the index of the first one. */
 export function addFunctions(api: LuaApi, functions: readonly HostFunction[]): number {
   const table = api.__indirect_function_table;
   const first = table.grow(functions.length);

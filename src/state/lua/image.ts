@@ -2,7 +2,7 @@
  * Copies of an instance's memory. Every run of a script starts from the same copy, so nothing that
  * an earlier script did can change its result: not the addresses of tables, which decide the order
  * of `pairs`, and not the time of garbage collections. All other memory is zero then, so even a bug
- * of the interpreter cannot show the data of an earlier script.
+ * in the interpreter cannot reveal the data of an earlier script.
  * @module
  */
 import type { LuaInstance } from "./instance.ts";
@@ -19,7 +19,7 @@ export interface MemoryImage {
   readonly fuel: number;
 }
 
-/** End of the heap. The memory behind it is zero. */
+/** End of the heap. The memory after it is zero. */
 export function heapEnd({ words }: LuaInstance): number {
   return words[breakAt >> 2];
 }

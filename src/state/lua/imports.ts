@@ -20,17 +20,17 @@ export class ScriptStopped extends Error {
   }
 }
 
-/** Most nested calls of functions that can call themselves, far below the limit of V8's stack. */
+/** Maximum nesting depth of recursive functions, far below the limit of V8's stack. */
 export const depthMax = 2000;
 /** A protected call passes through TypeScript, which needs as much of V8's stack as these calls. */
 const protectedDepth = 4;
 /** Bytes that a copy moves for one unit of fuel. */
 export const bytesPerFuel = 64;
 
-/** An exception of JavaScript takes as long as this many calls. */
+/** A JavaScript exception takes as long as this many calls. */
 const longJumpFuel = 800;
 
-/** Thrown instead of `longjmp`. Not an Error, because creating one takes long. */
+/** Thrown instead of `longjmp`. Not an Error, because creating one is slow. */
 const longJump = Symbol("longjmp");
 
 /** The imports use it. It exists only once the module has an instance. */
@@ -38,7 +38,7 @@ export interface Instance {
   readonly api: LuaApi;
   readonly bytes: Uint8Array;
   /**
-   * Called when the counter of the module has fallen to `left`, below 0. Refills it.
+   * Called when the module's counter has fallen to `left`, below 0. Refills it.
    * @throws ScriptStopped
    */
   refuel(left: number): void;
@@ -63,7 +63,7 @@ const withoutSystem = {
   ...failing("__syscall_unlinkat", "__syscall_rmdir", "__syscall_renameat"),
   ...failing("__syscall_readlinkat", "_emscripten_system"),
   ...failing("_mktime_js", "_localtime_js", "_gmtime_js", "_tzset_js"),
-  /** Lua ends the program if it has no memory outside of a protected call. */
+  /** Lua aborts if it runs out of memory outside of a protected call. */
   exit(): never {
     throw new ScriptStopped("memory");
   },

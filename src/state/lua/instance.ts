@@ -1,9 +1,9 @@
 /**
  * One instance of the Lua module with its memory, and the functions that move values between
- * TypeScript and Lua's stack. Texts are latin1, one character per byte.
+ * TypeScript and Lua's stack. Strings are latin1, one character per byte.
  *
- * Hazard: an error of Lua unwinds the TypeScript functions above it like an exception. Code that
- * calls a function of `api` which may fail must not hold a state that it still has to restore.
+ * Hazard: a Lua error unwinds the TypeScript functions above it like an exception. Code that calls
+ * a function of `api` which may fail must not hold state that it still has to restore.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -20,16 +20,16 @@ import { instantiate, type WasmModule } from "./webassembly.ts";
 
 /** The unused end of the C stack contains the buffers of this class. */
 const scratchBytes = 1 << 20;
-/** A function that calls no other one uses so much C stack without moving the pointer. */
+/** Amount of C stack that a leaf function may use without moving the stack pointer. */
 const redZoneBytes = 128;
 /** Shorter data is copied byte by byte, because a call into C++ costs more. */
 const shortBytes = 128;
-/** The same for texts, of which V8 makes a new one with each character. */
+/** The same for strings, where V8 creates a new one for each character. */
 const shortText = 24;
 /** Offsets in the struct `lua_Debug`. */
 const debugRecord = { what: 12, source: 16, line: 20 };
 const capitalC = 67;
-/** Access to the counter of the module takes longer than a short piece of work. */
+/** Accessing the module's counter takes longer than a short piece of work. */
 const owedMax = 1000;
 /** Fuel between two calls of `watch`: about a millisecond, or copies of 13 MB. */
 const watchedFuel = 200_000;
@@ -52,7 +52,7 @@ export class LuaInstance implements Instance {
   private readonly names = new Map<string, number>();
   /** Fuel that `charge` has not taken from the module yet. */
   private owed = 0;
-  /** Fuel that the counter of the module has not got yet. */
+  /** Fuel that has not been passed to the module's counter yet. */
   private reserve = 0;
   private watcher: (() => void) | null = null;
   /** No more names can be added, because a restored memory would not have them. */
@@ -76,7 +76,7 @@ export class LuaInstance implements Instance {
     this.name("nSl");
   }
 
-  /** Sets all used bytes of the C stack to zero, with the buffers of this class. */
+  /** Zeroes all used bytes of the C stack, including this class's buffers. */
   eraseStack(): void {
     const { api, bytes, stackBase } = this;
     bytes.fill(0, api.stackLow.value - redZoneBytes, stackBase);
@@ -85,7 +85,7 @@ export class LuaInstance implements Instance {
     this.scratchUsed = 0;
   }
 
-  /** Address of a constant text that ends with a zero byte. */
+  /** Address of a constant, zero-terminated string. */
   name(text: string): number {
     const known = this.names.get(text);
     if (known !== undefined) return known;
@@ -142,14 +142,14 @@ export class LuaInstance implements Instance {
     if (bytes >= bytesPerFuel) this.charge(bytes / bytesPerFuel);
   }
 
-  /** Checks that so many more nested calls are allowed. @throws ScriptStopped */
+  /** Checks that this many more nested calls are allowed. @throws ScriptStopped */
   requireDepth(calls: number): void {
     if (this.api.depth.value + calls > depthMax) throw new ScriptStopped("depth");
   }
 
   /**
-   * Counts nested calls of TypeScript like those of Lua, because both use V8's stack. An error of
-   * Lua resets the count; otherwise `leave` must follow. @throws ScriptStopped
+   * Counts nested TypeScript calls like Lua calls, because both use V8's stack. A Lua error resets
+   * the count; otherwise `leave` must follow. @throws ScriptStopped
    */
   enter(calls = 1): void {
     const { depth } = this.api;
@@ -171,7 +171,7 @@ export class LuaInstance implements Instance {
     return this.api.lua_tolstring(L, index, this.lengthAt);
   }
 
-  /** Address of a string argument. Raises an error of Lua for other types. */
+  /** Address of a string argument. Raises a Lua error for other types. */
   checkString(L: number, index: number): number {
     return this.api.luaL_checklstring(L, index, this.lengthAt);
   }
@@ -181,7 +181,7 @@ export class LuaInstance implements Instance {
     return at === 0 ? null : this.textAt(at, this.length);
   }
 
-  /** The text before the first zero byte: all that functions in C see. */
+  /** The text before the first zero byte, which is all that C functions see. */
   textInC(L: number, index: number): string | null {
     return this.text(L, index)?.split("\0", 1)[0] ?? null;
   }
@@ -195,7 +195,7 @@ export class LuaInstance implements Instance {
     return text;
   }
 
-  /** A constant of the C code, which ends with a zero byte. */
+  /** A zero-terminated constant in the C code. */
   constantAt(at: number): string {
     return this.textAt(at, this.bytes.indexOf(0, at) - at);
   }
@@ -230,7 +230,7 @@ export class LuaInstance implements Instance {
     return failed;
   }
 
-  /** A place for the bytes of a string. A long one gets a block of Lua's own memory. */
+  /** Space for the bytes of a string. A long string gets a block of Lua's own memory. */
   private room(L: number, length: number): number {
     this.chargeBytes(length);
     if (length > scratchBytes) return this.api.lua_newuserdata(L, length);
@@ -243,7 +243,7 @@ export class LuaInstance implements Instance {
     if (length > scratchBytes) this.api.lua_remove(L, -2);
   }
 
-  /** An argument of the C type `int` on x86-64. Raises an error of Lua if it is no number. */
+  /** An argument of the C type `int` on x86-64. Raises a Lua error if it is not a number. */
   checkInt(L: number, index: number): number {
     const value = Math.trunc(this.api.luaL_checknumber(L, index));
     if (value >= -(2 ** 31) && value < 2 ** 31) return value + 0;
@@ -252,7 +252,7 @@ export class LuaInstance implements Instance {
 
   /**
    * Raises an error whose text begins with the position in the script.
-   * @param level - 1: the position of the caller; 0: that of the running function.
+   * @param level - 1 for the caller's position, 0 for the running function's.
    */
   raise(L: number, text: string, level = 1): never {
     const { api } = this;
@@ -262,7 +262,7 @@ export class LuaInstance implements Instance {
     return api.lua_error(L);
   }
 
-  /** Raises the error of a wrong argument. */
+  /** Raises the error for an invalid argument. */
   raiseArgument(L: number, index: number, text: string): never {
     this.pushText(L, text);
     return this.api.luaL_argerror(L, index, this.stringAt(L, -1));

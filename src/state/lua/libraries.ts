@@ -29,7 +29,7 @@ export interface LibraryState extends RedisState {
 type Functions = Readonly<Record<string, HostFunction>>;
 type Constants = Readonly<Record<string, string | number>>;
 
-/** About what one core does. */
+/** Roughly the speed of one core. */
 const fuelPerSecond = 2e8;
 
 const allowedGlobals: ReadonlySet<string> = new Set(
@@ -156,7 +156,7 @@ function removeOtherGlobals(lua: LuaInstance): void {
   }
 }
 
-/** Makes the read of an unknown global an error. */
+/** Makes reading an unknown global an error. */
 function refuseUnknownGlobals(lua: LuaInstance): void {
   const { api, main: L } = lua;
   const refuse: HostFunction = (thread) => {
@@ -169,7 +169,7 @@ function refuseUnknownGlobals(lua: LuaInstance): void {
   api.lua_setmetatable(L, globalsIndex);
 }
 
-/** Call it once for a new instance. */
+/** Call once for each new instance. */
 export function openLibraries(lua: LuaInstance, state: LibraryState): void {
   const { api, main: L } = lua;
   for (const name of fieldNames) lua.name(name);

@@ -1,12 +1,11 @@
 /**
- * Adds counters to the code of a WebAssembly module. Every function call and every pass of a loop
- * takes one unit of `fuel`, so a script ends at the same instruction on every replica, also inside
- * a pattern match or a sort. Functions that can call themselves count their depth: how deep V8's
- * own stack reaches depends on how it compiled the code, which differs between replicas. The sign
- * of a NaN depends on the CPU, so the code gets a fixed one wherever it looks at the bits of
- * a number.
+ * Adds counters to the code of a WebAssembly module. Every function call and every loop iteration
+ * takes one unit of `fuel`, so a script stops at the same instruction on every replica, even inside
+ * a pattern match or a sort. Recursive functions count their depth, because how deep V8's own stack
+ * reaches depends on how it compiled the code, which differs between replicas. The sign of a NaN
+ * depends on the CPU, so the code gets a fixed one wherever it looks at the bits of a number.
  *
- * If a counter passes its limit, the code calls `stop`, an import that throws or adds fuel.
+ * If a counter exceeds its limit, the code calls `stop`, an import that throws or adds fuel.
  * @module
  */
 import { refuseModule, type Section, sectionId, sectionsOf, WasmReader } from "./wasm-reader.ts";
@@ -14,11 +13,11 @@ import { refuseModule, type Section, sectionId, sectionsOf, WasmReader } from ".
 export interface MeterOptions {
   /** Name of the import that a counter calls at its limit. */
   readonly stop: string;
-  /** Positions in the code of the functions that can call themselves, also through others. */
+  /** Code positions of the functions that can call themselves, directly or indirectly. */
   readonly recursive: ReadonlySet<number>;
   /** Pages of 64 KiB of the memory, which never grows. */
   readonly memoryPages: number;
-  /** Code to insert, by the place in the module that follows an instruction. */
+  /** Code to insert, keyed by the module offset just after an instruction. */
   readonly patches: ReadonlyMap<number, Uint8Array>;
   readonly depthMax: number;
 }
@@ -141,7 +140,7 @@ function withLocal(reader: WasmReader, parameters: number): { code: Uint8Array; 
   return { code: Uint8Array.from([...unsigned(groups + 1), ...declared, 1, f64]), added };
 }
 
-/** Replaces a NaN on the stack by the one that x86-64 CPUs calculate. */
+/** Replaces a NaN on the stack with the one that x86-64 CPUs calculate. */
 function fixedNan(local: number): Uint8Array {
   const variable = unsigned(local);
   const get = [op.localGet, ...variable];
@@ -168,7 +167,7 @@ function meterFunction(
   const { bytes } = reader;
   const locals = withLocal(reader, parameters);
   const parts = [locals.code, code.fuel];
-  // A block around the code catches its branches to the end, so that every way out passes `leave`.
+  // A block around the code catches its branches to the end, so that every exit passes `leave`.
   if (isRecursive) parts.push(code.enter, Uint8Array.of(op.block, result));
   let from = reader.at;
   let nesting = 0;
@@ -230,7 +229,7 @@ export function importedFunctions(bytes: Uint8Array, section: Section): string[]
   return Array.from({ length: reader.u32() }, () => {
     reader.name();
     const name = reader.name();
-    if (reader.byte() !== 0) refuseModule("an import that is no function");
+    if (reader.byte() !== 0) refuseModule("an import that is not a function");
     reader.u32();
     return name;
   });

@@ -1,8 +1,8 @@
 /**
  * The Lua 5.1 interpreter: a file of the package `wasmoon-lua5.1`, to which the meter adds its
- * counters. A change of the file, the meter, a patch or a limit can change the results of scripts.
+ * counters. A change to the file, the meter, a patch or a limit can change the results of scripts.
  * Then replicas would differ, and so would a replay of the log. Such a change needs a new
- * `engineVersion`, and so does an existing command that gets another ACL category.
+ * `engineVersion`, and so does an existing command whose ACL category changes.
  * @module
  */
 import { depthMax } from "./imports.ts";
@@ -19,8 +19,8 @@ const digest = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610
 const memoryPages = 2048;
 
 /**
- * The functions of the file that can call themselves. Finding them takes half of the time that the
- * first script waits, so a test does it (testing/recursion.ts).
+ * The file's recursive functions. Finding them would take half of the first script's startup time,
+ * so a test does it instead (testing/recursion.ts).
  */
 const recursive = [
   "59 200-211 216-217 219-220 223 225-227 229-230 239 242 249 302-304 321-322 337 340 342 344",
@@ -39,7 +39,7 @@ export const recursivePositions: ReadonlySet<number> = new Set(
 
 /**
  * @param sha256 - Returns the digest in hexadecimal.
- * @throws StrongroomError SCRIPT_ENGINE_DAMAGED for another file.
+ * @throws StrongroomError SCRIPT_ENGINE_DAMAGED for any other file.
  */
 export function luaModule(file: Uint8Array, sha256: (data: Uint8Array) => string): WasmModule {
   if (sha256(file) !== digest) refuseModule("the file liblua5.1.wasm is not the expected one");

@@ -38,7 +38,7 @@ const lengths: Readonly<Record<number, readonly [Kind, 1 | 2 | 4]>> = {
 };
 
 class Unpacker {
-  /** Place of the next byte, and the end of the data, in Lua's memory. */
+  /** Offset of the next byte and of the end of the data, in Lua's memory. */
   at = 0;
   end = 0;
   private readonly lua: LuaInstance;
@@ -101,7 +101,10 @@ const all = 2147483647;
 export function unpackFunctions(lua: LuaInstance): Record<string, HostFunction> {
   const { api } = lua;
   const unpacker = new Unpacker(lua);
-  /** @param isPart - The place behind the values precedes them; -1 at the end of the data. */
+  /**
+   * @param isPart - If true, the offset after the values is returned before them, or -1 at the end
+   *   of the data.
+   */
   const run = (L: number, limit: number, offset: number, isPart: boolean): number => {
     const start = lua.checkString(L, 1);
     const { length } = lua;

@@ -1,6 +1,6 @@
 /**
- * Corrections of the pinned file of Lua 5.1 (module.ts). Each one is code that the meter inserts
- * behind an instruction, and is listed by the offset in the file at which that instruction ends.
+ * Patches for the pinned Lua 5.1 binary (module.ts). Each one is code that the meter inserts after
+ * an instruction, and is listed by the offset in the file at which that instruction ends.
  * `wasm-objdump -d` shows the offsets. The names are those of Lua's C source.
  * @module
  */
@@ -8,9 +8,11 @@ import { op, signed } from "./meter.ts";
 
 /** The bit of a table's `marked` byte that makes it read-only. The collector leaves it alone. */
 export const readOnly = { offset: 5, bit: 0x80 } as const;
-/** The first free place in the module's table. Its function raises the error of a refused write. */
+/**
+ * The first free index in the module's table. Its function raises the error for a rejected write.
+ */
 export const refuseWritePlace = 177;
-/** `LUAI_MAXCSTACK`: the most values that a C function can return. */
+/** `LUAI_MAXCSTACK`: the maximum number of values that a C function can return. */
 const resultsMax = 8000;
 
 const local = (n: number): number[] => [op.localGet, n];
@@ -41,13 +43,14 @@ const code: readonly (readonly [offset: number, code: readonly number[]])[] = [
   // `f_parser` compares the first byte of a source with that of compiled code, which Lua does not
   // verify (CVE-2015-4335). No byte equals 256, so every source goes to the parser.
   [0xbcf9, [op.drop, ...constant(256)]],
-  // `luaH_set`, `luaH_setnum` and `lua_setmetatable` make every change of a table (CVE-2022-24735,
-  // CVE-2025-46818).
+  // `luaH_set`, `luaH_setnum` and `lua_setmetatable` perform every change to a table
+  // (CVE-2022-24735, CVE-2025-46818).
   [0x1db26, checkWrite(local(1))],
   [0x1db89, checkWrite(local(1))],
   [0x3d12, checkWrite([...local(2), op.load, 2, 0])],
-  // `lua_tointeger` gives the least integer for variable 3 if that exceeds 32 bits. Redis has 64
-  // bits, so `s:sub(1, 2^32)` is the whole string. One less than the least integer is the greatest.
+  // `lua_tointeger` gives the smallest integer for variable 3 if that exceeds 32 bits. Redis has 64
+  // bits, so `s:sub(1, 2^32)` is the whole string. One less than the smallest integer wraps around
+  // to the largest.
   [
     0x249f,
     [

@@ -1,5 +1,5 @@
 /**
- * `math.random` and `math.randomseed` of Redis: the generator `lrand48` of POSIX
+ * Redis's `math.random` and `math.randomseed`: the POSIX generator `lrand48`
  * (https://pubs.opengroup.org/onlinepubs/9699919799/functions/drand48.html). Each run gets its
  * first seed from the log entry, so every replica draws the same numbers.
  * @module

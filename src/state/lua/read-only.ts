@@ -1,6 +1,6 @@
 /**
  * Read-only tables, as in Redis: the globals, the libraries and the metatable of strings. The
- * interpreter itself refuses each change of them (patches.ts), also one by `rawset`.
+ * interpreter itself rejects any change to them (patches.ts), even through `rawset`.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -9,7 +9,7 @@ import { addFunctions, type HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 import { readOnly, refuseWritePlace } from "./patches.ts";
 
-/** Call it before any other function is added to the module. */
+/** Call before any other function is added to the module. */
 export function addRefusal(lua: LuaInstance): void {
   const refuse: HostFunction = (L) => lua.raise(L, "Attempt to modify a readonly table", 0);
   assert(addFunctions(lua.api, [refuse]) === refuseWritePlace, "another table of functions");
@@ -18,7 +18,7 @@ export function addRefusal(lua: LuaInstance): void {
 const markOf = (lua: LuaInstance, index: number): number =>
   lua.api.lua_topointer(lua.main, index) + readOnly.offset;
 
-/** Protects the table on top of the stack, and all tables that it leads to. Pops it. */
+/** Protects the table on top of the stack, and all tables reachable from it. Pops it. */
 export function protectTop(lua: LuaInstance): void {
   const { api, bytes, main: L } = lua;
   if (lua.isType(L, -1, "table") && (bytes[markOf(lua, -1)] & readOnly.bit) === 0) {

@@ -1,6 +1,5 @@
 /**
- * The library `redis` of scripts, as in Redis 8.8. Valkey also calls it `server`.
- * https://redis.io/docs/latest/develop/programmability/lua-api/
+ * The `redis` library for scripts, as in Redis 8.8. Valkey also calls it `server`.
  * @module
  */
 
@@ -22,7 +21,7 @@ export interface CallArguments {
   count: number;
 }
 
-/** The access of a script to commands. */
+/** Gives a script access to commands. */
 export interface ScriptHost {
   /**
    * Runs a command and writes its reply.
@@ -32,7 +31,7 @@ export interface ScriptHost {
   call(args: CallArguments, reply: ReplyTape, fuel: number): number;
   /** Whether the script may run this command; the error for a call that is invalid. */
   mayCall(args: CallArguments): boolean | string;
-  /** The reply of the script is an error that begins with this text. */
+  /** Called when the script's reply is an error that begins with this text. */
   failed?(error: string): void;
 }
 
@@ -40,7 +39,7 @@ export interface ScriptHost {
 export interface RedisState {
   host: ScriptHost | null;
   readonly tape: ReplyTape;
-  /** The exception of a command. */
+  /** The exception that a command threw. */
   thrown: unknown;
   readonly sha1: (data: Uint8Array) => string;
 }
@@ -136,7 +135,7 @@ function errorText(given: string): string {
   const space = whole.indexOf(" ");
   const text = whole.slice(space + 1).replace(/^[\r\n]+/, "");
   let end = text.length;
-  // A pattern for the end would try every place in the text.
+  // A pattern anchored at the end would try every position in the text.
   while (end > 0 && "\r\n".includes(text[end - 1])) end--;
   return `${space < 0 ? "ERR" : whole.slice(0, space)} ${text.slice(0, end)}`;
 }
@@ -152,7 +151,7 @@ function settings(lua: LuaInstance, { tape, sha1 }: RedisState): Record<string, 
       lua.pushText(L, sha1(at === 0 ? Buffer.alloc(0) : lua.bytes.subarray(at, at + lua.length)));
       return 1;
     },
-    /** Node logs contain no data of users, so the text is not written. */
+    /** The node's log must not contain user data, so the text is not written. */
     log(L) {
       if (api.lua_gettop(L) < 2)
         lua.raiseReply(L, "ERR redis.log() requires two arguments or more.");

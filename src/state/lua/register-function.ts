@@ -10,7 +10,7 @@ import type { LuaInstance } from "./instance.ts";
 export const flagNames: readonly string[] = [
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
 ];
-/** Also of libraries. See base/long-names.ts for the length. */
+/** Also applies to library names. See base/long-names.ts for the length. */
 export const namePattern = /^\w{1,16000}$/;
 export const wrongName =
   "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least " +
@@ -21,7 +21,7 @@ export interface LibraryFunction {
   readonly name: string;
   readonly description: string | null;
   readonly flags: readonly string[];
-  /** In Lua's registry. */
+  /** Its reference in Lua's registry. */
   readonly reference: number;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Holds one complete reply. A command that a script calls writes its reply here, and Lua gets the
- * values only after the command has ended: an error of Lua, such as a lack of memory, must not
- * interrupt a command in the middle of its changes. The result of a script goes the same way,
+ * values only after the command has ended: a Lua error, such as running out of memory, must not
+ * interrupt a command in the middle of its changes. The result of a script takes the same path,
  * because its client may only see a complete reply.
  * @module
  */
@@ -40,11 +40,11 @@ const shortBytes = 128;
 export class ReplyTape implements Reply {
   /** Protocol of the script, which `redis.setresp` selects. */
   resp3 = false;
-  /** Number of values. The arrays keep those of earlier replies behind them. */
+  /** Number of values. The arrays may hold stale values from earlier replies after them. */
   count = 0;
   /** Value n has the kind `kinds[n]`. */
   readonly kinds: number[] = [];
-  /** An integer, a count, the place of a text in `texts`, or the start of bytes in `data`. */
+  /** An integer, a count, the index of a string in `texts`, or the start of bytes in `data`. */
   readonly numbers: number[] = [];
   /** End of the bytes of a bulk string. */
   readonly ends: number[] = [];
@@ -86,7 +86,7 @@ export class ReplyTape implements Reply {
     this.texts[this.textCount++] = text;
   }
 
-  /** Begins an aggregate whose size is not known yet. @returns its place, for `resize`. */
+  /** Begins an aggregate whose size is not known yet. @returns its index, for `resize`. */
   open(code: number): number {
     this.add(code);
     return this.count - 1;
@@ -135,7 +135,9 @@ export class ReplyTape implements Reply {
     return start;
   }
 
-  /** Frees the old buffer at once, because the garbage collector may take long to do so. */
+  /**
+   * Frees the old buffer immediately, because the garbage collector may take a long time to do so.
+   */
   private moveTo(bytes: number, keptBytes: number): void {
     const old = this.data;
     this.data = Buffer.allocUnsafeSlow(bytes);
@@ -162,7 +164,7 @@ export class ReplyTape implements Reply {
       all |= code;
       this.data[start + n] = code;
     }
-    // Other characters than ASCII take several bytes.
+    // Non-ASCII characters take several bytes.
     if (all > 127) {
       this.bulk(Buffer.from(text));
       return;

@@ -1,6 +1,6 @@
 /**
  * Keeps the interpreter and recently used scripts and libraries in memory. The first script creates
- * the interpreter. The contents of the memory change only the speed.
+ * the interpreter. What is cached affects only speed.
  * @module
  */
 import type { Reply } from "../../resp/reply.ts";
@@ -74,7 +74,7 @@ export class ScriptRuntime {
   }
 
   /**
-   * Creates the interpreter, so that a log entry will not miss it.
+   * Creates the interpreter, so that it is available when a log entry needs it.
    * @throws StrongroomError SCRIPT_ENGINE_DAMAGED
    */
   prepare(): void {
@@ -87,7 +87,7 @@ export class ScriptRuntime {
     return { interpreter, scripts: this.scripts.size, libraries: this.libraries.size };
   }
 
-  /** `sha1` for a source that clients send again and again. A comparison is faster. */
+  /** `sha1` for a source that clients send again and again. Comparing is faster than hashing. */
   nameOf(source: Buffer): string {
     const place = source.length % recentMax;
     const known = this.recent.get(place);

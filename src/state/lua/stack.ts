@@ -1,5 +1,5 @@
 /**
- * Reads the arguments of a function from Lua's memory. Calls of the C API would take most of the
+ * Reads the arguments of a function from Lua's memory. Calls to the C API would take most of the
  * time of a short command. The layout is that of `lua_State`, `TValue` and `TString` in lobject.h
  * and lstate.h of Lua 5.1 with 32-bit pointers, and belongs to the pinned file (module.ts).
  * @module

@@ -19,7 +19,7 @@ const digitsMax = 2;
 
 /** An item that formats an integer. */
 interface Item {
-  /** Place in the format. */
+  /** Position in the format string. */
   readonly at: number;
   readonly length: number;
   readonly argument: number;
@@ -51,7 +51,7 @@ function integerItems(format: string): Item[] {
   return items;
 }
 
-/** Formats like `printf`. `value` is outside of 32 bits. */
+/** Formats like `printf`. `value` does not fit into 32 bits. */
 function formatInteger(value: number, { flags, width, precision, type }: Item): string {
   const isSigned = type === "d" || type === "i";
   const bits = Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);
@@ -86,7 +86,7 @@ export function formatFunction(lua: LuaInstance, original: HostFunction): HostFu
     }
     return items;
   };
-  /** Replaces large integers by texts, and their items by `%s`. */
+  /** Replaces large integers with strings, and their format items with `%s`. */
   const replace = (L: number, format: string, items: readonly Item[]): void => {
     const count = api.lua_gettop(L);
     let changed = "";

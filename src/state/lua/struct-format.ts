@@ -1,6 +1,6 @@
 /**
- * Reads the formats of the library `struct`: options such as `i4`, `c0` and `!8`, one after the
- * other. http://www.inf.puc-rio.br/~roberto/struct/
+ * Parses the format strings of the `struct` library: a sequence of options such as `i4`, `c0` and
+ * `!8`. http://www.inf.puc-rio.br/~roberto/struct/
  * @module
  */
 

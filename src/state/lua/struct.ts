@@ -1,5 +1,5 @@
 /**
- * The library `struct`: packs values into strings and unpacks them.
+ * The `struct` library: packs values into strings and unpacks them.
  * @module
  */
 import { ByteCollector } from "./byte-collector.ts";

@@ -1,9 +1,7 @@
 /**
- * Converts replies of commands to values of Lua, and the result of a script to a reply, with the
- * rules of Redis: https://redis.io/docs/latest/develop/programmability/lua-api/
- *
- * Hazard: the script has ended when its result is converted. No code of it may run any more, so the
- * conversion uses only raw access to tables.
+ * Converts command replies to Lua values, and a script's result to a reply, following Redis's
+ * rules. The script has finished by the time its result is converted and none of its code may run,
+ * so the conversion uses only raw table access.
  * @module
  */
 import { formatDouble } from "../../resp/numbers.ts";
@@ -16,7 +14,7 @@ import { kind, type ReplyTape } from "./reply-tape.ts";
 const nestingMax = 500;
 const int64Min = -(2n ** 63n);
 
-/** Pushes value `at` of the tape, with everything in it. @returns the place behind it. */
+/** Pushes value `at` of the tape, with everything in it. @returns the index after it. */
 export function pushReply(lua: LuaInstance, L: number, tape: ReplyTape, at: number): number {
   const { api } = lua;
   const number = tape.numbers[at];
@@ -132,7 +130,7 @@ function pushKeys(
   const { api } = lua;
   reserve(lua, L);
   api.lua_createtable(L, 0, 1);
-  // The order of a table depends on how it has grown. This one is as in Redis.
+  // The iteration order of a table depends on how it grew. This order matches Redis's.
   api.lua_createtable(L, 0, 0);
   let at = from;
   for (let n = 0; n < count; n++) {

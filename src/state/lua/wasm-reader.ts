@@ -55,7 +55,7 @@ export class WasmReader {
     while (this.byte() >= 128);
   }
 
-  /** Skips a list of bytes behind their number. */
+  /** Skips a length-prefixed list of bytes. */
   skipBytes(): void {
     const length = this.u32();
     this.at += length;

@@ -1,6 +1,6 @@
 /**
- * Types of WebAssembly, as far as this folder uses it. TypeScript has them only together with those
- * of browsers.
+ * The WebAssembly types that this folder uses. TypeScript provides them only together with the
+ * browser types.
  * @module
  */
 
@@ -33,7 +33,7 @@ interface WebAssembly {
 
 const { WebAssembly } = globalThis as unknown as { readonly WebAssembly: WebAssembly };
 
-/** True for an error that the code itself has caused, such as an invalid access to its memory. */
+/** True for an error that the code itself has caused, such as an invalid memory access. */
 export function isTrap(error: unknown): boolean {
   return error instanceof WebAssembly.RuntimeError;
 }

@@ -3,7 +3,8 @@
  * transaction, a whole transaction, or a script. The node does nothing else while it applies an
  * entry, and clients can put thousands of requests into one.
  *
- * A request gets its limits when it starts, and is refused whole if the entry has no room for it.
+ * A request gets its limits when it starts, and is refused as a whole if the entry has no room for
+ * it.
  * @module
  */
 import type { BatchDecoder } from "../../formats/codec/batch.ts";
@@ -16,9 +17,15 @@ import type { ResidentSet } from "../keyspace/resident/resident.ts";
  * an endless script does not make the INCR of another client fail.
  */
 const spareShare = 1 / 8;
-/** After so many budgets, no request starts. Only clients that are served can get that far. */
+/**
+ * Number of budgets after which no request starts. Only blocked clients that are being served can
+ * get that far.
+ */
 const budgetsMax = 3;
-/** The least budget of a client that is served. 10,000 clients then use about a default budget. */
+/**
+ * The minimum budget of a blocked client that is being served. 10,000 clients then use about one
+ * default budget.
+ */
 export const waiterUnitsMin = 200_000;
 
 /** A request overruns at two budgets, but not before it has exceeded its own by about 0.5 s. */
@@ -42,7 +49,10 @@ export class EntryBudget {
    * because it decides no reply. Infinity: never.
    */
   overrunFactor = Number.POSITIVE_INFINITY;
-  /** The most units that recent scripts have used. The proposer expects as many of the next one. */
+  /**
+   * The highest number of units that recent scripts have used. The proposer expects the same from
+   * the next one.
+   */
   scriptUnits = 0;
   private readonly budget = new Budget("ENTRY_CHANGES_TOO_MUCH");
   private readonly resident: ResidentSet;
@@ -50,14 +60,14 @@ export class EntryBudget {
   private readonly idle: Budget;
   private units = 0;
   private spareUnits = 0;
-  /** A request starts only while the entry has changed at most so many bytes. */
+  /** A request starts only while the entry has changed at most this many bytes. */
   private startBytesMax = 0;
   /** The work of one request at which it overruns. */
   private overrunUnits = 0;
   private usedBefore = 0;
   /** Units for the clients that this entry has served. */
   private waiterUnits = 0;
-  /** The part of them for each client that was looked at, and may be looked at again. */
+  /** The share of those units for each client that has been checked and may be checked again. */
   private readonly lookUnits = new Map<object, number>();
 
   constructor(resident: ResidentSet) {
@@ -85,12 +95,13 @@ export class EntryBudget {
     this.idle.reset();
     this.budget.reset();
     this.setCeiling();
-    // The last defence: the request that starts last has room for its greatest change.
+    // The last line of defence: the request that starts last has room for its largest possible
+    // change.
     const lastBytes = this.changeMax === null ? requestChangeMax : 2 * this.changeMax;
     this.budget.allowChanges(this.startBytesMax + lastBytes);
   }
 
-  /** The error for a request if the entry has changed too much; else null. */
+  /** The error for a request if the entry has changed too much; otherwise null. */
   get changeRefusal(): OverBudget | null {
     const isFull = this.budget.changed > this.startBytesMax;
     return isFull ? new OverBudget("ENTRY_CHANGES_TOO_MUCH") : null;
@@ -98,8 +109,9 @@ export class EntryBudget {
 
   /**
    * Begins a request. `end` must follow unless it is refused.
-   * @param isSingle - It is one command and no script, so a limit cannot stop it halfway.
-   * @returns the error if the request must not start; else null.
+   * @param isSingle - True for a single command that is not a script, so a limit cannot stop it
+   *   halfway.
+   * @returns the error if the request must not start; otherwise null.
    */
   begin(isSingle: boolean): OverBudget | null {
     const { budget, units } = this;
@@ -113,9 +125,9 @@ export class EntryBudget {
   }
 
   /**
-   * Begins to serve a client that waits, or to look whether it can be served. These clients share a
+   * Starts serving a blocked client, or checking whether it can be served. These clients share a
    * budget of their own, whatever the entry has used. After that, each still gets enough for a few
-   * elements, once in an entry.
+   * elements, once per entry.
    */
   beginWaiter(waiter: object): void {
     this.budget.held = 0;
@@ -127,7 +139,7 @@ export class EntryBudget {
     else this.budget.allow(Math.max(left, least, 0), "ENTRY_TOO_LONG");
   }
 
-  /** Ends a look. A client can be looked at after each command of an entry. */
+  /** Ends a check. A client can be checked after each command of an entry. */
   endLook(waiter: object): void {
     const units = this.budget.used - this.usedBefore;
     this.lookUnits.set(waiter, (this.lookUnits.get(waiter) ?? 0) + units);

@@ -9,7 +9,7 @@ import type { Database, Modified } from "../keyspace/api.ts";
 /** SHA-256 (FIPS 180-4). */
 export type Sha256 = (data: Uint8Array) => Buffer;
 
-/** The digest of a collection takes about this much memory, whatever its size. */
+/** Computing the digest of a collection takes about this much memory, whatever its size. */
 const pieceBytes = 1 << 20;
 
 /** A digest of `keyState`. */
@@ -24,10 +24,9 @@ export function keyDigest(db: Database, key: Uint8Array, sha256: Sha256): Buffer
 }
 
 /**
- * Encodes all properties of a key:
- * `database u8 | type, encoding: (length u8, text) | expire_at u64 | modified (index u64, ordinal
- * u32) | length u32, key | value`. The value of a collection is its elements in their order, never
- * the bytes of its pages.
+ * Encodes all properties of a key: `database u8 | type, encoding: (length u8, text) | expire_at u64
+ * | modified (index u64, ordinal u32) | length u32, key | value`. The value of a collection is its
+ * elements in order, never the bytes of its pages.
  * @param beforeElement - May replace what was written so far.
  */
 export function keyState(

@@ -38,7 +38,10 @@ import { ScriptPermissions } from "./script-permissions.ts";
 import type { WaitingSpec } from "./waiting/waiter.ts";
 import { Waiting } from "./waiting/waiting.ts";
 
-/** Below 4 SETs in bulk, the overhead is not worth it. Then run the next 16 commands singly. */
+/**
+ * Below 4 SETs in bulk, the overhead is not worth it. In that case, run the next 16 commands one by
+ * one.
+ */
 const togetherMin = 4;
 const togetherPause = 16;
 
@@ -72,7 +75,7 @@ export class StateMachine {
   private readonly keyDatabases = new Int32Array(cachePrefetchKeysMax);
   readonly contexts: CommandContext[] = [];
   readonly inner: EntryCommands;
-  /** The clients that wait in blocking commands. */
+  /** The clients that are blocked in blocking commands. */
   readonly waiting: Waiting;
   private waitersLoaded = false;
   /** Header of the current batch. */
@@ -355,7 +358,7 @@ export class StateMachine {
     }
   }
 
-  /** A key stays if it has changed after the entry at which the leader chose it. */
+  /** A key stays if it has changed after the entry at which the leader chose it for eviction. */
   private evict(): void {
     const { reader, databases } = this;
     reader.arguments();

@@ -17,7 +17,7 @@ import type { Waiter } from "./waiting/waiter.ts";
  */
 export interface BatchSink {
   /**
-   * Names the request that is to blame if the entry fails from now on.
+   * Identifies the request to blame if the entry fails from now on.
    * @param of - The ordinal of the command, or the client that is served.
    */
   running(code: number, of: number | Waiter): void;
@@ -32,20 +32,20 @@ export interface BatchSink {
   /** Called before command `place` of the transaction runs. */
   replyInTransaction(ordinal: number, place: number): Reply;
   endTransaction(ordinal: number): void;
-  /** The client of the current command waits. It has no reply yet. */
+  /** Called when the current command's client blocks. It has no reply yet. */
   parked(waiter: Waiter): void;
-  /** The client can be served after so many ms, even if its keys do not change. */
+  /** Called when the client can be served after this many ms, even if its keys do not change. */
   waiterDue(waiter: Waiter, inMs: number): void;
   /** Called before a waiting client is served. Returns the destination of its reply. */
   replyToWaiter(waiter: Waiter): Reply;
   waiterServed(waiter: Waiter): void;
-  /** The client waits no longer, and was not served. */
+  /** Called when the client stops waiting without having been served. */
   waitEnded(waiter: Waiter): void;
-  /** A script has called this command. `error`: the error reply, or null. */
+  /** Called when a script has called this command. `error` is the error reply, or null. */
   ranInner(spec: CommandSpec, database: number, error: string | null, args: Args): void;
-  /** The user of a script may not run a command that the script called. */
+  /** Called when a script calls a command that its user may not run. */
   denied(denial: ScriptDenial): void;
-  /** A script has sent a message to the subscribers of a channel. */
+  /** Called when a script has published a message to a channel. */
   published(channel: Buffer, message: Buffer, isShard: boolean): void;
   /** Called after a command replied with the error `text`. */
   failed(spec: CommandSpec, text: string): void;

@@ -13,7 +13,7 @@ import type { Args } from "../commands/args.ts";
 import type { CallerPermissions, CommandSpec } from "../commands/command.ts";
 import type { TextRows } from "../keyspace/stored-rows.ts";
 
-/** A command that a script called, and that its user may not run. */
+/** A command that a script called but its user may not run. */
 export interface ScriptDenial {
   readonly reason: Denial["reason"];
   /** The command, or the beginning of the key or channel, as latin1 text. */
@@ -21,13 +21,13 @@ export interface ScriptDenial {
   readonly user: string;
 }
 
-/** Notes the denials of a client. */
+/** Records a client's denials. */
 export interface DenialLog {
   denied?(denial: ScriptDenial): void;
 }
 
 const objectBytesMax = 1024;
-/** Compiled users that are kept. */
+/** Maximum number of compiled users that are cached. */
 const usersMax = 1000;
 
 export class ScriptPermissions implements CallerPermissions {
@@ -44,14 +44,14 @@ export class ScriptPermissions implements CallerPermissions {
 
   /**
    * Called before a script runs.
-   * @param name - The user; null: everything is allowed.
+   * @param name - The user, or null to allow everything.
    */
   begin(name: string | null, log: DenialLog | null): void {
     this.user = name === null ? null : this.find(name);
     this.log = log;
   }
 
-  /** A user who does not exist any more may do nothing. */
+  /** A user who no longer exists has no permissions. */
   private find(name: string): User {
     const text = this.rules.all.get(name) ?? "";
     const known = this.users.get(name);

@@ -71,7 +71,7 @@ export const bitcount = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "bitmap",
   since: "2.6.0",
-  summary: "Counts the 1 bits of a string or of a range in it",
+  summary: "Counts the 1 bits in a string or in a range of it",
   complexity: "O(bytes of the range)",
   arguments: "key@0 range?{start:integer end:integer unit^7.0.0?{byte=|bit=}}",
   parse,

@@ -21,7 +21,7 @@ import { syntaxError } from "../errors.ts";
 import { keysFrom } from "../key-args.ts";
 import { invertBytes, type Merge, mergeBytes } from "./words.ts";
 
-/** These treat the first source apart from the others. */
+/** These treat the first source differently from the others. */
 const ofFirst = ["diff", "diff1", "andor"] as const;
 const operations = ["and", "or", "xor", "not", "one", ...ofFirst] as const;
 type Operation = (typeof operations)[number];
@@ -34,7 +34,7 @@ interface Parsed {
 
 const zeros = (length: number): Buffer => Buffer.from(new ArrayBuffer(length));
 
-/** Visits a source. A short one does not stay in a memory that is full. @returns its length. */
+/** Visits a source. A short one is not kept resident if memory is full. @returns its length. */
 function visitSource(db: Database, key: Buffer, visit: PieceVisitor): number {
   const length = Math.max(0, db.stringLength(key));
   if (length > shortStringBytesMax) db.string(key).visit(0, length, visit);
@@ -44,7 +44,7 @@ function visitSource(db: Database, key: Buffer, visit: PieceVisitor): number {
 
 /** Merges each source into `result`. */
 function merged(db: Database, op: Merge, result: Buffer, sources: readonly Buffer[]): Buffer {
-  // Behind the shortest source so far, the result of AND is zero.
+  // Beyond the shortest source so far, the result of AND is zero.
   let shared = result.length;
   for (const key of sources) {
     const length = visitSource(db, key, (piece, offset) =>
@@ -100,9 +100,9 @@ function compute(keyspace: Keyspace, db: Database, call: Parsed): Buffer {
   });
   const bytePrice = call.operation === "one" ? price.examinedByte : price.copiedByte;
   db.budget.pay((bytes + length) * 2 * bytePrice);
-  // The flush of the result needs another copy.
+  // Flushing the result needs another copy.
   db.budget.hold((call.operation === "one" ? 3 : 2) * length);
-  // These look-ups were also the accesses.
+  // These lookups also counted as the accesses.
   keyspace.accesses.noting = false;
   // A dry run ends at `reserve`, and must have read the chunks by then.
   for (const key of long) db.string(key).visit(0, length, () => true);

@@ -2,8 +2,7 @@
  * BITPOS key bit [start [end [BYTE | BIT]]]
  *
  * Reply: the position of the first bit with the value `bit`, or -1. Without an explicit end the
- * string counts as continued by zero bits.
- * https://redis.io/docs/latest/commands/bitpos/
+ * string is treated as padded with zero bits. https://redis.io/docs/latest/commands/bitpos/
  * @module
  */
 import { price } from "../../keyspace/budget.ts";

@@ -1,7 +1,7 @@
 /**
  * Reads and writes integers of 1 to 64 bits at any bit position of a string, for BITFIELD, and
  * handles overflow. Comparisons wrap at 64 bits exactly like checkSignedBitfieldOverflow and
- * checkUnsignedBitfieldOverflow of Redis.
+ * checkUnsignedBitfieldOverflow in Redis.
  * @module
  */
 export type Overflow = "wrap" | "sat" | "fail";

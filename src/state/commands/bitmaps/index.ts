@@ -1,5 +1,5 @@
 /**
- * All commands of bitmaps, for the table of commands.
+ * All bitmap commands, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

@@ -93,9 +93,9 @@ function resultOf({ kind, type, value, overflow }: Operation, old: bigint): bigi
 }
 
 /**
- * Runs the operations and writes the reply. Writes only values that change: WATCH must not see
- * a change otherwise.
- * @param hasGrown - The string has become longer for this command.
+ * Runs the operations and writes the reply. Writes only values that change, so that WATCH is not
+ * triggered needlessly.
+ * @param hasGrown - Whether this command has extended the string.
  * @returns whether Redis reports a change.
  */
 export function runOperations(

@@ -12,7 +12,7 @@ export interface Span {
   readonly last: number;
 }
 
-/** A range as a client gives it. */
+/** A range as given by a client. */
 export interface GivenRange {
   readonly start: number;
   readonly end: number;

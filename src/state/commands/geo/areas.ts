@@ -1,6 +1,6 @@
 /**
- * The cells of the map that GEOSEARCH and GEORADIUS search: the one with the centre, and its
- * neighbours as far as the searched shape reaches them.
+ * The cells of the map that GEOSEARCH and GEORADIUS search: the one that contains the centre, and
+ * those of its neighbours that the search area overlaps.
  * @module
  */
 import {
@@ -37,7 +37,7 @@ interface Bounds {
 /** Half the side of a Mercator map, in metres. */
 const mapSize = 20037726.37;
 
-/** Columns and rows from the centre to each searched cell, in the order of Redis. */
+/** Columns and rows from the centre to each searched cell, in Redis's order. */
 const directions = [
   [0, 0],
   [0, 1],
@@ -75,7 +75,7 @@ function stepFor(radius: number, latitude: number): number {
   return Math.min(stepMax, Math.max(1, step));
 }
 
-/** The neighbour in a direction. The map continues at its other side. */
+/** The neighbour in a direction. The map wraps around at its edges. */
 function neighbour({ column, row, step }: Cell, columns: number, rows: number): Cell {
   const mask = 2 ** step - 1;
   return {
@@ -95,7 +95,7 @@ function exceeds(cell: Cell, { west, east, south, north }: Bounds): boolean {
   );
 }
 
-/** Cells to search. Redis searches a cell twice in rare cases, which the result shows. */
+/** Cells to search. Redis searches a cell twice in rare cases, which is visible in the result. */
 export function searchedCells(shape: Shape): Cell[] {
   const { centre, unit, radius, width, height } = shape;
   const bounds = boundsOf(shape);

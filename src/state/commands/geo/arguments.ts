@@ -1,5 +1,5 @@
 /**
- * Parses positions, distances and units of geo commands.
+ * Parses positions, distances and units in geo commands.
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
@@ -18,7 +18,7 @@ export function positionAt(args: Args, i: number): Position {
   return { longitude, latitude };
 }
 
-/** Metres of the unit in argument i. @throws CommandError */
+/** Metres per unit, for the unit in argument i. @throws CommandError */
 export function unitAt(args: Args, i: number): number {
   if (args.is(i, "m")) return 1;
   if (args.is(i, "km")) return 1000;

@@ -1,8 +1,8 @@
 /**
  * Positions as scores of a sorted set. A score interleaves the bits of latitude and longitude, each
- * as a fraction of its range in 26 bits, so that near positions usually have near scores. A cell is
- * a part of the map with 2^step rows and columns. The range of latitudes ends where a square
- * Mercator map does (EPSG:3857).
+ * as a fraction of its range in 26 bits, so that nearby positions usually have similar scores. A
+ * cell is a part of the map with 2^step rows and columns. The range of latitudes ends where a
+ * square Mercator map does (EPSG:3857).
  * @module
  */
 
@@ -23,7 +23,7 @@ export interface Cell {
   readonly step: number;
 }
 
-/** Doubles the distance between the lower 16 bits. */
+/** Spreads the lower 16 bits out to every second position. */
 function spread(bits: number): number {
   let spaced = bits & 0xffff;
   spaced = (spaced | (spaced << 8)) & 0x00ff00ff;
@@ -41,7 +41,7 @@ function collect(bits: number): number {
   return (dense | (dense >>> 8)) & 0xffff;
 }
 
-/** @param latitudes - The range ends at this latitude in the north, and at its opposite. */
+/** @param latitudes - The range extends this far north and south. */
 export function cellOf(
   { longitude, latitude }: Position,
   step: number,
@@ -60,7 +60,7 @@ export function numberOf({ column, row }: Cell, after = 0): number {
   return high * 2 ** 32 + (low + after);
 }
 
-/** Lowest score in a cell; with `after` = 1 the lowest score behind it. */
+/** Lowest score in a cell; with `after` = 1 the lowest score after it. */
 export function firstScore(cell: Cell, after = 0): number {
   return numberOf(cell, after) * 4 ** (stepMax - cell.step);
 }
@@ -79,7 +79,7 @@ function middle(index: number, max: number): number {
   return Math.max(-max, Math.min(max, centre));
 }
 
-/** The conversion to an unsigned 64-bit integer of C on x86-64. */
+/** C's conversion to an unsigned 64-bit integer on x86-64. */
 function unsigned(score: number): number {
   if (score < -(2 ** 63)) return 2 ** 63;
   return score < 2 ** 64 ? Math.trunc(score) : 0;

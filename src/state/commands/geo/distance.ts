@@ -1,5 +1,5 @@
 /**
- * Distances on a sphere by the haversine formula, with the radius and the order of operations of
+ * Distances on a sphere by the haversine formula, with the same radius and order of operations as
  * Redis.
  * @module
  */

@@ -2,7 +2,7 @@
  * GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]
  *
  * Adds members to a sorted set. Their scores represent their positions. Reply: the number of new
- * members; with CH of new and changed ones.
+ * members; with CH, the number of new and changed members.
  * https://redis.io/docs/latest/commands/geoadd/
  * @module
  */
@@ -42,7 +42,7 @@ export const geoadd = defineCommand<Addition>({
   argumentUnits: 40,
   group: "geo",
   since: "3.2.0",
-  summary: "Writes places to a sorted set, with their coordinates as scores",
+  summary: "Adds locations to a sorted set, with their coordinates as scores",
   complexity: "O(log N) per member",
   arguments:
     "key@0 condition^6.2.0?{nx=|xx=} change=CH^6.2.0? data*{longitude:double latitude:double " +

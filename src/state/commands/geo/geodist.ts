@@ -29,7 +29,7 @@ export const geodist = defineCommand<Parsed>({
   argumentUnits: 100,
   group: "geo",
   since: "3.2.0",
-  summary: "Measures how far apart two places are",
+  summary: "Measures the distance between two locations",
   complexity: "O(log N)",
   arguments: "key@0 member1 member2 unit?{m=|km=|ft=|mi=}",
   parse(args) {

@@ -16,7 +16,7 @@ const charactersKnown = 10;
 /** The value of the lowest bit of each character. */
 const units = Array.from({ length: charactersKnown }, (_, n) => 2 ** (2 * stepMax - 5 * (n + 1)));
 
-/** Geohashes divide the latitudes up to the poles. */
+/** Geohashes cover latitudes all the way to the poles. */
 function hashText(score: number): string {
   const position = { longitude: 0, latitude: 0 };
   decodeScore(score, position);
@@ -35,7 +35,7 @@ export const geohash = defineCommand<KeyAndMembers>({
   argumentUnits: 200,
   group: "geo",
   since: "3.2.0",
-  summary: "Encodes the coordinates of places as geohashes",
+  summary: "Encodes the coordinates of locations as geohashes",
   complexity: "O(log N) per member",
   arguments: "key@0 member?*",
   parse: keyAndMembers,

@@ -20,7 +20,7 @@ export const geopos = defineCommand<KeyAndMembers>({
   argumentUnits: 800,
   group: "geo",
   since: "3.2.0",
-  summary: "Reads the coordinates of places",
+  summary: "Reads the coordinates of locations",
   complexity: "O(log N) per member",
   arguments: "key@0 member?*",
   parse: keyAndMembers,

@@ -28,7 +28,7 @@ export const georadius = defineCommand<SearchCall>({
   ],
   group: "geo",
   since: "3.2.0",
-  summary: "Finds the places around a point, and can store them",
+  summary: "Finds the locations around a point, and optionally stores them",
   complexity: "O(log N + members of the searched cells)",
   arguments:
     "key@0 longitude:double latitude:double radius:double unit{m=|km=|ft=|mi=} withcoord=? " +

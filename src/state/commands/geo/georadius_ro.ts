@@ -21,7 +21,7 @@ export const georadiusRo = defineCommand<SearchCall>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "3.2.10",
-  summary: "Finds the places around a point",
+  summary: "Finds the locations around a point",
   complexity: "O(log N + members of the searched cells)",
   arguments:
     "key@0 longitude:double latitude:double radius:double unit{m=|km=|ft=|mi=} withcoord=? " +

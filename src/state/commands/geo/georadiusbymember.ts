@@ -28,7 +28,7 @@ export const georadiusbymember = defineCommand<SearchCall>({
   ],
   group: "geo",
   since: "3.2.0",
-  summary: "Finds the places around another place, and can store them",
+  summary: "Finds the locations around a member, and optionally stores them",
   complexity: "O(log N + members of the searched cells)",
   arguments:
     "key@0 member radius:double unit{m=|km=|ft=|mi=} withcoord=? withdist=? withhash=? " +

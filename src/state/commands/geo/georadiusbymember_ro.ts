@@ -21,7 +21,7 @@ export const georadiusbymemberRo = defineCommand<SearchCall>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "3.2.10",
-  summary: "Finds the places around another place",
+  summary: "Finds the locations around a member",
   complexity: "O(log N + members of the searched cells)",
   arguments:
     "key@0 member radius:double unit{m=|km=|ft=|mi=} withcoord=? withdist=? withhash=? " +

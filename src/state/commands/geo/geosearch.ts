@@ -23,7 +23,7 @@ export const geosearch = defineCommand<SearchCall>({
   keys: { first: 1, last: 1, step: 1 },
   group: "geo",
   since: "6.2.0",
-  summary: "Finds the places within a circle or a rectangle",
+  summary: "Finds the locations within a circle or a rectangle",
   complexity: "O(log N + members of the searched cells)",
   arguments:
     "key@0 from{member:string=FROMMEMBER|fromlonlat={longitude:double latitude:double}} by{" +

@@ -1,5 +1,5 @@
 /**
- * All geo commands, for the table of commands.
+ * All geo commands, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

@@ -20,7 +20,7 @@ export interface Grammar {
 
 export interface SearchCall {
   readonly key: Buffer;
-  /** Key for the result; null: the result is the reply. */
+  /** The key to store the result in. If null, the result is returned in the reply. */
   readonly target: Buffer | null;
   readonly args: Args;
 }
@@ -32,7 +32,7 @@ export interface Search {
   withDistance: boolean;
   withHash: boolean;
   withPosition: boolean;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   count: number;
   /** Any members, not the nearest ones. */
   any: boolean;
@@ -48,7 +48,7 @@ const flags = {
   any: "any",
 } as const;
 
-/** Index of the last destination of STORE or STOREDIST in args; -1: none. */
+/** Index in args of the last STORE or STOREDIST destination, or -1. */
 export function storeIndex(args: Args): number {
   let found = -1;
   for (let at = 4; at + 1 < args.count; at++)
@@ -200,7 +200,7 @@ class SearchParser {
   }
 }
 
-/** Parses the arguments after the look-up of the key. @throws CommandError */
+/** Parses the arguments after the key has been looked up. @throws CommandError */
 export function readSearch(
   args: Args,
   elements: SortedSetView,

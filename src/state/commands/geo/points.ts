@@ -29,7 +29,7 @@ function distanceWithin({ centre, unit, radius, width, height }: Shape, at: Posi
   return radius !== null && distance > radius * unit ? -1 : distance;
 }
 
-/** @param countMax - The search ends with this many points; 0: no limit. */
+/** @param countMax - The search stops after this many points. 0 means no limit. */
 export function pointsWithin(
   budget: Budget,
   elements: SortedSetView,

@@ -29,7 +29,7 @@ export function preloadSearch(
   if (target !== null) needs.deletes(db, target);
 }
 
-/** The points in the requested order and number. */
+/** The points, sorted and limited as requested. */
 function findPoints(budget: Budget, elements: SortedSetView, search: Search): Points {
   const { centre, size, count, any } = search;
   if (centre === null || size === null || elements.length === 0)
@@ -41,7 +41,7 @@ function findPoints(budget: Budget, elements: SortedSetView, search: Search): Po
   const { members, distances } = points;
   budget.pay(sortingUnits(members.length, 0));
   const sign = order === "asc" ? 1 : -1;
-  // No distance on the earth has 2^31 centimetres.
+  // No distance on Earth reaches 2^31 centimetres.
   const prefixes = distances.map((distance) => (sign * distance * 100) | 0);
   const sorted = sortedIndexes(prefixes, (a, b) => sign * (distances[a] - distances[b]));
   const chosen = count === 0 ? sorted : sorted.slice(0, count);

@@ -1,8 +1,8 @@
 /**
  * Sine, cosine and arcsine from additions and multiplications only. Their results decide which
- * members GEOSEARCHSTORE stores, so they must be the same on every replica. The functions of
- * JavaScript may differ between versions and CPUs. Errors stay below 0.55 units in the last
- * place, so distances almost always equal those of Redis.
+ * members GEOSEARCHSTORE stores, so they must be the same on every replica. JavaScript's own
+ * functions may differ between versions and CPUs. Errors stay below 0.55 units in the last place,
+ * so distances almost always match Redis's.
  * @module
  */
 
@@ -33,7 +33,7 @@ function upperHalf(value: number): number {
 
 const squareError = (value: number, square: number): number => productError(value, value, square);
 
-/** What the last `sineNear` has rounded off. */
+/** The rounding error of the last `sineNear`. */
 let sineRest = 0;
 /** The same for the last `arcsineNear`. */
 let arcRest = 0;

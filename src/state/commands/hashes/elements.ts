@@ -1,6 +1,6 @@
 /**
- * Writes fields and values of a hash to a reply. The visitors exist once and find the reply in a
- * variable, so that a command creates no closure.
+ * Writes fields and values of a hash to a reply. The visitors are shared and read the reply from a
+ * module variable, so that a command creates no closure.
  * @module
  */
 

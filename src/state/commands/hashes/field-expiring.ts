@@ -1,5 +1,5 @@
 /**
- * Shared code of HEXPIRE, HPEXPIRE, HEXPIREAT and HPEXPIREAT. A field without expiry counts as
+ * Code shared by HEXPIRE, HPEXPIRE, HEXPIREAT and HPEXPIREAT. A field without expiry counts as
  * infinite for the conditions GT and LT.
  * @module
  */

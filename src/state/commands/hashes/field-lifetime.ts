@@ -1,5 +1,5 @@
 /**
- * Shared code of HTTL, HPTTL, HEXPIRETIME and HPEXPIRETIME.
+ * Code shared by HTTL, HPTTL, HEXPIRETIME and HPEXPIRETIME.
  * @module
  */
 import type { Reply } from "../../../resp/reply.ts";

@@ -1,5 +1,5 @@
 /**
- * The options of HGETEX and HSETEX, which may stand before or after the fields.
+ * The options of HGETEX and HSETEX, which may appear before or after the fields.
  * @module
  */
 import { keptExpiry } from "../../keyspace/collections.ts";
@@ -25,7 +25,7 @@ export interface FieldOptions {
 
 const units = Object.entries({ ex: unitEx, px: unitPx, exat: unitExat, pxat: unitPxat });
 
-/** The syntax of the four options with a time. */
+/** The syntax of the four options that take a time. */
 export const timeOptions =
   "seconds:integer=EX|milliseconds:integer=PX|unix-time-seconds:unix-time=EXAT|" +
   "unix-time-milliseconds:unix-time=PXAT";

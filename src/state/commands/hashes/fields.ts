@@ -25,7 +25,7 @@ export function parseFields(args: Args, command: string): Fields {
   return { key: args.bytes(0), args };
 }
 
-/** The fields of the pairs in the arguments from `first` to before `end`. */
+/** The fields of the pairs in arguments [first, end). */
 export function namesIn(args: Args, first: number, end: number): Buffer[] {
   return Array.from({ length: (end - first) / 2 }, (_, n) => args.bytes(first + 2 * n));
 }

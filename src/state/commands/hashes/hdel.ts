@@ -19,7 +19,7 @@ export const hdel = defineCommand<Fields>({
   isShort: always,
   group: "hash",
   since: "2.0.0",
-  summary: "Takes fields out of a hash",
+  summary: "Deletes fields from a hash",
   complexity: "O(log N) per field",
   arguments: "key@0 field*",
   parse: (args) => ({ key: args.bytes(0), args }),

@@ -14,7 +14,7 @@ export const hexpire = defineCommand<Fields>({
   ...fieldExpiring,
   name: "hexpire",
   code: 0x0507,
-  summary: "Lets fields of a hash expire after some seconds",
+  summary: "Makes hash fields expire after a number of seconds",
   arguments: `key@0 seconds:integer ${conditionAndFields}`,
   run: (context, parsed, reply) => runFieldExpiring(context, parsed, reply, unitEx, "hexpire"),
 });

@@ -14,7 +14,7 @@ export const hexpireat = defineCommand<Fields>({
   ...fieldExpiring,
   name: "hexpireat",
   code: 0x0509,
-  summary: "Lets fields of a hash expire at a Unix time in seconds",
+  summary: "Makes hash fields expire at a Unix time in seconds",
   arguments: `key@0 unix-time-seconds:unix-time ${conditionAndFields}`,
   run: (context, parsed, reply) => runFieldExpiring(context, parsed, reply, unitExat, "hexpireat"),
 });

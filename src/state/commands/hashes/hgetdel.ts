@@ -19,7 +19,7 @@ export const hgetdel = defineCommand<Fields>({
   frees: true,
   group: "hash",
   since: "8.0.0",
-  summary: "Reads fields of a hash and takes them out",
+  summary: "Reads fields of a hash and deletes them",
   complexity: "O(log N) per field",
   arguments: "key@0 fields=FIELDS{numfields:integer field*}",
   parse: keyAndRest,

@@ -18,7 +18,7 @@ export const hmset = defineCommand<Fields>({
   isShort: always,
   group: "hash",
   since: "2.0.0",
-  summary: "Works like HSET, but replies OK",
+  summary: "Works like HSET, but replies with OK",
   complexity: "O(log N) per field",
   arguments: "key@0 data*{field value}",
   deprecated: { since: "4.0.0", use: "HSET" },

@@ -1,7 +1,7 @@
 /**
  * HPERSIST key FIELDS numfields field [field ...]
  *
- * Reply: for each field 1 if it has lost its expiry, -1 if it had none, -2 if it is absent.
+ * Reply: for each field 1 if its expiry was removed, -1 if it had none, -2 if it is absent.
  * https://redis.io/docs/latest/commands/hpersist/
  * @module
  */
@@ -24,7 +24,7 @@ export const hpersist = defineCommand<Fields>({
   keySpecs: [{ flags: "RW update" }],
   group: "hash",
   since: "7.4.0",
-  summary: "Takes the expiry away from fields of a hash",
+  summary: "Removes the expiry from hash fields",
   complexity: "O(log N) per field",
   arguments: "key@0 fields=FIELDS{numfields:integer field*}",
   parse: keyAndRest,

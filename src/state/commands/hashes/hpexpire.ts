@@ -14,7 +14,7 @@ export const hpexpire = defineCommand<Fields>({
   ...fieldExpiring,
   name: "hpexpire",
   code: 0x0508,
-  summary: "Lets fields of a hash expire after some milliseconds",
+  summary: "Makes hash fields expire after a number of milliseconds",
   arguments: `key@0 milliseconds:integer ${conditionAndFields}`,
   run: (context, parsed, reply) => runFieldExpiring(context, parsed, reply, unitPx, "hpexpire"),
 });

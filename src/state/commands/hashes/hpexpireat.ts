@@ -14,7 +14,7 @@ export const hpexpireat = defineCommand<Fields>({
   ...fieldExpiring,
   name: "hpexpireat",
   code: 0x050a,
-  summary: "Lets fields of a hash expire at a Unix time in milliseconds",
+  summary: "Makes hash fields expire at a Unix time in milliseconds",
   arguments: `key@0 unix-time-milliseconds:unix-time ${conditionAndFields}`,
   run: (context, parsed, reply) => runFieldExpiring(context, parsed, reply, unitPxat, "hpexpireat"),
 });

@@ -14,6 +14,6 @@ export const hpttl = defineCommand<Fields>({
   ...fieldLifetime,
   name: "hpttl",
   tips: ["nondeterministic_output"],
-  summary: "Shows the milliseconds that are left for fields of a hash",
+  summary: "Shows how many milliseconds hash fields have left",
   run: (context, parsed, reply) => runFieldLifetime(context, parsed, reply, unitPx),
 });

@@ -1,10 +1,9 @@
 /**
  * HRANDFIELD key [count [WITHVALUES]]
  *
- * Reply: a random field, or nil if the key is absent. With a positive count: an array of different
+ * Reply: a random field, or nil if the key is absent. With a positive count: an array of distinct
  * fields. With a negative one: an array of exactly -count fields, with repetitions. WITHVALUES adds
- * the values, in RESP3 as an array of pairs.
- * https://redis.io/docs/latest/commands/hrandfield/
+ * the values, in RESP3 as an array of pairs. https://redis.io/docs/latest/commands/hrandfield/
  * @module
  */
 import type { Args } from "../args.ts";

@@ -27,7 +27,7 @@ export const hscan = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "hash",
   since: "2.8.0",
-  summary: "Reads a hash, a part per call",
+  summary: "Reads a hash incrementally",
   complexity: "O(log N + COUNT) per call",
   arguments: "key@0 cursor:integer pattern:pattern=MATCH? count:integer=? novalues=?",
   parse: (args) => ({ key: args.bytes(0), cursor: scanCursor(args, 1), args }),

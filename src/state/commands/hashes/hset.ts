@@ -1,7 +1,7 @@
 /**
  * HSET key field value [field value ...]
  *
- * Reply: the number of new fields. The last value of a repeated field counts.
+ * Reply: the number of new fields. If a field is repeated, its last value wins.
  * https://redis.io/docs/latest/commands/hset/
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * HSETNX key field value
  *
- * Reply: 1 if the field is new; 0 if it exists, and then nothing changes.
+ * Reply: 1 if the field is new; 0 if it exists, in which case nothing changes.
  * https://redis.io/docs/latest/commands/hsetnx/
  * @module
  */

@@ -14,6 +14,6 @@ export const httl = defineCommand<Fields>({
   ...fieldLifetime,
   name: "httl",
   tips: ["nondeterministic_output"],
-  summary: "Shows the seconds that are left for fields of a hash",
+  summary: "Shows how many seconds hash fields have left",
   run: (context, parsed, reply) => runFieldLifetime(context, parsed, reply, unitEx),
 });

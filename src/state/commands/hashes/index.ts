@@ -1,5 +1,5 @@
 /**
- * All commands of hashes, for the table of commands.
+ * All hash commands, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

@@ -1,5 +1,5 @@
 /**
- * The argument `FIELDS numfields field [field ...]` of the commands for the expiry of fields.
+ * The `FIELDS numfields field [field ...]` argument of the field expiration commands.
  * @module
  */
 import type { Database } from "../../keyspace/api.ts";
@@ -12,7 +12,7 @@ import { badExpire } from "../errors.ts";
 import { type ExpireUnit, expireAtOf } from "../expiry.ts";
 import type { Fields } from "./fields.ts";
 
-/** The fields are the arguments from `first` to before `end`. */
+/** The fields are arguments [first, end). */
 export interface FieldRange {
   readonly first: number;
   readonly end: number;
@@ -21,7 +21,10 @@ export interface FieldRange {
 /** Redis checks the type of the key first, so these commands read their options in `run`. */
 export const keyAndRest = (args: Args): Fields => ({ key: args.bytes(0), args });
 
-/** `preload` of a write that sets an expiry. Only its dry run loads the index of timed hashes. */
+/**
+ * `preload` of a write that sets an expiry. Only its dry run loads the index of hashes with
+ * expiring fields.
+ */
 export function preloadTimed({ db }: CommandContext, { key }: Fields, needs: KeyPreload): void {
   needs.read(db, key);
   needs.requestDryRun(true);
@@ -88,7 +91,7 @@ export function requireValueBudget(
   db.budget.need(0, bytes);
 }
 
-/** Gives an existing field another expiry; 0 removes it. A time in the past deletes the field. */
+/** Changes the expiry of an existing field; 0 removes it. A time in the past deletes the field. */
 export function changeExpiry(db: Database, hash: HashView, field: Buffer, expireAt: number): void {
   if (expireAt !== 0 && expireAt <= db.nowMs) hash.delete(field);
   else hash.set(field, Buffer.from(hash.get(field) as Buffer), expireAt);

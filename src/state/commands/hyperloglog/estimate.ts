@@ -1,7 +1,7 @@
 /**
  * Estimates the cardinality from the registers, with the same floating-point steps as Redis 7.0,
- * because values contain the result. Multiplication, division and square root are exact on every
- * CPU. Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
+ * because the result is stored in the value. Multiplication, division and square root are exact on
+ * every CPU. Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
  * arXiv:1702.01284, algorithm 6.
  * @module
  */
@@ -44,8 +44,8 @@ function tau(share: number): number {
 }
 
 /**
- * @returns the estimate; -2^63 if it has more than 63 bits, as in Redis. No set leads to that, but
- *   a client can write such registers.
+ * @returns the estimate; -2^63 if it has more than 63 bits, as in Redis. No real set produces that,
+ *   but a client can write such registers.
  */
 export function estimate(registers: Uint8Array): bigint {
   counts.fill(0);

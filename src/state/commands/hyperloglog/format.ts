@@ -62,7 +62,7 @@ export function writeEmpty(buffer: Buffer): number {
   return headerBytes + 2;
 }
 
-/** Null: the registers have changed since the cardinality was cached. */
+/** Null if the registers have changed since the cardinality was cached. */
 export function cachedCount(value: Buffer): bigint | null {
   return value[countAt + 7] >= 0x80 ? null : value.readBigUInt64LE(countAt);
 }

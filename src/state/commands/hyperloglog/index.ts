@@ -1,5 +1,5 @@
 /**
- * All HyperLogLog commands, for the table of commands.
+ * All HyperLogLog commands, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

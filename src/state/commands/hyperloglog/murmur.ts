@@ -1,7 +1,7 @@
 /**
  * MurmurHash64A with the seed of Redis's HyperLogLog. The hash selects an element's register, so
- * every difference from Redis would count elements of its values again. Arithmetic modulo 2^64 uses
- * two 32-bit halves, because a BigInt per step would be slow.
+ * any difference from Redis would count the elements of an imported value twice. Arithmetic modulo
+ * 2^64 uses two 32-bit halves, because a BigInt per step would be slow.
  * https://github.com/aappleby/smhasher (MurmurHash2.cpp), public domain.
  * @module
  */
@@ -22,7 +22,7 @@ let low = 0;
 
 /** Multiplies by the factor, modulo 2^64. */
 function multiply(): void {
-  // Parts of 16 bits, because the product of the low halves has 64 bits.
+  // Uses 16-bit parts, because the product of the low halves has 64 bits.
   const low0 = low & 0xffff;
   const low1 = low >>> 16;
   const middle = low1 * factorLow0 + ((low0 * factorLow0) >>> 16);

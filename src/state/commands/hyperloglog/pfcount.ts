@@ -1,9 +1,8 @@
 /**
  * PFCOUNT key [key ...]
  *
- * Reply: the estimated number of different elements in all keys together. With one key, the result
- * is cached in the value, which is a write.
- * https://redis.io/docs/latest/commands/pfcount/
+ * Reply: the estimated number of distinct elements in the union of all keys. With one key, the
+ * result is cached in the value, which is a write. https://redis.io/docs/latest/commands/pfcount/
  * @module
  */
 import { type CommandContext, defineCommand } from "../command.ts";
@@ -38,7 +37,7 @@ export const pfcount = defineCommand<readonly Buffer[]>({
   ],
   group: "hyperloglog",
   since: "2.8.9",
-  summary: "Estimates how many different elements HyperLogLogs have recorded",
+  summary: "Estimates how many distinct elements HyperLogLogs have recorded",
   complexity: "O(registers) per key, or O(1) with a cached result",
   arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),

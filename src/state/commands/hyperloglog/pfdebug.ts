@@ -2,8 +2,8 @@
  * PFDEBUG GETREG | DECODE | ENCODING | TODENSE key
  *
  * GETREG replies with the 16,384 registers, DECODE with the runs of the sparse encoding, and
- * ENCODING with its name. TODENSE and GETREG change the value to the dense encoding. The reply of
- * TODENSE tells whether it changed.
+ * ENCODING with its name. TODENSE and GETREG change the value to the dense encoding. TODENSE
+ * replies with whether the encoding changed.
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";

@@ -16,7 +16,7 @@ import { sketch } from "./sketch.ts";
 
 const registers = new Uint8Array(registerCount);
 
-/** @returns whether any of the keys has the dense encoding. The result then has it, too. */
+/** @returns whether any of the keys has the dense encoding. If so, the result is dense too. */
 function mergeAll(db: Database, keys: readonly Buffer[]): boolean {
   registers.fill(0);
   let isDense = false;

@@ -2,7 +2,7 @@
  * PFSELFTEST
  *
  * Reply: OK, or an error if the registers or the estimates are wrong. It adds 100,000 elements in
- * both encodings. Redis adds 10,000,000, during which all clients wait for seconds.
+ * both encodings. Redis adds 10,000,000, which blocks all clients for seconds.
  * @module
  */
 import type { Keyspace } from "../../keyspace/api.ts";
@@ -41,7 +41,7 @@ function checkEstimate(count: number, one: Sketch, other: Sketch): void {
   if (found !== estimate(registersOf(other.buffer, other.length)))
     throw failed("dense/sparse disagree");
   const error = Math.abs(count - Number(found));
-  // A collision among ten elements is more likely than the standard error says.
+  // A collision among ten elements is more likely than the standard error suggests.
   if (error > Math.ceil(count === 10 ? 1 : errorMax * count))
     throw failed(`Too big error. card:${count} abserr:${error}`);
 }

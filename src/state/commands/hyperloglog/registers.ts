@@ -8,7 +8,7 @@ import { corrupted, dense, encodingAt, headerBytes, registerCount } from "./form
 export const readingUnits = 8000;
 
 /**
- * Units to raise `count` registers. In the sparse encoding, each of them passes the runs before it.
+ * Units to raise `count` registers. In the sparse encoding, each one scans the runs before it.
  * @param sparseLimit - Length at which the encoding becomes dense.
  */
 export function raisingUnits(value: Uint8Array | null, count: number, sparseLimit: number): number {
@@ -65,7 +65,7 @@ export function registersOf(value: Uint8Array, end = value.length): Uint8Array {
 }
 
 function mergeDense(value: Uint8Array, registers: Uint8Array): void {
-  // Three bytes have four registers.
+  // Three bytes hold four registers.
   for (let n = 0, at = headerBytes; n < registerCount; n += 4, at += 3) {
     const low = value[at] | (value[at + 1] << 8);
     const four = low | (value[at + 2] << 16);
@@ -76,7 +76,7 @@ function mergeDense(value: Uint8Array, registers: Uint8Array): void {
   }
 }
 
-/** Writes the dense encoding of the registers behind the header. */
+/** Writes the dense encoding of the registers after the header. */
 export function packRegisters(registers: Uint8Array, value: Uint8Array): void {
   for (let n = 0, at = headerBytes; n < registerCount; n += 4, at += 3) {
     const low = registers[n] | (registers[n + 1] << 6);

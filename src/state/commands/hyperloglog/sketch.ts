@@ -41,7 +41,7 @@ const valueRun = (rank: number, length: number): number => 0x80 | ((rank - 1) <<
 const unpacked = new Uint8Array(registerCount);
 
 export class Sketch {
-  /** Room for a value, and for all changes of its runs. */
+  /** Space for a value, plus any growth of its runs. */
   readonly buffer = Buffer.alloc(2 * sparseBytesMax);
   length = 0;
   /** `hll-sparse-max-bytes`. */
@@ -50,7 +50,7 @@ export class Sketch {
   private readonly runs = new Uint8Array(5);
 
   /**
-   * Copies a value; null: an empty HyperLogLog.
+   * Copies a value. Null stands for an empty HyperLogLog.
    * @throws CommandError INVALIDOBJ if it is too long.
    */
   open(value: Buffer | null, sparseLimit: number): void {
@@ -156,7 +156,7 @@ export class Sketch {
     return at + 1;
   }
 
-  /** Joins neighbouring runs of one value, from the run at `at` on. */
+  /** Merges adjacent runs with the same value, starting with the run at `at`. */
   private join(from: number): void {
     const { buffer } = this;
     let at = from;

@@ -16,7 +16,7 @@ import { databaseAt } from "./database.ts";
 interface Parsed {
   readonly from: Buffer;
   readonly to: Buffer;
-  /** -1: the selected database. */
+  /** -1 means the selected database. */
   readonly target: number;
   readonly replace: boolean;
   /** An unknown option follows DB. Redis reports a wrong database first. */

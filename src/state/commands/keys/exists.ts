@@ -18,7 +18,7 @@ export const exists = defineCommand<Buffer[]>({
   tips: ["request_policy:multi_shard", "response_policy:agg_sum"],
   group: "generic",
   since: "1.0.0",
-  summary: "Counts how many of the named keys exist",
+  summary: "Counts how many of the given keys exist",
   complexity: "O(1) per key",
   arguments: "key@0*",
   touches: false,

@@ -20,7 +20,7 @@ export const expire = defineCommand<Expiring>({
   isShort: always,
   group: "generic",
   since: "1.0.0",
-  summary: "Lets a key expire after some seconds",
+  summary: "Makes a key expire after a number of seconds",
   complexity: "O(1)",
   arguments: "key@0 seconds:integer condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,

@@ -20,7 +20,7 @@ export const expireat = defineCommand<Expiring>({
   isShort: always,
   group: "generic",
   since: "1.2.0",
-  summary: "Lets a key expire at a Unix time in seconds",
+  summary: "Makes a key expire at a Unix time in seconds",
   complexity: "O(1)",
   arguments: "key@0 unix-time-seconds:unix-time condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,

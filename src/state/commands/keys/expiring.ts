@@ -1,5 +1,5 @@
 /**
- * Shared code of the EXPIRE commands: the conditions NX, XX, GT and LT, negative times, and the
+ * Code shared by the EXPIRE commands: the conditions NX, XX, GT and LT, negative times, and the
  * deletion of a key whose time is in the past. A key without expiry counts as infinite.
  * @module
  */

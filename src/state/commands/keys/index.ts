@@ -1,5 +1,5 @@
 /**
- * All commands for keys of any type, for the table of commands.
+ * All commands for keys of any type, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

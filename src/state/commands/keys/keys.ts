@@ -33,7 +33,7 @@ export const keys = defineCommand<Buffer>({
   group: "generic",
   since: "1.0.0",
   categories: ["keyspace", "dangerous"],
-  summary: "Lists the keys whose names fit a glob pattern",
+  summary: "Lists the keys whose names match a glob pattern",
   complexity: "O(keys of the database)",
   arguments: "pattern:pattern",
   parse: (args) => args.bytes(0),

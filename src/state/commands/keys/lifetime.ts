@@ -1,5 +1,5 @@
 /**
- * Shared code of TTL, PTTL, EXPIRETIME and PEXPIRETIME: -2 for an absent key, -1 without expiry.
+ * Code shared by TTL, PTTL, EXPIRETIME and PEXPIRETIME: -2 for an absent key, -1 without expiry.
  * Seconds are rounded to the nearest integer.
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * MEMORY USAGE key [SAMPLES count], for clients and scripts: bytes of a key when it is resident,
- * or nil. The number follows from the value alone.
+ * MEMORY USAGE key [SAMPLES count], for clients and scripts: bytes of a key when it is resident, or
+ * nil. The number depends only on the value.
  * @module
  */
 

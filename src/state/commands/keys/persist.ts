@@ -16,7 +16,7 @@ export const persist = defineCommand<Buffer>({
   keySpecs: [{ flags: "RW update" }],
   group: "generic",
   since: "2.2.0",
-  summary: "Lets a key live without an expiry",
+  summary: "Removes a key's expiry",
   complexity: "O(1)",
   arguments: "key@0",
   parse: (args) => args.bytes(0),

@@ -20,7 +20,7 @@ export const pexpire = defineCommand<Expiring>({
   isShort: always,
   group: "generic",
   since: "2.6.0",
-  summary: "Lets a key expire after some milliseconds",
+  summary: "Makes a key expire after a number of milliseconds",
   complexity: "O(1)",
   arguments: "key@0 milliseconds:integer condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,

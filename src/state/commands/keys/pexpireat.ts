@@ -20,7 +20,7 @@ export const pexpireat = defineCommand<Expiring>({
   isShort: always,
   group: "generic",
   since: "2.6.0",
-  summary: "Lets a key expire at a Unix time in milliseconds",
+  summary: "Makes a key expire at a Unix time in milliseconds",
   complexity: "O(1)",
   arguments: "key@0 unix-time-milliseconds:unix-time condition^7.0.0?{nx=|xx=|gt=|lt=}",
   parse: parseExpiring,

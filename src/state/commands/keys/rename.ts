@@ -27,7 +27,7 @@ export const rename = defineCommand<Parsed>({
   ],
   group: "generic",
   since: "1.0.0",
-  summary: "Gives a key another name, and replaces any key of that name",
+  summary: "Renames a key, and replaces any key with the new name",
   complexity: "O(1)",
   arguments: "key@0 newkey@1",
   parse: (args) => ({ from: args.bytes(0), to: args.bytes(1) }),

@@ -26,7 +26,7 @@ export const renamenx = defineCommand<Parsed>({
   ],
   group: "generic",
   since: "1.0.0",
-  summary: "Gives a key another name unless that name is taken",
+  summary: "Renames a key unless the new name is taken",
   complexity: "O(1)",
   arguments: "key@0 newkey@1",
   parse: (args) => ({ from: args.bytes(0), to: args.bytes(1) }),

@@ -1,9 +1,8 @@
 /**
  * RESTORE key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]
  *
- * Reply: OK. Creates a key from a DUMP payload. The ttl is in milliseconds, 0 for none.
- * IDLETIME and FREQ count on this node.
- * https://redis.io/docs/latest/commands/restore/
+ * Reply: OK. Creates a key from a DUMP payload. The ttl is in milliseconds, 0 for none. IDLETIME
+ * and FREQ apply only to this node. https://redis.io/docs/latest/commands/restore/
  * @module
  */
 
@@ -61,7 +60,7 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
   if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
   const loaded = decodePaid(db.budget, payload);
   if (loaded === null) throw new CommandError("ERR Bad data format");
-  // The sum wraps at 64 bits, as in Redis. Such a key expires at once.
+  // The sum wraps at 64 bits, as in Redis. Such a key expires immediately.
   const when = absolute ? ttl : BigInt.asIntN(64, ttl + BigInt(db.nowMs));
   db.reserve(key, sizeOf(loaded, key.length));
   const replaced = db.delete(key);
@@ -69,7 +68,7 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
     if (replaced) db.notify("g", "del", key);
   } else {
     storeLoaded(db, key, loaded, ttl === 0n ? 0 : Math.min(Number(when), expireAtMax));
-    // In Redis the key is new, unlike that of other commands that replace a collection.
+    // Redis treats the key as new here, unlike in other commands that replace a collection.
     if (replaced && loaded.type !== "string") db.notify("n", "new", key);
     db.setAccesses(key, { ...accessesOfNew, ...accesses });
     db.notify("g", "restore", key);
@@ -88,7 +87,7 @@ export const restore = defineCommand<Parsed>({
   group: "generic",
   since: "2.6.0",
   categories: ["keyspace", "dangerous"],
-  summary: "Decodes a payload of DUMP into a key",
+  summary: "Decodes a DUMP payload into a key",
   complexity: "O(size of the payload)",
   arguments:
     "key@0 ttl:integer serialized-value replace=^3.0.0? absttl=^5.0.0? " +
@@ -96,7 +95,7 @@ export const restore = defineCommand<Parsed>({
   parse,
   unitsMax({ args }) {
     const payload = args.bytes(2);
-    // Only a collection gets many elements out of few compressed bytes.
+    // Only a collection can expand a few compressed bytes into many elements.
     const expands = payload[0] !== rdbType.string && payload.includes(compressedMark);
     return payload.length * (expands ? 4000 : 200);
   },
@@ -116,6 +115,6 @@ export const restoreAsking = defineCommand<Parsed>({
   flags: ["write", "denyoom", "asking"],
   group: "server",
   since: "3.0.0",
-  summary: "Works like RESTORE, for the MIGRATE of a Redis Cluster",
+  summary: "Works like RESTORE, for MIGRATE in a Redis Cluster",
   isSystem: true,
 });

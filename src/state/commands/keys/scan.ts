@@ -23,7 +23,7 @@ export const scan = defineCommand<Parsed>({
   tips: ["nondeterministic_output", "request_policy:special", "response_policy:special"],
   group: "generic",
   since: "2.8.0",
-  summary: "Lists the keys of this database, a part per call",
+  summary: "Lists the keys of this database incrementally",
   complexity: "O(COUNT) per call",
   arguments: "cursor:integer pattern:pattern=MATCH? count:integer=? type:string=^6.0.0?",
   touches: false,

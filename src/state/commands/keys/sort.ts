@@ -1,11 +1,10 @@
 /**
- * SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA]
- *   [STORE destination]
+ * SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE
+ * destination]
  *
  * Reply: the sorted elements of a list, set or sorted set, or with GET the values that the patterns
- * name. STORE writes them to a list and replies with their number. An empty result deletes the
- * destination.
- * https://redis.io/docs/latest/commands/sort/
+ * refer to. STORE writes them to a list and replies with their number. An empty result deletes the
+ * destination. https://redis.io/docs/latest/commands/sort/
  * @module
  */
 
@@ -54,7 +53,7 @@ export const sort = defineCommand<SortCall>({
   group: "generic",
   since: "1.0.0",
   categories: ["set", "sortedset", "list", "dangerous"],
-  summary: "Orders the elements of a collection, and can store the result",
+  summary: "Sorts the elements of a collection, and optionally stores the result",
   complexity: "O(N log N)",
   arguments:
     "key@0 by-pattern~pattern:pattern@1=BY? limit=?{offset:integer count:integer} " +

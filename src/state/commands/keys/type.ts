@@ -16,7 +16,7 @@ export const type = defineCommand<Buffer>({
   keySpecs: [{ flags: "RO" }],
   group: "generic",
   since: "1.0.0",
-  summary: "Names the data type of a key",
+  summary: "Shows the data type of a key",
   complexity: "O(1)",
   arguments: "key@0",
   touches: false,

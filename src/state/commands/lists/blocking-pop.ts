@@ -1,5 +1,5 @@
 /**
- * Shared code of BLPOP and BRPOP.
+ * Code shared by BLPOP and BRPOP.
  * @module
  */
 import type { Args } from "../args.ts";

@@ -19,7 +19,7 @@ export const brpop = defineBlocking<BlockingPop>({
   frees: true,
   group: "list",
   since: "2.0.0",
-  summary: "Takes the tail of one of several lists, or waits for one",
+  summary: "Pops the tail of one of several lists, or waits for one",
   complexity: "O(keys + log N)",
   arguments: "key@0* timeout:double",
   parse: parseBlockingPop,

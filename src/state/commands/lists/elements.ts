@@ -1,6 +1,6 @@
 /**
- * Writes elements of a list to a reply. The visitor exists once and finds the reply in a variable,
- * so that a command creates no closure.
+ * Writes elements of a list to a reply. The visitor is shared and reads the reply from a module
+ * variable, so that a command creates no closure.
  * @module
  */
 
@@ -17,7 +17,7 @@ export function writeElements(list: ListView, from: number, count: number, reply
   list.visit(from, count, element);
 }
 
-/** The same towards the first element. */
+/** The same, moving toward the first element. */
 export function writeBackwards(list: ListView, from: number, count: number, reply: Reply): void {
   target = reply;
   list.visitBackwards(from, count, element);

@@ -1,5 +1,5 @@
 /**
- * All commands of lists, for the table of commands.
+ * All list commands, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

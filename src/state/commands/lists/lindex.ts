@@ -23,7 +23,7 @@ export const lindex = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   group: "list",
   since: "1.0.0",
-  summary: "Reads the element at a position of a list",
+  summary: "Reads the element at a position in a list",
   complexity: "O(log N)",
   arguments: "key@0 index:integer",
   parse: (args) => ({ key: args.bytes(0), args }),

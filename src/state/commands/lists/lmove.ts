@@ -22,7 +22,7 @@ export const lmove = defineCommand<Move>({
   ],
   group: "list",
   since: "6.2.0",
-  summary: "Moves an element from an end of a list to an end of a list",
+  summary: "Moves an element from one end of a list to either end of another",
   complexity: "O(log N)",
   arguments: "source@0 destination@1 wherefrom{left=|right=} whereto{left=|right=}",
   parse: (args) => ({

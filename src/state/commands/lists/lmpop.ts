@@ -19,7 +19,7 @@ export const lmpop = defineCommand<MultiPop>({
   frees: true,
   group: "list",
   since: "7.0.0",
-  summary: "Takes elements from the first of several lists that has any",
+  summary: "Pops elements from the first non-empty list of several",
   complexity: "O(keys), and O(log N) per element",
   arguments: "numkeys:integer key@0* where{left=|right=} count:integer=?",
   parse: (args) => parseMultiPop(args, 0),

@@ -21,7 +21,7 @@ interface Parsed {
 
 interface Options {
   rank: number;
-  /** Null: not an array. */
+  /** Null if the reply is not an array. */
   count: number | null;
   visitsMax: number;
 }
@@ -36,7 +36,7 @@ function rankAt(args: Args, i: number): number {
   return rank;
 }
 
-/** @param name - Of the option, in upper case. */
+/** @param name - The option's name, in upper case. */
 function limitAt(args: Args, i: number, name: string): number {
   const text = `ERR ${name} can't be negative`;
   return args.integer(i, text, 0, 2 ** 63);

@@ -1,7 +1,7 @@
 /**
  * LPUSHX key element [element ...]
  *
- * Reply: the new length; 0 if the key is absent, and then nothing changes.
+ * Reply: the new length; 0 if the key is absent, in which case nothing changes.
  * https://redis.io/docs/latest/commands/lpushx/
  * @module
  */

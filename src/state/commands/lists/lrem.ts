@@ -1,8 +1,8 @@
 /**
  * LREM key count element
  *
- * Removes the first `count` elements that equal `element`, with a negative count the last ones, and
- * with 0 all of them. Reply: the number of removed elements.
+ * Removes the first `count` elements that equal `element`. A negative count removes the last ones,
+ * and 0 removes all. Reply: the number of removed elements.
  * https://redis.io/docs/latest/commands/lrem/
  * @module
  */

@@ -25,7 +25,7 @@ export const lset = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW update" }],
   group: "list",
   since: "1.0.0",
-  summary: "Replaces the element at a position of a list",
+  summary: "Replaces the element at a position in a list",
   complexity: "O(log N)",
   arguments: "key@0 index:integer element",
   parse: (args) => ({ key: args.bytes(0), args }),

@@ -14,7 +14,7 @@ const foundUnits = 20;
 export interface Search {
   /** From the last element to the first. */
   readonly backwards: boolean;
-  /** Number of matches to leave out. */
+  /** Number of matches to skip. */
   readonly skipped?: number;
   /** Maximum number of matches to return. */
   readonly countMax: number;
@@ -28,7 +28,7 @@ function equals(element: Buffer, buffer: Buffer, start: number, end: number): bo
   return true;
 }
 
-/** Positions of the matches, in the order of the search. */
+/** Positions of the matches, in search order. */
 export function matchesOf(
   budget: Budget,
   list: ListView,
@@ -65,7 +65,10 @@ export function firstMatch(budget: Budget, list: ListView, element: Buffer): num
   return matchesOf(budget, list, element, { backwards: false, countMax: 1 })[0] ?? -1;
 }
 
-/** A count whose sign is a direction. The lowest integer is refused. @throws CommandError */
+/**
+ * Parses a count whose sign gives the direction. The smallest integer is rejected. @throws
+ * CommandError
+ */
 export function signedCountAt(args: Args, i: number): number {
   const count = args.long(i);
   if (count <= -(2 ** 63) && args.int64(i) === -(2n ** 63n))

@@ -1,5 +1,5 @@
 /**
- * Shared code of LMOVE, RPOPLPUSH and their blocking variants.
+ * Code shared by LMOVE, RPOPLPUSH and their blocking variants.
  * @module
  */
 

@@ -1,5 +1,5 @@
 /**
- * Shared code of LMPOP and BLMPOP.
+ * Code shared by LMPOP and BLMPOP.
  * @module
  */
 

@@ -1,5 +1,5 @@
 /**
- * Shared code of LPOP, RPOP and LMPOP.
+ * Code shared by LPOP, RPOP and LMPOP.
  * @module
  */
 
@@ -27,7 +27,7 @@ export function parsePop(args: Args, command: string): Pop {
   return { key, count: args.integer(1, "ERR value is out of range, must be positive", 0, 2 ** 63) };
 }
 
-/** Writes `count` elements from one end to the reply, the outermost first, and removes them. */
+/** Writes `count` elements from one end to the reply, outermost first, and removes them. */
 export function popElements(
   db: Database,
   key: Buffer,
@@ -57,7 +57,10 @@ export function runPop(db: Database, { key, count }: Pop, side: Side, reply: Rep
   if (popped > 0) popElements(db, key, list, side, popped, reply);
 }
 
-/** Call it before the reply. @throws OverBudget if the request cannot afford so many elements. */
+/**
+ * Call before writing the reply. @throws OverBudget if the request cannot afford that many
+ * elements.
+ */
 export function requirePopBudget(db: Database, list: ListView, count: number): void {
   if (count <= 1) return;
   list.requireRemovalBudget(count);

@@ -1,5 +1,5 @@
 /**
- * Shared code of LPUSH, RPUSH, LPUSHX and RPUSHX.
+ * Code shared by LPUSH, RPUSH, LPUSHX and RPUSHX.
  * @module
  */
 

@@ -1,6 +1,6 @@
 /**
  * The range of LRANGE and LTRIM. Positions start at 0, negative ones count from the end. Both ends
- * are included, and the range is limited to the list.
+ * are inclusive, and the range is clamped to the list.
  * @module
  */
 import type { Args } from "../args.ts";

@@ -20,7 +20,7 @@ export const rpop = defineCommand<Pop>({
   isShort: ({ count }) => count < 0,
   group: "list",
   since: "1.0.0",
-  summary: "Takes elements from the tail of a list",
+  summary: "Pops elements from the tail of a list",
   complexity: "O(log N) per element",
   arguments: "key@0 count:integer^6.2.0?",
   parse: (args) => parsePop(args, "rpop"),

@@ -1,5 +1,5 @@
 /**
- * The two ends of a list, as LMOVE and LMPOP name them.
+ * The two ends of a list, as specified in LMOVE and LMPOP.
  * @module
  */
 import type { Args } from "../args.ts";

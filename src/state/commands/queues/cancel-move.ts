@@ -1,6 +1,6 @@
 /**
- * Ends a move task. Reply: the number of the messages that it has moved, or nil if no such task is
- * running.
+ * Cancels a message move task. Reply: the number of messages that it has moved, or nil if no such
+ * task is running.
  * @module
  */
 import { Catalog } from "./catalog.ts";

@@ -13,13 +13,13 @@ const sections = { queues: 0, sources: 1, tasks: 2, running: 3 } as const;
 
 export const catalogKey = latin1("queues");
 
-/** The most tasks that ListMessageMoveTasks returns. Older ones are deleted. */
+/** Maximum number of tasks that ListMessageMoveTasks returns. Older ones are deleted. */
 export const tasksMax = 10;
 
 export interface ListedQueue {
   readonly name: string;
   readonly retentionMs: number;
-  /** The dead-letter queue; empty: none. */
+  /** The dead-letter queue. Empty if there is none. */
   readonly target: string;
 }
 
@@ -30,14 +30,14 @@ export interface MoveTask {
   /** Random hex digits. */
   readonly id: string;
   readonly status: "RUNNING" | "COMPLETED" | "CANCELLED" | "FAILED";
-  /** Empty: each message returns to the queue that it came from. */
+  /** If empty, each message returns to its source queue. */
   readonly destination: string;
-  /** Messages per second; 0: no limit. */
+  /** Messages per second. 0 means no limit. */
   readonly rate: number;
   readonly moved: number;
   readonly toMove: number;
   readonly startedMs: number;
-  /** AWS's code for the reason of FAILED; else empty. */
+  /** AWS's failure reason if the status is FAILED. Otherwise empty. */
   readonly failure: string;
 }
 
@@ -48,7 +48,7 @@ function listed(name: string, value: Buffer): ListedQueue {
   return { name, retentionMs: value.readUIntBE(0, 6), target: value.toString("latin1", 6) };
 }
 
-/** Valid for one command. Lists are ordered by name, and begin behind the name `after`. */
+/** Valid for one command. Lists are ordered by name, and start after the name `after`. */
 export class Catalog {
   private readonly tree: StreamView;
 
@@ -97,7 +97,7 @@ export class Catalog {
     this.tree.delete(sections.queues, latin1(name));
   }
 
-  /** The tasks of a queue, the newest first. Only that one can be running. */
+  /** The tasks of a queue, newest first. Only the newest can be running. */
   tasks(name: string): MoveTask[] {
     return recordsOf(this.tree, sections.tasks, name, tasksMax)
       .map(({ value }) => JSON.parse(value.toString("latin1")) as MoveTask)

@@ -1,6 +1,6 @@
 /**
- * Creates a queue, or replaces its settings. Reply: OK, or `rowsChanged` if the settings are not
- * `from` any more. An empty `from` stands for a queue that does not exist.
+ * Creates a queue, or replaces its settings. Reply: OK, or `rowsChanged` if the settings no longer
+ * equal `from`. An empty `from` stands for a queue that does not exist.
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";

@@ -31,7 +31,7 @@ const numberMax = 2 ** 46;
 const textBytesMax = 260;
 const entriesMax = 100;
 
-/** One write copies no further message to another queue once it has copied so many bytes. */
+/** A single write stops copying messages to another queue after this many bytes. */
 export const movedBytesMax = 1 << 20;
 
 const malformed = (): CommandError => new CommandError("ERR malformed write to a queue");
@@ -50,7 +50,7 @@ interface Definition<Head extends Layout, Each extends Layout>
   readonly appends?: true;
   /** "only": the write does not read its queue, whose record may be corrupted. */
   readonly usesCatalog?: true | "only";
-  /** For a write that may move messages: their queue; null if the messages decide it. */
+  /** For a write that may move messages: the target queue, or null if it depends on the message. */
   target?(fields: Fields<Head>): string | null;
   run(keyspace: Keyspace, write: QueueWrite<Head, Each>, reply: Reply): void;
 }
@@ -79,7 +79,7 @@ function readFields(args: Args, from: number, pairs: Pairs): never {
   return fields as never;
 }
 
-/** A text has one byte per character, and an id one per two. */
+/** A string takes one byte per character, and an id one byte per two characters. */
 type Part = readonly [value: Buffer | string, kind: keyof Kinds];
 
 function addFields(parts: Part[], fields: Readonly<Record<string, unknown>>, pairs: Pairs): void {

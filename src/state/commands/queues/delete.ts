@@ -1,5 +1,5 @@
 /**
- * Deletes messages by their receipts. A message that is gone already counts as deleted.
+ * Deletes messages by their receipts. A message that is already gone counts as deleted.
  * Reply: see `settle`.
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Deletes a bounded number of messages that are older than the retention period, and of remembered
- * ids whose time has ended. Reply: OK.
+ * ids that have expired. Reply: OK.
  * @module
  */
 import { queueCommand } from "./define.ts";

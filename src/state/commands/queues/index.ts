@@ -1,5 +1,6 @@
 /**
- * The writes of queues. Clients cannot call them; the SQS front end and the leader propose them.
+ * The queue write commands. Clients cannot call them; the SQS front end and the leader propose
+ * them.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

@@ -16,13 +16,13 @@ export interface MessageKey {
 }
 
 export interface Message extends MessageKey {
-  /** A receive may take the message from this time on. */
+  /** The time from which the message can be received. */
   readonly dueMs: number;
-  /** In all queues. */
+  /** Counted across all queues. */
   readonly receives: number;
   /** The part of `receives` from before the message became a dead letter of this queue. */
   readonly earlier: number;
-  /** Times of the first and of the last receive; 0: none. */
+  /** Times of the first and last receive, or 0 if there was none. */
   readonly firstMs: number;
   readonly lastMs: number;
   /** Size of the content. */
@@ -105,7 +105,7 @@ export const encodeMessage = (message: Message): Buffer =>
 export const decodeMessage = (bytes: Buffer): Message =>
   decodeState(decodeKey(bytes), bytes.subarray(keyBytes));
 
-/** The state of a message that nobody has received yet. */
+/** The state of a message that has not been received yet. */
 export function newMessage(
   sentMs: number,
   dueMs: number,

@@ -1,7 +1,7 @@
 /**
  * Deletes all messages of a queue in constant time. The node frees their pages in the background.
- * Of the old pages it needs only that of the settings, so it also removes corrupted ones. Reply:
- * OK.
+ * The only old page that it needs is the one with the settings, so it also gets rid of corrupted
+ * pages. Reply: OK.
  * @module
  */
 import { queueCommand } from "./define.ts";

@@ -4,8 +4,9 @@
  *
  * Hazard: a dry run does not see its own changes, so it would load the wrong pages for a command
  * that reads after a change. A command therefore reads first, and passes all changes to `change`.
- * It does not see those of pending writes either. `loadNext` and `loadGroups` load the pages that
- * the command may need after them, so that a corrupted one refuses it and does not halt the node.
+ * It does not see the changes of pending writes either. `loadNext` and `loadGroups` load the pages
+ * that the command may need after them, so that a corrupted page makes the command fail instead of
+ * halting the node.
  * @module
  */
 import type { Database } from "../../keyspace/api.ts";
@@ -39,7 +40,7 @@ export const sections = {
 const sequenceKey = Buffer.of(0);
 const settingsKey = Buffer.of(1);
 
-/** The time for which a FIFO queue knows a deduplication id or a receive attempt id. */
+/** How long a FIFO queue remembers a deduplication id or a receive attempt id. */
 export const rememberMs = 300_000;
 
 /** The error reply of a command whose queue does not exist. */
@@ -62,7 +63,7 @@ export interface QueueCounts {
 }
 
 export interface Arrival {
-  /** Its `sequence` does not count. */
+  /** Its `sequence` is ignored. */
   readonly message: Message;
   readonly content: Buffer;
 }
@@ -73,9 +74,12 @@ const sectionOf = ({ receives }: Message): number =>
 const memberKey = ({ group, sequence }: Message): Buffer =>
   Buffer.concat([latin1(`${group}\0`), u48(sequence)]);
 
-/** The most messages of one receive. */
+/** Maximum number of messages per receive. */
 export const receivedMax = 10;
-/** One receive may move dead letters, the next one takes as many, and then one is the oldest. */
+/**
+ * One receive may move this many dead letters, the next takes as many, and one more becomes the
+ * oldest.
+ */
 const aheadInGroup = 2 * receivedMax + 1;
 
 /** Valid for one command. */
@@ -112,7 +116,7 @@ export class Queue {
     this.tree.set(sections.header, settingsKey, bytes);
   }
 
-  /** The number of the last message that has arrived. */
+  /** The sequence number of the last message that arrived. */
   get sequence(): number {
     return this.tree.get(sections.header, sequenceKey)?.readUIntBE(0, 6) ?? 0;
   }
@@ -158,19 +162,19 @@ export class Queue {
     return this.isFifo ? [sections.groups] : [sections.fresh, sections.received];
   }
 
-  /** The number of messages that receives can take now. In a FIFO queue: of groups. */
+  /** The number of messages that can be received now. For a FIFO queue, the number of groups. */
   get available(): number {
     return this.dueSections.reduce((sum, one) => sum + this.countUpTo(one, this.nowMs), 0);
   }
 
-  /** The next time at which `available` grows without a write; Infinity: never. */
+  /** The next time at which `available` grows without a write, or Infinity if it never does. */
   get nextDueMs(): number {
     const later = u48(this.nowMs + 1);
     const firsts = this.dueSections.flatMap((one) => recordsIn(this.tree, one, later, null, 1));
     return Math.min(...firsts.map(({ key }) => key.readUIntBE(0, 6)));
   }
 
-  /** The messages that were sent up to this time, the oldest first. */
+  /** The messages that were sent up to this time, oldest first. */
   oldest(countMax: number, sentMsMax = this.nowMs): Message[] {
     const end = u48(Math.max(sentMsMax + 1, 0));
     return recordsIn(this.tree, sections.states, noBytes, end, countMax).map(({ key, value }) =>
@@ -178,7 +182,7 @@ export class Queue {
     );
   }
 
-  /** The messages that a receive takes now, in order. */
+  /** The messages that a receive would return now, in order. */
   next(countMax: number): Message[] {
     const end = u48(this.nowMs + 1);
     const due = this.dueSections
@@ -199,8 +203,8 @@ export class Queue {
   }
 
   /**
-   * For a command that takes up to `count` of the next messages. It does nothing outside of a
-   * dry run. Each call covers the places behind those of the pending calls.
+   * For a command that takes up to `count` of the next messages. It does nothing outside of a dry
+   * run. Each call covers the positions after those covered by pending calls.
    * @param targetOf - The queue to which the command would move a message.
    */
   loadNext(count: number, targetOf: (message: Message) => Queue | null = () => null): void {
@@ -224,8 +228,8 @@ export class Queue {
   }
 
   /**
-   * As `loadNext`, for changes that may end the wait of FIFO groups, which then come first. Each
-   * call covers the messages of a group behind those that pending writes remove.
+   * Like `loadNext`, for changes that may unblock FIFO groups, which then come first. Each call
+   * covers a group's messages after those that pending writes remove.
    */
   loadGroups(changes: readonly Change[], target: Queue | null = null): void {
     if (!this.isFifo || this.tree.loadAhead === undefined) return;
@@ -306,7 +310,7 @@ export class Queue {
     });
   }
 
-  /** A copy of the bytes that `remember` got in the last five minutes; else null. */
+  /** A copy of the bytes passed to `remember` in the last five minutes, or null. */
   recall(name: string): Buffer | null {
     const value = this.tree.get(sections.remembered, latin1(name));
     if (value === null || value.readUIntBE(0, 6) <= this.nowMs) return null;
@@ -323,7 +327,7 @@ export class Queue {
     tree.set(sections.forgetting, Buffer.concat([end, key]), noBytes);
   }
 
-  /** Deletes remembered names whose time has ended. */
+  /** Deletes remembered names that have expired. */
   forget(countMax: number): void {
     const { tree } = this;
     const end = u48(this.nowMs + 1);

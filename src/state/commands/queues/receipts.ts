@@ -1,5 +1,5 @@
 /**
- * Applies a batch of changes to the messages that receipt handles name.
+ * Applies a batch of changes to the messages that receipt handles refer to.
  * @module
  */
 import type { Reply } from "../../../resp/reply.ts";
@@ -17,20 +17,21 @@ export const receiptFields = {
 export type Receipt = Fields<typeof receiptFields>;
 
 /**
- * The reason why an entry has changed nothing. `gone`: the message does not exist, or was received
- * again. `expired`: the timeout of a FIFO message has ended. `long`: the message would stay in
- * flight for more than 12 hours.
+ * The reason why an entry had no effect. `gone`: the message does not exist, or was received again.
+ * `expired`: the timeout of a FIFO message has expired. `long`: the message would stay in flight
+ * for more than 12 hours.
  */
 export type ReceiptRefusal = "gone" | "expired" | "long";
 
-/** True if a FIFO queue does not accept the receipt any more. */
+/** True if a FIFO queue no longer accepts the receipt. */
 export function hasExpired(queue: Queue, message: Message, { receives }: Receipt): boolean {
   return queue.isFifo && (message.dueMs <= queue.nowMs || message.receives !== receives);
 }
 
 /**
  * Replies with an array: nil for each entry that succeeded, else the reason.
- * @param decide - Gets null if the message does not exist. Returns its next state; null deletes it.
+ * @param decide - Receives null if the message does not exist. Returns its next state; null deletes
+ *   it.
  */
 export function settle<Entry extends Receipt>(
   queue: Queue,

@@ -33,7 +33,7 @@ function attemptRecord(message: Message): Buffer {
   return record;
 }
 
-/** The messages of the first attempt, if all are in flight and unchanged. Else none. */
+/** The messages of the first attempt, if all are in flight and unchanged. Otherwise none. */
 function attempted(queue: Queue, attempt: string): Message[] {
   const records = attempt === "" ? null : queue.recall(attemptName(attempt));
   const found: Message[] = [];
@@ -49,7 +49,7 @@ function attempted(queue: Queue, attempt: string): Message[] {
 const isDead = ({ receives, earlier }: Message, asked: Fields<typeof fields>): boolean =>
   receives - earlier >= asked.receivesMax;
 
-/** Reads what a receive does with the next messages. */
+/** Determines what a receive would do with the next messages. */
 function plan(queue: Queue, target: Queue | null, asked: Fields<typeof fields>) {
   const { nowMs } = queue;
   const changes: Change[] = [];

@@ -14,8 +14,8 @@ export interface TreeRecord {
 
 /**
  * Copies of the first `countMax` records of a section whose keys lie in [from, to).
- * @param to - Null: up to the end of the section.
- * @param skipped - So many records of the range come before the first one.
+ * @param to - Null means up to the end of the section.
+ * @param skipped - Number of records at the start of the range to skip.
  */
 export function recordsIn(
   tree: StreamView,
@@ -37,7 +37,7 @@ export function recordsIn(
   return found;
 }
 
-/** As `recordsIn`, for the keys that begin with `name` and a zero byte, from `rest` on. */
+/** Like `recordsIn`, for the keys that begin with `name` and a zero byte, from `rest` on. */
 export function recordsOf(
   tree: StreamView,
   section: number,

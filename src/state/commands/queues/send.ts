@@ -1,6 +1,6 @@
 /**
- * Adds messages to a queue. `token` identifies a message for the deduplication; empty: none.
- * Reply: `sequence u48 | id` for each entry. A duplicate gets those of the first message.
+ * Adds messages to a queue. `token` identifies a message for deduplication, and may be empty.
+ * Reply: `sequence u48 | id` for each entry. A duplicate gets the values of the original message.
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";

@@ -10,7 +10,7 @@ import { Queue } from "./queue.ts";
 export const startMove = queueCommand({
   name: "queuestartmove",
   code: 0x0d09,
-  summary: "Start to move the messages of a dead-letter queue",
+  summary: "Start moving the messages of a dead-letter queue",
   fields: { id: "id", destination: "text", rate: "number" },
   usesCatalog: true,
   run({ internal }, { name, fields }, reply) {

@@ -14,7 +14,7 @@ interface Delivery {
   readonly arrivals: Arrival[];
 }
 
-/** Reads which messages go where. `failure` is the reason why the next one cannot go. */
+/** Determines which messages go where. `failure` is the reason why the next one cannot be moved. */
 function plan(db: Database, source: Queue, task: MoveTask, next: Message[], ids: string[]) {
   const deliveries = new Map<string, Delivery>();
   let count = 0;

@@ -8,7 +8,7 @@ import { integerText } from "./listpack.ts";
 import { elementsMax, RdbReader } from "./strings.ts";
 
 const end = 0xff;
-/** A length from this byte on does not fit in it. */
+/** Lengths from this value upward do not fit into one byte. */
 const longLength = 0xfe;
 
 /** `bytes per number u32 | count u32 | numbers` */

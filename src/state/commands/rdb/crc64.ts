@@ -15,7 +15,7 @@ for (let byte = 0; byte < 256; byte++) {
   high[byte] = Number(crc >> 32n);
 }
 
-/** CRC-64 of data that arrives in parts. */
+/** Incremental CRC-64. */
 export class Crc64 {
   private lo = 0;
   private hi = 0;

@@ -18,13 +18,13 @@ import { type Dialect, timedHashPayload } from "./timed-hash.ts";
 
 /** A node of a list grows up to this size (list-max-listpack-size -2). */
 const nodeBytesMax = 8192;
-/** Redis expects this size for the header of the next entry. */
+/** Redis assumes this size for the next entry's header. */
 const entryOverheadBytes = 8;
 const emptyListpackBytes = 7;
 /** The kind of a node that contains a listpack. */
 const packedNode = 2;
 
-/** Pays for elements, and passes them on. @throws CommandError if a payload cannot hold them. */
+/** Charges for elements and passes them on. @throws CommandError if a payload cannot hold them. */
 function paying(budget: Budget, visitor: MemberVisitor): MemberVisitor {
   let bytes = 0;
   return (buffer, start, end) => {
@@ -40,7 +40,7 @@ function paying(budget: Budget, visitor: MemberVisitor): MemberVisitor {
 interface Elements {
   /** A hash has fields and values here, and a sorted set has members and scores. */
   readonly values: Buffer[];
-  /** Of the fields of a hash. */
+  /** The expiry times of a hash's fields. */
   readonly expiries: number[];
 }
 
@@ -91,7 +91,7 @@ function listPayload(db: Database, key: Buffer): Buffer {
   return sealPayload(rdbType.listNodes, [encodeLength(nodes), out.view()]);
 }
 
-/** A value without expiries of fields, element by element. */
+/** A value without field expiries, element by element. */
 function tablePayload(db: Database, key: Buffer, type: "list" | "set" | "zset" | "hash"): Buffer {
   const out = new RdbWriter();
   const add = paying(db.budget, (buffer, start, end) => out.string(buffer, start, end));
@@ -138,7 +138,7 @@ export function payloadOf(
   const elements = elementsOf(db, key, type);
   const { values } = elements;
   if (values.length === 0) return null;
-  // Each server misreads one of two forms, so such a value gets no listpack.
+  // Each server misreads one of the two forms, so such a value is not encoded as a listpack.
   const isPacked = !isTable && !values.some(({ length }) => hasTwoForms(length));
   if (elements.expiries.some((at) => at > 0)) return timedHashPayload(elements, isPacked, dialect);
   if (!isPacked) return tablePayload(db, key, type);

@@ -18,17 +18,17 @@ import { elementsMax, RdbReader } from "./strings.ts";
 
 const headerBytes = 6;
 const end = 0xff;
-/** The count in the header for more elements. */
+/** The header's count when there are too many elements to count. */
 const uncounted = 0xffff;
 
 const backLengthLimits = [2 ** 7, 2 ** 14, 2 ** 21, 2 ** 28];
 const backLengthBytes = (size: number): number => Math.ceil((32 - Math.clz32(size)) / 7);
 
-/** True for an element whose size Redis up to 8.6 encodes in another way than later servers. */
+/** True for an element whose size Redis up to 8.6 encodes differently from later servers. */
 export const hasTwoForms = (length: number): boolean =>
   length >= 4096 && backLengthLimits.includes(5 + length + 1);
 
-/** Makes listpacks, one after the other. */
+/** Builds a sequence of listpacks. */
 export class ListpackWriter {
   private readonly out: ByteWriter;
   private count = 0;
@@ -38,7 +38,7 @@ export class ListpackWriter {
     this.out.reserve(headerBytes);
   }
 
-  /** Size of the listpack so far, with its end. */
+  /** Size of the listpack so far, including its terminator. */
   get bytes(): number {
     return this.out.at + 1;
   }
@@ -87,7 +87,10 @@ export class ListpackWriter {
     this.count++;
   }
 
-  /** Ends the listpack, and begins the next one. @returns a view until the next entry. */
+  /**
+   * Finishes the listpack and starts the next one. @returns a view that is valid until the next
+   * entry.
+   */
   take(): Buffer {
     const pack = this.out.u8(end).view();
     pack.writeUInt32LE(pack.length, 0);
@@ -111,7 +114,7 @@ export function integerText(bytes: Buffer): Buffer {
   return Buffer.from(String(length === 8 ? bytes.readBigInt64LE(0) : bytes.readIntLE(0, length)));
 }
 
-/** Texts of the numbers that take one byte. Nobody changes an element. */
+/** Cached strings for the numbers that take one byte. Elements are never modified. */
 const smallTexts = Array.from({ length: 0x80 }, (_, n) => Buffer.from(String(n)));
 
 function readEntry(reader: RdbReader, first: number): Buffer | null {
@@ -144,7 +147,7 @@ export function decodeListpack(bytes: Buffer): Buffer[] | null {
     if (first === end) break;
     const entry = readEntry(reader, first);
     const size = reader.at - start;
-    // Older servers begin the highest size of each length with a zero byte.
+    // Older servers prefix the largest size of each length with a zero byte.
     const isPadded = size > 127 && bytes[reader.at] === 0 && backLengthLimits.includes(size + 1);
     reader.at += backLengthBytes(size) + Number(isPadded);
     if (entry === null) return null;

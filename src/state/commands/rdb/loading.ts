@@ -1,7 +1,8 @@
 /**
  * Decodes DUMP payloads of Redis up to 8.8 and of Valkey up to 9.1, and stores their values.
  * Hazard: a payload is untrusted, so it is decoded completely before anything changes, and a small
- * payload must not fill the memory: its log entry would end the process again at each start.
+ * payload must not exhaust memory, because its log entry would crash the process again at every
+ * start.
  * @module
  */
 
@@ -18,7 +19,9 @@ import { readTimedHash, type TimedHash, timedLayoutOf } from "./timed-hash.ts";
 
 export type LoadedValue =
   | { readonly type: "string"; readonly value: Buffer }
-  /** Of a hash: fields and values. Of a sorted set: members, with their scores beside them. */
+  /**
+   * For a hash: fields and values. For a sorted set: members, with their scores kept separately.
+   */
   | { readonly type: "list" | "set" | "hash"; readonly values: Buffer[]; readonly isListed?: true }
   | { readonly type: "zset"; readonly values: Buffer[]; readonly scores: number[] }
   | TimedHash
@@ -47,7 +50,10 @@ function readNodes(reader: RdbReader, decode: Decode, hasKinds: boolean): Buffer
   return found.flat();
 }
 
-/** A score as text, after its length. Three lengths stand for special values. NaN: invalid. */
+/**
+ * A score as text, after its length. Three lengths stand for special values. Returns NaN if it is
+ * invalid.
+ */
 export function textScore(reader: RdbReader): number {
   const length = reader.take(1)?.[0];
   if (length === undefined || length === 253) return invalid;
@@ -76,10 +82,10 @@ function readScored(
   return sortedSet(values, scores);
 }
 
-/** No server writes a longer score, and a much longer one would not fit into a text. */
+/** No server writes a longer score, and a much longer one would not fit into a string. */
 const scoreBytesMax = 5120;
 
-/** Splits members and scores that follow each other. */
+/** Splits a list of alternating members and scores. */
 function pairedScores(rows: Buffer[] | null): LoadedValue | null {
   if (rows === null || rows.length % 2 !== 0) return null;
   const scores = rows.filter((_, n) => n % 2 === 1);
@@ -174,13 +180,14 @@ function decodeWith(reader: RdbReader, payload: Buffer): LoadedValue | null {
   return loaded !== null && isComplete(loaded) ? loaded : null;
 }
 
-/** The same for a request, which pays one unit for each byte of memory. @throws OverBudget */
+/** The same for a request, which is charged one unit for each byte of memory. @throws OverBudget */
 export function decodePaid(budget: Budget, payload: Buffer): LoadedValue | null {
   const bytesMax = Math.min(decodedBytesMax, budget.left, budget.memory.temporaryMax);
   const reader = readerOf(payload, bytesMax);
   const loaded = decodeWith(reader, payload);
   const bytes = Math.min(bytesMax - reader.room, bytesMax + 1);
-  // A node that fails at its end has made an element of every two bytes, and admitted none.
+  // A node that is invalid at its end has already created an element for every two bytes, without
+  // counting any.
   const wasted = loaded === null ? Math.min(32 * (payload.length + bytes), decodedBytesMax / 2) : 0;
   budget.pay(bytes + wasted);
   if (bytes > budget.memory.temporaryMax) budget.hold(bytes);
@@ -197,7 +204,7 @@ export function sizeOf(loaded: LoadedValue, keyBytes: number): ValueSize {
   else
     for (let n = 0; n < values.length; n += 2)
       size.add(values[n].length + values[n + 1].length, "expiries" in loaded ? 2 : 1);
-  // Each field that expires before all that were stored moves the key in the index of timed hashes.
+  // Every field that expires before all earlier ones moves the key in the index of expiring hashes.
   let first = Number.POSITIVE_INFINITY;
   for (const expireAt of "expiries" in loaded ? loaded.expiries.toReversed() : []) {
     if (expireAt === 0 || expireAt >= first) continue;
@@ -207,7 +214,7 @@ export function sizeOf(loaded: LoadedValue, keyBytes: number): ValueSize {
   return size;
 }
 
-/** Replaces the value of a key. @param expireAt - 0: none. */
+/** Replaces the value of a key. @param expireAt - 0 for no expiry. */
 export function storeLoaded(
   db: Database,
   key: Buffer,

@@ -43,7 +43,7 @@ function baseFor(start: number, end: number): number {
 
 /**
  * Compresses input[start, end) to output[from, to).
- * @returns the offset behind the result; -1 if it does not fit.
+ * @returns the offset after the result; -1 if it does not fit.
  */
 export function lzfCompress(
   input: Uint8Array,
@@ -96,7 +96,7 @@ export function lzfCompress(
 
 /** Decompresses to exactly `length` bytes. Null if the input is invalid. */
 export function lzfDecompress(input: Uint8Array, length: number): Buffer | null {
-  // No valid input expands further. Do not allocate memory for a false length.
+  // No valid input expands further. Do not allocate memory for a bogus length.
   if (length > input.length * referenceMax) return null;
   const output = Buffer.allocUnsafe(length);
   let ip = 0;

@@ -1,5 +1,5 @@
 /**
- * Converts the payloads of DUMP that Redis 7.0 does not know: small sets, and streams.
+ * Converts the DUMP payloads that Redis 7.0 cannot read: small sets and streams.
  * @module
  */
 import { idBytes } from "../../keyspace/streams/ids.ts";
@@ -9,7 +9,7 @@ import { encodeLength, encodeString, RdbReader } from "./strings.ts";
 
 const timeBytes = 8;
 
-/** Leaves out the active time of each consumer, and everything behind the groups. */
+/** Omits each consumer's active time, and everything after the groups. */
 function olderStream(payload: Buffer): Buffer {
   const reader = new RdbReader(payload, 1);
   const parts: Buffer[] = [];

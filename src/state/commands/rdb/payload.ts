@@ -6,7 +6,7 @@
 import { crc64 } from "./crc64.ts";
 import { encodeString } from "./strings.ts";
 
-/** A payload has the lowest version with its type, so that most servers accept it. */
+/** A payload gets the lowest version that supports its type, so that most servers accept it. */
 export const versionOf = (type: number): number =>
   type === rdbType.setListpack || type === rdbType.activeStream ? 11 : 10;
 export const footerBytes = 10;
@@ -25,23 +25,23 @@ export const rdbType = {
   zsetZiplist: 12,
   hashZiplist: 13,
   listZiplists: 14,
-  /** Of Redis 5.0 to 6.2. */
+  /** Written by Redis 5.0 to 6.2. */
   oldStream: 15,
   hashListpack: 16,
   zsetListpack: 17,
   listNodes: 18,
-  /** Of Redis 7.0. */
+  /** Written by Redis 7.0. */
   stream: 19,
   setListpack: 20,
-  /** With the active times of the consumers. */
+  /** Adds the consumers' active times. */
   activeStream: 21,
-  /** Of Redis 8.6: with the messages of idempotent producers. */
+  /** Redis 8.6 adds the messages of idempotent producers. */
   producedStream: 26,
-  /** Of Redis 8.8: also with the entries that XNACK has released. */
+  /** Redis 8.8 adds the entries that XNACK has released. */
   releasedStream: 27,
 } as const;
 
-/** Each type has all parts of the ones before it. */
+/** Each type includes all parts of the earlier ones. */
 export const streamTypes: readonly number[] = [
   rdbType.oldStream,
   rdbType.stream,

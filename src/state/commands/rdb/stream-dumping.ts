@@ -126,7 +126,7 @@ export function filledNodes(stream: Stream): NodeSpan[] {
   return spansOf(stream).filter((span) => rangeOf(stream, span).count > 0);
 }
 
-/** Nothing for a node without entries. */
+/** Returns nothing for a node without entries. */
 export function encodeNode(budget: Budget, stream: Stream, span: NodeSpan): Buffer[] {
   const { from, count } = rangeOf(stream, span);
   const [{ id }] = span;

@@ -1,11 +1,11 @@
 // Follows a stream in a DUMP payload, if the stream has such state. Numbers, strings and lists have
-// the forms of RDB files. docs/formats/streams.md.
+// the forms of RDB files. See docs/formats/streams.md.
 //
 //   "SRX1" | per group: 1 if its consumer "" is made up, else 0 | list of released ids (16 bytes)
 //   | 0, or seconds | count | added | repeated | list of (producer | name | id 16)
 /**
  * The state of a stream that Valkey's format lacks: entries that XNACK has released, and idempotent
- * production. Redis and Valkey ignore bytes behind a value, so both load such a payload. For them,
+ * production. Redis and Valkey ignore bytes after a value, so both load such a payload. For them,
  * released entries belong to the consumer with the empty name, and are idle since 1970.
  * @module
  */
@@ -28,7 +28,7 @@ const mark = Buffer.from("SRX1");
 export interface Released {
   /** The consumer with the empty name exists only in the payload. */
   readonly isMadeUp: boolean;
-  /** In the order of their release. */
+  /** In the order in which they were released. */
   readonly ids: readonly Buffer[];
 }
 
@@ -48,7 +48,7 @@ export function releasedOf(group: Group): Released {
   return { ids, isMadeUp: ids.length > 0 && group.consumer(Buffer.alloc(0)) === null };
 }
 
-/** Nothing for a stream without such state. */
+/** Returns nothing for a stream without such state. */
 export function encodeExtras(stream: Stream, nowMs: number): Buffer[] {
   const released = groupsOf(stream).map(releasedOf);
   const state = storedProduction(stream);
@@ -92,7 +92,7 @@ export function readExtras(reader: RdbReader, groupCount: number): StreamExtras 
   return { released, production: { seconds, countMax, added, repeated }, messages };
 }
 
-/** True for the state of a stream in Redis that has neither messages nor settings of its own. */
+/** True if a Redis stream's idempotence state has neither messages nor custom settings. */
 export const isUnusedProduction = (
   { seconds, countMax }: Pick<ProductionState, "seconds" | "countMax">,
   messages: number,
@@ -118,7 +118,7 @@ export function readProducers(reader: RdbReader): Omit<StreamExtras, "released">
   return { production: isUnused ? null : { seconds, countMax, added, repeated }, messages };
 }
 
-/** The messages of a producer follow each other, and have different names. */
+/** A producer's messages are consecutive and have distinct names. */
 function checkMessages(messages: readonly Produced[], countMax: number): void {
   const producers = new DistinctBytes();
   let names = new DistinctBytes();

@@ -28,7 +28,7 @@ import type { RdbReader } from "./strings.ts";
 
 const deletedFlag = 1;
 const sameNamesFlag = 2;
-/** Entries of a stored node, with the deleted ones. */
+/** Entries of a stored node, including deleted ones. */
 const nodeEntriesMax = 0xffff;
 
 interface LoadedNode {
@@ -39,11 +39,11 @@ interface LoadedNode {
 interface LoadedGroup {
   readonly name: Buffer;
   readonly lastId: Buffer;
-  /** Null in payloads of Redis before 7.0. */
+  /** Null in payloads from Redis before 7.0. */
   readonly entriesRead: bigint | null;
   readonly pending: Map<string, { id: Buffer; deliveredMs: number; deliveries: bigint }>;
   readonly consumers: readonly { name: Buffer; seenMs: number; activeMs: number; ids: Buffer[] }[];
-  /** Pending entries without a consumer, in the order of their release. */
+  /** Pending entries without a consumer, in the order in which they were released. */
   readonly unowned: readonly Buffer[];
 }
 
@@ -52,13 +52,13 @@ export interface LoadedStream {
   readonly nodes: readonly LoadedNode[];
   readonly lastId: Buffer;
   readonly maxDeletedId: Buffer;
-  /** Null in payloads of Redis before 7.0. */
+  /** Null in payloads from Redis before 7.0. */
   readonly entriesAdded: bigint | null;
   readonly groups: readonly LoadedGroup[];
   readonly extras: StreamExtras | null;
 }
 
-/** Reads the elements of a listpack in their order. */
+/** Reads the elements of a listpack in order. */
 class Elements {
   private readonly all: Buffer[];
   private next = 0;
@@ -182,7 +182,7 @@ function readGroup(reader: RdbReader, type: number): LoadedGroup {
   return { name, lastId, entriesRead, pending, consumers, unowned };
 }
 
-/** Released entries are those of the consumer with the empty name. */
+/** Released entries belong to the consumer with the empty name. */
 function checkReleased({ consumers }: LoadedGroup, { ids, isMadeUp }: Released): void {
   const unnamed = new Set(consumers.find(({ name }) => name.length === 0)?.ids.map(nameOf));
   check(ids.every((id) => unnamed.delete(nameOf(id))) && !(isMadeUp && unnamed.size > 0));

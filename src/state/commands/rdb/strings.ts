@@ -13,7 +13,7 @@ import { lzfCompress, lzfDecompress } from "./lzf.ts";
 
 /** Memory that the decoded values of a payload may take. Compression could hide any amount. */
 export const decodedBytesMax = 2 ** 30;
-/** Memory of an element beside its bytes. */
+/** Memory overhead of an element, beyond its bytes. */
 const elementBytes = 128;
 /** Elements of one compact encoding. More would not fit into `decodedBytesMax`. */
 export const elementsMax = decodedBytesMax / elementBytes;
@@ -23,7 +23,7 @@ const compressedFrom = 21;
 /** The mark of a compressed string, and two lengths. */
 const packedHeaderBytesMax = 11;
 
-/** Appends values in the format of RDB. */
+/** Appends values in RDB format. */
 export class RdbWriter extends ByteWriter {
   length(length: number): this {
     if (length < 1 << 6) return this.u8(length);
@@ -56,7 +56,7 @@ export class RdbWriter extends ByteWriter {
     return this;
   }
 
-  /** @returns false unless the number has 32 bits. */
+  /** @returns false unless the number fits into 32 bits. */
   private integer(value: number): boolean {
     if ((value | 0) !== value) return false;
     const form = value === (value << 24) >> 24 ? 0 : value === (value << 16) >> 16 ? 1 : 2;
@@ -76,7 +76,7 @@ function sharedWriter(): RdbWriter {
 
 export const encodeLength = (length: number): Buffer => sharedWriter().length(length).finish();
 
-/** A length of 64 bits, as Redis also stores other numbers. */
+/** A 64-bit length, which Redis also uses for other numbers. */
 export function encodeLong(value: bigint): Buffer {
   if (value <= 0xffff_ffffn) return encodeLength(Number(value));
   const long = Buffer.alloc(9, 0x81);
@@ -98,7 +98,7 @@ export class RdbReader {
   at: number;
   /** Bytes that further values may take. */
   room: number;
-  /** Bytes that `skipString` would have got out of compressed strings. */
+  /** Bytes that `skipString` would have decompressed. */
   unpacked = 0;
 
   constructor(bytes: Buffer, at: number, room = decodedBytesMax) {
@@ -170,7 +170,7 @@ export class RdbReader {
     return bytes && Buffer.from(String(bytes.readIntLE(0, bytes.length)));
   }
 
-  /** Passes over a string. @returns false if it is invalid. */
+  /** Skips a string. @returns false if it is invalid. */
   skipString(): boolean {
     const first = this.bytes[this.at] ?? 0xff;
     if (first < 0xc0) {

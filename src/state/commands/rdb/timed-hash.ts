@@ -1,13 +1,13 @@
 /**
- * The RDB types of hashes whose fields expire. Redis and Valkey use different ones, and neither
- * loads those of the other.
+ * The RDB types of hashes whose fields expire. Redis and Valkey use different ones, and neither can
+ * load the other's.
  *
  *   Redis, table     first expiry i64 | count | count × (expiry − first + 1, or 0 | field | value)
  *   Redis, listpack  first expiry i64 | listpack of (field, value, expiry or 0)
  *   Valkey           count | count × (field | value | expiry i64, or −1)
  *
- * The release candidates of Redis 7.4 wrote no first expiry, and plain times in a table.
- * An i64 is little-endian, and times are ms since 1970.
+ * The release candidates of Redis 7.4 wrote no first expiry, and plain times in a table. An i64 is
+ * little-endian, and times are ms since 1970.
  * @module
  */
 import { fieldExpireAtMax } from "../../keyspace/pages/field-value.ts";
@@ -16,7 +16,7 @@ import { sealPayload } from "./payload.ts";
 import { encodeLength, encodeLong, encodeString, type RdbReader } from "./strings.ts";
 
 export const timedHashType = { valkey: 22, table: 24, listpack: 25 } as const;
-/** The first versions of RDB with these types: Redis 7.4 and Valkey 9.0. */
+/** The first RDB versions with these types: Redis 7.4 and Valkey 9.0. */
 export const timedHashVersion = { redis: 12, valkey: 80 } as const;
 
 /** The server that must be able to load a payload. */
@@ -38,7 +38,7 @@ function encodeTime(ms: number): Buffer {
 
 /**
  * Encodes a hash field by field: `head`, then each `row`.
- * @param first - No field expires earlier.
+ * @param first - A lower bound on the fields' expiry times.
  */
 export function timedTable(dialect: Dialect, first: number, count: number) {
   const isValkey = dialect === "valkey";
@@ -82,7 +82,7 @@ export interface TimedLayout {
   readonly hasFirst: boolean;
 }
 
-/** Null for another type. @param version - Of the file or payload. */
+/** Null for any other type. @param version - The RDB version of the file or payload. */
 export function timedLayoutOf(type: number, version: number): TimedLayout | null {
   if (type === timedHashType.table) return { form: "table", hasFirst: true };
   if (type === timedHashType.listpack) return { form: "listpack", hasFirst: true };
@@ -127,8 +127,8 @@ export function beginTimedHash(reader: RdbReader, { form, hasFirst }: TimedLayou
 }
 
 /**
- * Null if the value is invalid. Valkey allows later expiries than Redis. They become the latest
- * possible one, in the year 4199.
+ * Null if the value is invalid. Valkey allows later expiries than Redis. These are clamped to the
+ * latest possible time, in the year 4199.
  */
 export function readTimedHash(reader: RdbReader, layout: TimedLayout): TimedHash | null {
   const found: TimedHash = { type: "hash", values: [], expiries: [] };

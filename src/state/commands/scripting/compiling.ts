@@ -1,7 +1,7 @@
 /**
- * Pays for the compilation of scripts and libraries. Whether a node has the code in memory differs
+ * Charges for compiling scripts and libraries. Whether a node has the code in memory differs
  * between replicas, so the price cannot depend on it. A log entry pays once for each source, as
- * long as the code of its sources surely fits into memory.
+ * long as the code of its sources is certain to fit into memory.
  * @module
  */
 import { type Budget, budgetMax } from "../../keyspace/budget.ts";
@@ -16,7 +16,7 @@ const bytesPerUnit = 8;
 /**
  * @param digest - SHA-1 of the source.
  * @param load - Compiles the source with at most this fuel, or finds its code in memory. If the
- *   fuel does not suffice, the payment fails in both cases.
+ *   fuel is insufficient, the charge fails in both cases.
  * @throws CommandError if the source is invalid; OverBudget.
  */
 export function compiled<Code extends { readonly image: MemoryImage }>(

@@ -24,7 +24,7 @@ export const scriptParts = {
 
 const digestLength = 40;
 
-/** `parse` of EVALSHA and EVALSHA_RO. Redis looks at the length of the digest first. */
+/** `parse` of EVALSHA and EVALSHA_RO. Redis checks the digest's length first. */
 export function parseStored(args: Args): ScriptCommand {
   if (args.bytes(0).length !== digestLength) throw noScript();
   return scriptParts.parse(args);

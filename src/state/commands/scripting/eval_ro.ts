@@ -17,7 +17,7 @@ export const evalRo = defineCommand<ScriptCommand>({
   flags: ["readonly", ...scriptFlags],
   keySpecs: scriptKeys("RO"),
   since: "7.0.0",
-  summary: "Works like EVAL, but refuses writes",
+  summary: "Works like EVAL, but rejects writes",
   arguments: "script numkeys:integer key@0?* arg?*",
   deniesOom: (_context, { script }) => deniesOom(script),
   run(context, call, reply) {

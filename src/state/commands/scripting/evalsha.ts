@@ -25,7 +25,7 @@ export const evalsha = defineCommand<ScriptCommand>({
   flags: scriptFlags,
   keySpecs: scriptKeys("RW"),
   since: "2.6.0",
-  summary: "Runs a stored script, named by its SHA-1",
+  summary: "Runs a stored script, identified by its SHA-1",
   arguments: "sha1 numkeys:integer key@0?* arg?*",
   runsScripts: true,
   changesNothing({ keyspace }, { script }) {

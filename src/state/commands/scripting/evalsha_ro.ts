@@ -25,7 +25,7 @@ export const evalshaRo = defineCommand<ScriptCommand>({
   flags: ["readonly", ...scriptFlags],
   keySpecs: scriptKeys("RO"),
   since: "7.0.0",
-  summary: "Works like EVALSHA, but refuses writes",
+  summary: "Works like EVALSHA, but rejects writes",
   arguments: "sha1 numkeys:integer key@0?* arg?*",
   deniesOom: storedDeniesOom,
   run(context, call, reply) {

@@ -27,7 +27,7 @@ const none = Buffer.alloc(0);
 export const noScript = (): CommandError =>
   new CommandError("NOSCRIPT No matching script. Please use EVAL.");
 
-/** @throws CommandError outside of the places that can run scripts. */
+/** @throws CommandError in a context that cannot run scripts. */
 export function innerOf({ inner }: CommandContext): InnerCommands {
   if (inner === undefined) throw new CommandError("ERR scripts cannot run here");
   return inner;
@@ -40,7 +40,7 @@ export function loadScript(context: CommandContext, name: string, source: Buffer
   return compiled(context.keyspace.budget, name, load);
 }
 
-/** Errors name the lines of the whole source. */
+/** Line numbers in errors refer to the whole source. */
 function withoutShebang(source: Buffer): Buffer {
   return source.subarray(readShebang(source)?.length ?? 0);
 }
@@ -51,7 +51,7 @@ export function isReadOnly(source: Buffer): boolean {
   return shebang !== null && flagsOf(shebang).includes("no-writes");
 }
 
-/** Whether a script has the flag "allow-oom". Null: it has no shebang, and so no flags. */
+/** Whether a script has the flag "allow-oom". Null if it has no shebang, and therefore no flags. */
 function allowsOom(source: Buffer): boolean | null {
   const shebang = readShebang(source);
   return shebang && flagsOf(shebang).includes("allow-oom");
@@ -95,7 +95,7 @@ export function evaluate(context: CommandContext, call: ScriptCommand, reply: Re
   );
 }
 
-/** The argument of EVALSHA as text. A longer one is as unknown as its beginning. */
+/** The EVALSHA argument as a string. A longer one is truncated, because it cannot match anyway. */
 export const digestIn = (bytes: Buffer): string => bytes.toString("latin1", 0, 41).toLowerCase();
 
 /** EVALSHA. */
@@ -112,8 +112,8 @@ export function evaluateStored(context: CommandContext, call: ScriptCommand, rep
 
 /**
  * Runs loaded code with the commands that the context allows.
- * @param allowsOom - Above `maxmemory`, true: all commands run. False: the script is refused,
- *   unless it only reads. Null: the first write is refused if it may add data.
+ * @param allowsOom - Behavior above `maxmemory`. If true, all commands run. If false, the script is
+ *   refused unless it only reads. If null, its first write is refused if it may add data.
  */
 export function runScript(
   context: CommandContext,

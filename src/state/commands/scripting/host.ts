@@ -1,5 +1,5 @@
 /**
- * Runs the commands that a script calls, with the checks of Redis.
+ * Runs the commands that a script calls, with the same checks as Redis.
  * @module
  */
 
@@ -19,19 +19,22 @@ import {
   sessionCommands,
 } from "./calls/index.ts";
 
-/** Units for a call, for each value of its reply, and for an error, besides the command's own. */
+/**
+ * Units for a call, for each value of its reply, and for an error, on top of the command's own
+ * cost.
+ */
 const callUnits = 200;
 const valueUnits = 30;
 const errorUnits = 2000;
 /**
- * The prices of commands are low, so that one command can handle millions of elements. A script
- * repeats commands until its budget is spent, and pays a multiple that matches their time.
+ * Commands are priced low, so that one command can handle millions of elements. A script repeats
+ * commands until its budget is spent, and pays a multiple that matches their time.
  */
 const commandFactor = 2;
-/** More than the interpreter lets a script owe, so that it ends at once. */
+/** More than the interpreter lets a script overdraw, so that it stops immediately. */
 const stoppingUnits = 10_000;
 const nameBytesMax = 32;
-/** Names that were used before, because making a text takes longer than comparing it. */
+/** Caches names that were used before, because creating a string is slower than comparing one. */
 const recentNames: string[] = Array<string>(256).fill("");
 const placesMask = 255;
 const lower = (letters: string): string => letters.toLowerCase();
@@ -50,11 +53,11 @@ export class ScriptCommands implements ScriptHost, ScriptSession {
   /** Commands that may add data get OOM. As in Redis, this ends with the script's first write. */
   refusesGrowth = false;
   private readonly args = new Args();
-  /** The error of the last command that ran. The statistics have counted it. */
+  /** The error of the last command that ran. It has already been counted in the statistics. */
   private lastError: string | null = null;
   /** The fuel that the script starts with. */
   readonly fuel: number;
-  /** The count of the budget when that fuel is used up. */
+  /** The budget's count at the point where that fuel runs out. */
   private readonly usedAtEnd: number;
 
   constructor(keyspace: Keyspace, inner: InnerCommands, database: number, mayWrite: boolean) {

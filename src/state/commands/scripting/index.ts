@@ -1,5 +1,5 @@
 /**
- * All commands of this folder.
+ * All scripting commands.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

@@ -110,7 +110,7 @@ export function allLibraries({ internal, budget }: Keyspace, scripts: ScriptRunt
     }));
 }
 
-/** @throws CommandError if a name is in use. Nothing has changed then. */
+/** @throws CommandError if a name is in use. In that case nothing has changed. */
 function checkNames(keyspace: Keyspace, added: readonly Library[], policy: LibraryPolicy): void {
   const stored = keyspace.internal.hash(librariesKey);
   const names = new Set<string>();
@@ -139,7 +139,7 @@ export function addLibraries(
 ): void {
   checkNames(keyspace, added, policy);
   const { internal, budget } = keyspace;
-  // A library that replaces another one passes all functions.
+  // Replacing a library requires a pass over all functions.
   let functionCount = internal.hash(functionsKey).length;
   for (const { functions } of added) functionCount += functions.size;
   const replacing = added.filter(
@@ -148,7 +148,7 @@ export function addLibraries(
   let bytes = 0;
   for (const { name, source, functions } of added) {
     bytes += source.length;
-    // The row of each function names its library.
+    // Each function's row identifies its library.
     for (const each of functions.keys()) bytes += storedBytes(each.length + name.length);
   }
   budget.need(functionCount * (2 * price.change + replacing.length * price.search), bytes);

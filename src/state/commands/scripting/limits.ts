@@ -34,7 +34,7 @@ export interface ScriptLimits {
   readonly subscribers?: SubscribersByChannel | undefined;
 }
 
-/** The arguments of a command as the log contains them. */
+/** The arguments of a command, as stored in the log. */
 export function loggedArgs({ runsScripts }: CommandSpec, args: Args, limits: ScriptLimits): Args {
   if (!runsScripts) return args;
   const { indexRecords, user, subscribers = noSubscribers } = limits;

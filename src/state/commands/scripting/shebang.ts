@@ -6,7 +6,7 @@
 import { CommandError } from "../../keyspace/errors.ts";
 import { flagNames } from "../../lua/register-function.ts";
 
-/** A longer line is no shebang. Splitting it could take all memory. */
+/** A longer line is not treated as a shebang. Splitting it could exhaust memory. */
 export const shebangBytesMax = 10_000;
 
 export interface Shebang {
@@ -17,7 +17,7 @@ export interface Shebang {
   readonly length: number;
 }
 
-/** Null: the source does not begin with `#!`. */
+/** Null if the source does not start with `#!`. */
 export function readShebang(source: Buffer): Shebang | null {
   if (source[0] !== 0x23 || source[1] !== 0x21) return null;
   const end = source.indexOf(10);

@@ -26,7 +26,7 @@ export interface ScriptCounts {
 const evaluatedMax = 500;
 const nameLength = 40;
 
-/** A digest in hexadecimal as bytes; null if it has another length. */
+/** A digest in hexadecimal as bytes; null if its length is wrong. */
 function digestOf(name: string): Buffer | null {
   const digest = Buffer.from(name, "hex");
   return name.length === nameLength && digest.length * 2 === nameLength ? digest : null;
@@ -39,7 +39,7 @@ export function findScript({ internal }: Keyspace, name: string): Buffer | null 
   return value === null ? null : value.subarray(1);
 }
 
-/** Stores a script. @param isKept - By SCRIPT LOAD; otherwise by EVAL. */
+/** Stores a script. @param isKept - True for SCRIPT LOAD, false for EVAL. */
 export function storeScript(
   { internal }: Keyspace,
   name: string,
@@ -60,7 +60,7 @@ export function storeScript(
   if (hash.get(oldest)?.[0] === 0) hash.delete(oldest);
 }
 
-/** Numbers of stored scripts, libraries and functions. */
+/** The number of stored scripts, libraries and functions. */
 export function countScripts({ internal }: Keyspace): ScriptCounts {
   return {
     scripts: internal.hash(scripts).length,

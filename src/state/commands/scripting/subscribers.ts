@@ -1,10 +1,10 @@
-// The subscribers in the last argument of a script's entry. docs/formats/log-entry.md.
+// The subscribers in the last argument of a script's entry. See docs/formats/log-entry.md.
 //
 //   count u8 | count × (of the channel u32 | of patterns u32 | of the shard channel u32 |
 //                       length u8 | name)
 /**
- * The numbers of subscribers that a script sees. Only the leader knows them, so it writes them into
- * the entry. A channel that is not listed has none.
+ * The subscriber counts that a script sees. Only the leader knows them, so it writes them into the
+ * entry. A channel that is not listed has none.
  * @module
  */
 import type { ByteReader, ByteWriter } from "../../../base/bytes.ts";
@@ -16,12 +16,12 @@ export interface Subscribers {
   readonly shard: number;
 }
 
-/** By the name of the channel, one character per byte. */
+/** Keyed by channel name, one character per byte. */
 export type SubscribersByChannel = ReadonlyMap<string, Subscribers>;
 
 export const noSubscribers: SubscribersByChannel = new Map();
 
-/** Limits of the list, and of a name in it. */
+/** Limits on the length of the list and of each name in it. */
 export const channelsMax = 255;
 export const channelBytesMax = 255;
 

@@ -16,7 +16,7 @@ export class ScriptValues implements ScriptArguments {
 
   /**
    * @param countAt - Position of `numkeys`.
-   * @param notInteger - The error for a count that is no integer.
+   * @param notInteger - The error for a count that is not an integer.
    * @throws CommandError
    */
   constructor(args: Args, countAt: number, notInteger?: string) {

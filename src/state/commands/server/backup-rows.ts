@@ -1,5 +1,5 @@
 /**
- * Notes which timeline of its backup this group writes. The leader proposes this write.
+ * Records which backup timeline this group is writing. The leader proposes this write.
  * @module
  */
 import { changeRows } from "./change-rows.ts";

@@ -1,8 +1,8 @@
 /**
- * Makes the writes that change replicated rows of text: the ACL users, and the slots of a group.
+ * Defines the writes that change replicated rows of text: the ACL users, and the slots of a group.
  * Clients cannot call them. Arguments, for each row: name, the text that it must still have, its
- * new text. An empty text stands for no row. If a row has changed in between, nothing changes, and
- * the proposer decides again.
+ * new text. An empty text stands for no row. If a row has changed in the meantime, nothing changes,
+ * and the proposer decides again.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -12,7 +12,7 @@ import type { RowChange, TextRows } from "../../keyspace/stored-rows.ts";
 import type { Args } from "../args.ts";
 import { type CommandSpec, defineCommand } from "../command.ts";
 
-/** The reply if a row has another text than expected. */
+/** The reply if a row's text is not the expected one. */
 export const rowsChanged = "ERR a row has changed in between";
 
 /** @throws StrongroomError FORMAT_RANGE. Replicas must not differ, so the node halts. */

@@ -29,7 +29,7 @@ const own = {
 } as const;
 
 interface ErasedKeys {
-  /** The progress of the search. Nothing changes if the row has another text by then. */
+  /** The progress of the search. Nothing changes if the row has been modified by then. */
   readonly row: RowChange;
   /** The id of the keyspace, which a SWAPDB does not change. */
   readonly keyspaceId: number;
@@ -63,7 +63,8 @@ export const erasedKeys = defineCommand<ErasedKeys>({
     const slots = new SlotState(keyspace.slots.all);
     const moves = slots.sources.flatMap((source) => slots.incoming(source) ?? []);
     for (const key of number < 0 ? [] : keys) {
-      // The source of a move edits its copies in parts. It deletes them when it erases its keys.
+      // The source of a slot migration edits its copies in parts. It deletes them when it erases
+      // its keys.
       if (moves.some((move) => move.state === "receiving" && move.slots[slotOf(key)] === 1))
         continue;
       const db = keyspace.database(number);

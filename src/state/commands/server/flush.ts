@@ -1,6 +1,6 @@
 /**
  * The arguments of FLUSHDB, FLUSHALL, SCRIPT FLUSH and FUNCTION FLUSH. ASYNC and SYNC are
- * equivalent: a flush replaces the contents at once and reclaims the records in the background.
+ * equivalent: a flush replaces the contents immediately and reclaims the records in the background.
  * @module
  */
 import type { Args } from "../args.ts";

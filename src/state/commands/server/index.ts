@@ -1,5 +1,5 @@
 /**
- * All commands for whole databases, for the table of commands.
+ * All commands for whole databases, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

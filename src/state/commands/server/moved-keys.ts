@@ -1,8 +1,8 @@
 /**
- * Writes or deletes keys of slots that move between groups. The nodes propose this write. Clients
- * cannot call it. Arguments: name, expected text and new text of a row of the slots; then for each
- * key its name, its expiry in ms since 1970 (0: none) and its payload. Nothing changes if the row
- * has another text by then, so a write that comes late or twice has no effect.
+ * Writes or deletes keys in slots that are migrating between groups. The nodes propose this write.
+ * Clients cannot call it. Arguments: name, expected text and new text of a row of the slots; then
+ * for each key its name, its expiry in ms since 1970 (0: none) and its payload. Nothing changes if
+ * the row has been modified by then, so a late or duplicate write has no effect.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -20,7 +20,7 @@ export interface MovedKey {
   readonly key: Buffer;
   /** In ms since 1970; 0: none. */
   readonly expireAt: number;
-  /** A DUMP payload, or edits of the present value. Empty: the key does not exist. */
+  /** A DUMP payload, or edits of the current value. Empty if the key does not exist. */
   readonly payload: Buffer;
 }
 
@@ -49,7 +49,7 @@ function parse(args: Args): Parsed {
   return { row: { name: args.text(0), from: args.text(1), to: args.text(2) }, keys };
 }
 
-/** Null: the key does not exist. @throws CommandError */
+/** Null if the key does not exist. @throws CommandError */
 function loadedFrom({ payload }: MovedKey): LoadedValue | ValueEdits | null {
   if (payload.length === 0) return null;
   if (areEdits(payload)) return decodeEdits(payload);

@@ -1,5 +1,5 @@
 /**
- * Changes the slots of this group. The leader proposes this write. The row `owned` has the slots
+ * Changes the slots of this group. The leader proposes this write. The `owned` row lists the slots
  * that the group owns.
  * @module
  */

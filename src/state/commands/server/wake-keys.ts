@@ -1,6 +1,6 @@
 /**
- * Looks again at the clients that wait for some keys, because time has passed. Their node proposes
- * this write. Clients cannot call it. Arguments: the keys.
+ * Re-evaluates the clients that are blocked on the given keys, because time has passed. Their node
+ * proposes this write. Clients cannot call it. Arguments: the keys.
  * @module
  */
 import { defineCommand } from "../command.ts";

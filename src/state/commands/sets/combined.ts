@@ -1,5 +1,5 @@
 /**
- * Shared code of SINTER, SUNION and SDIFF.
+ * Code shared by SINTER, SUNION and SDIFF.
  * @module
  */
 import type { Reply } from "../../../resp/reply.ts";

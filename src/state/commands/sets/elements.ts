@@ -1,6 +1,6 @@
 /**
- * Writes members of a set to a reply, and takes out random ones. The visitors exist once and use
- * variables, so that a command creates no closure.
+ * Writes members of a set to a reply, and removes random ones. The visitors are shared and use
+ * module variables, so that a command creates no closure.
  * @module
  */
 

@@ -1,5 +1,5 @@
 /**
- * All commands of sets, for the table of commands.
+ * All set commands, for the command table.
  * @module
  */
 import type { CommandSpec } from "../command.ts";

@@ -26,7 +26,7 @@ function each(set: SetView, visit: (member: Buffer) => unknown): void {
   set.visit(0, set.length, (buffer, start, end) => visit(buffer.subarray(start, end)));
 }
 
-/** In numeric order if Redis would return the members so. */
+/** In numeric order if Redis would return the members that way. */
 function ordered(members: Members): Members {
   const { length, bytes, starts, ends } = members;
   if (length > integersMax) return members;

@@ -20,7 +20,7 @@ export const sadd = defineCommand<Args>({
   isShort: always,
   group: "set",
   since: "1.0.0",
-  summary: "Puts members into a set and counts the new ones",
+  summary: "Adds members to a set and counts the new ones",
   complexity: "O(log N) per member",
   arguments: "key@0 member*",
   parse: (args) => args,

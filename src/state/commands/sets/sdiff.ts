@@ -19,7 +19,7 @@ export const sdiff = defineCommand<Buffer[]>({
   tips: ["nondeterministic_output_order"],
   group: "set",
   since: "1.0.0",
-  summary: "Lists the members that only the first named set has",
+  summary: "Lists the members that are only in the first set",
   complexity: "O(keys * log N) per member of the first set",
   arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),

@@ -19,7 +19,7 @@ export const sinter = defineCommand<Buffer[]>({
   tips: ["nondeterministic_output_order"],
   group: "set",
   since: "1.0.0",
-  summary: "Lists the members that are in every named set",
+  summary: "Lists the members that are in all of the given sets",
   complexity: "O(keys * log N) per member of the smallest set",
   arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),

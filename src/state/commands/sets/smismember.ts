@@ -1,7 +1,7 @@
 /**
  * SMISMEMBER key member [member ...]
  *
- * Reply: an array with 1 for each member that the set contains, and 0 for each other.
+ * Reply: an array with 1 for each member that the set contains, and 0 for each that it does not.
  * https://redis.io/docs/latest/commands/smismember/
  * @module
  */

@@ -63,7 +63,7 @@ export const spop = defineCommand<Parsed>({
   isShort: ({ count }) => count < 0,
   group: "set",
   since: "1.0.0",
-  summary: "Takes members out of a set at random",
+  summary: "Pops random members from a set",
   complexity: "O(log N) per member",
   arguments: "key@0 count:integer^3.2.0?",
   parse,

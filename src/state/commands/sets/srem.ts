@@ -19,7 +19,7 @@ export const srem = defineCommand<Args>({
   isShort: always,
   group: "set",
   since: "1.0.0",
-  summary: "Takes members out of a set",
+  summary: "Deletes members from a set",
   complexity: "O(log N) per member",
   arguments: "key@0 member*",
   parse: (args) => args,

@@ -26,7 +26,7 @@ export const sscan = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "set",
   since: "2.8.0",
-  summary: "Reads a set, a part per call",
+  summary: "Reads a set incrementally",
   complexity: "O(log N + COUNT) per call",
   arguments: "key@0 cursor:integer pattern:pattern=MATCH? count:integer=?",
   parse: (args) => ({ key: args.bytes(0), cursor: scanCursor(args, 1), args }),

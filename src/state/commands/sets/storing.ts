@@ -1,5 +1,5 @@
 /**
- * Shared code of SINTERSTORE, SUNIONSTORE and SDIFFSTORE. The destination may be one of the
+ * Code shared by SINTERSTORE, SUNIONSTORE and SDIFFSTORE. The destination may be one of the
  * sources.
  * @module
  */

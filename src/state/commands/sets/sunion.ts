@@ -19,7 +19,7 @@ export const sunion = defineCommand<Buffer[]>({
   tips: ["nondeterministic_output_order"],
   group: "set",
   since: "1.0.0",
-  summary: "Lists the members that are in any named set",
+  summary: "Lists the members that are in any of the given sets",
   complexity: "O(members of all sets)",
   arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),

@@ -1,5 +1,5 @@
 /**
- * Shared code of ZADD and ZINCRBY, which have the same grammar after the key in Redis:
+ * Code shared by ZADD and ZINCRBY, which have the same grammar after the key in Redis:
  *
  *     [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]
  *

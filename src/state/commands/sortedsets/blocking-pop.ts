@@ -1,5 +1,5 @@
 /**
- * Shared code of BZPOPMIN and BZPOPMAX.
+ * Code shared by BZPOPMIN and BZPOPMAX.
  * @module
  */
 import type { Args } from "../args.ts";

@@ -13,7 +13,7 @@ export interface ScoreBound {
 }
 
 export interface MemberBound {
-  /** "-": before all members. "+": after all members. "": `member` counts. */
+  /** "-": before all members. "+": after all members. "": `member` is the bound. */
   readonly end: "-" | "+" | "";
   readonly member: Buffer;
   readonly exclusive: boolean;
@@ -22,7 +22,7 @@ export interface MemberBound {
 const openParenthesis = 0x28;
 const openBracket = 0x5b;
 const none = Buffer.alloc(0);
-/** isspace of C. */
+/** C's isspace. */
 const leadingSpace = /^[ \t-\r]+/;
 
 /** Like strtod, which accepts leading space and empty text, and stops at a zero byte. */

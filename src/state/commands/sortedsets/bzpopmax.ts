@@ -20,7 +20,7 @@ export const bzpopmax = defineBlocking<BlockingPop>({
   frees: true,
   group: "sorted-set",
   since: "5.0.0",
-  summary: "Takes the highest member of one of several sorted sets, or waits for one",
+  summary: "Pops the highest member of one of several sorted sets, or waits for one",
   complexity: "O(keys + log N)",
   arguments: "key@0* timeout:double",
   parse: parseBlockingPop,

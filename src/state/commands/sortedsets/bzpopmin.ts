@@ -20,7 +20,7 @@ export const bzpopmin = defineBlocking<BlockingPop>({
   frees: true,
   group: "sorted-set",
   since: "5.0.0",
-  summary: "Takes the lowest member of one of several sorted sets, or waits for one",
+  summary: "Pops the lowest member of one of several sorted sets, or waits for one",
   complexity: "O(keys + log N)",
   arguments: "key@0* timeout:double",
   parse: parseBlockingPop,

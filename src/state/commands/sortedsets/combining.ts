@@ -1,6 +1,6 @@
 /**
- * Union, intersection and difference of sorted sets. Scores are added in the order of Redis, from
- * the smallest input to the largest, because the order affects rounding.
+ * Union, intersection and difference of sorted sets. Scores are added in the same order as in
+ * Redis, from the smallest input to the largest, because the order affects rounding.
  * @module
  */
 
@@ -26,7 +26,7 @@ function bySize(inputs: readonly Input[]): Input[] {
   return [...inputs].sort((a, b) => a.elements.length - b.elements.length);
 }
 
-/** Pays for the order of scores, which the reply or the new key needs. */
+/** Charges for sorting by score, which the reply or the new key needs. */
 function paid(budget: Budget, rows: Members): Members {
   budget.pay(sortingUnits(rows.length, rows.usedBytes));
   return rows;
@@ -69,7 +69,7 @@ export function intersectionOf(inputs: Inputs): Members {
   return paid(budget, rows);
 }
 
-/** @param limit - The count ends here; 0: no limit. */
+/** @param limit - Counting stops here. 0 means no limit. */
 export function intersectionSize(all: readonly Elements[], limit: number): number {
   const inputs = all.map((elements) => ({ elements, weight: 1 }));
   let size = 0;

@@ -21,7 +21,7 @@ import { syntaxError } from "../errors.ts";
 export interface Elements {
   readonly length: number;
   each(visitor: ScoredVisitor): void;
-  /** NaN: no such member. */
+  /** NaN if there is no such member. */
   score(member: Buffer): number;
 }
 
@@ -42,7 +42,7 @@ export interface Inputs {
 export interface InputCall {
   readonly keys: readonly Buffer[];
   readonly args: Args;
-  /** Index of the first option in args. Redis parses options after the look-up of the keys. */
+  /** Index of the first option in args. Redis parses options after looking up the keys. */
   readonly optionsAt: number;
 }
 
@@ -105,7 +105,7 @@ function elementsOf(db: Database, key: Buffer): Elements {
   };
 }
 
-/** Opens each key once, because a second view of a key ends the first one. */
+/** Opens each key once, because a second view of a key invalidates the first one. */
 export function openInputs({ keyspace, db }: CommandContext, keys: readonly Buffer[]): Elements[] {
   countingHits(keyspace, () => {
     for (const key of keys) {

@@ -53,7 +53,7 @@ export function removeFromEnd(
 
 export interface PopCall {
   readonly key: Buffer;
-  /** Null: one element, and no arrays within the array in RESP3. */
+  /** Null means one element, without nested arrays in RESP3. */
   readonly count: number | null;
 }
 
@@ -107,7 +107,10 @@ function positive(args: Args, at: number, error: string): number {
   return value;
 }
 
-/** Call it before the reply. @throws OverBudget if the request cannot afford so many elements. */
+/**
+ * Call before writing the reply. @throws OverBudget if the request cannot afford that many
+ * elements.
+ */
 export function requirePopBudget(db: Database, elements: SortedSetView, countMax: number): void {
   const count = Math.min(countMax, elements.length);
   if (count <= 1) return;

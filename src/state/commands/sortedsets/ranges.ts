@@ -1,5 +1,5 @@
 /**
- * Shared grammar of ZRANGE, ZRANGESTORE and the older commands for one kind of range:
+ * Grammar shared by ZRANGE, ZRANGESTORE and the older commands for one kind of range:
  *
  *     key min max [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]
  *
@@ -17,7 +17,7 @@ import { partByMember } from "./members.ts";
 import { type Limit, noLimit, type Part, partByRank, partByScore } from "./parts.ts";
 import { formOf, writePart } from "./writing.ts";
 
-/** The option that each command already implies. Null: the option decides. */
+/** The option that each command already implies. Null if the arguments decide. */
 export interface Implied {
   readonly by: "rank" | "score" | "member" | null;
   readonly reverse: boolean | null;

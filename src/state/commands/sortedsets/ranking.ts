@@ -1,5 +1,5 @@
 /**
- * Shared code of ZRANK and ZREVRANK.
+ * Code shared by ZRANK and ZREVRANK.
  * @module
  */
 import type { Reply } from "../../../resp/reply.ts";

@@ -1,9 +1,8 @@
 /**
  * ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]
  *
- * Reply: the number of new members; with CH of new and changed ones. With INCR the new score, or
- * nil if an option excluded the member.
- * https://redis.io/docs/latest/commands/zadd/
+ * Reply: the number of new members; with CH, the number of new and changed members. With INCR, the
+ * new score, or nil if an option excluded the member. https://redis.io/docs/latest/commands/zadd/
  * @module
  */
 import { always, defineCommand } from "../command.ts";
@@ -18,7 +17,7 @@ export const zadd = defineCommand<Addition>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
-  // With INCR the reply is the score. Redis asks only for permission to write.
+  // With INCR the reply is the score. Redis requires only write permission.
   keyFlags: (args) => (increments(args) ? "RW access update" : "RW update"),
   isShort: always,
   group: "sorted-set",

@@ -17,7 +17,7 @@ export const zlexcount = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "2.8.9",
-  summary: "Counts the members between two names",
+  summary: "Counts the members in a lexicographic range",
   complexity: "O(log N)",
   arguments: "key@0 min max",
   parse: (args) => parseRange(args, 0, { by: "member", reverse: false }),

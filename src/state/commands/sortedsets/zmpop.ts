@@ -19,7 +19,7 @@ export const zmpop = defineCommand<MultiPopCall>({
   frees: true,
   group: "sorted-set",
   since: "7.0.0",
-  summary: "Takes members from the first of several sorted sets that has any",
+  summary: "Pops members from the first non-empty sorted set of several",
   complexity: "O(keys), and O(log N) per member",
   arguments: "numkeys:integer key@0* where{min=|max=} count:integer=?",
   parse: (args) => parseMultiPop(args, 0),

@@ -19,7 +19,7 @@ export const zpopmax = defineCommand<PopCall>({
   frees: true,
   group: "sorted-set",
   since: "5.0.0",
-  summary: "Takes members from the high end of a sorted set",
+  summary: "Pops members from the high end of a sorted set",
   complexity: "O(log N) per member",
   arguments: "key@0 count:integer?",
   parse: parsePop,

@@ -1,7 +1,7 @@
 /**
  * ZRANDMEMBER key [count [WITHSCORES]]
  *
- * Reply: a random member, or nil if the key is absent. With a positive count: an array of different
+ * Reply: a random member, or nil if the key is absent. With a positive count: an array of distinct
  * members. With a negative one: an array of exactly -count members, with repetitions.
  * https://redis.io/docs/latest/commands/zrandmember/
  * @module

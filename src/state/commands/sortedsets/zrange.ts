@@ -2,9 +2,8 @@
  * ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]
  *
  * Reply: the members from start to stop in ascending order; with REV in descending order. The ends
- * are positions, which count from the end if they are negative. With BYSCORE and BYLEX they are
- * those of ZRANGEBYSCORE and ZRANGEBYLEX.
- * https://redis.io/docs/latest/commands/zrange/
+ * are positions, which count from the end if they are negative. With BYSCORE and BYLEX they work as
+ * in ZRANGEBYSCORE and ZRANGEBYLEX. https://redis.io/docs/latest/commands/zrange/
  * @module
  */
 import { defineCommand } from "../command.ts";
@@ -20,7 +19,7 @@ export const zrange = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Reads the members between two positions, scores or names",
+  summary: "Reads the members in a range of positions, scores or values",
   complexity: "O(log N + members of the reply)",
   arguments:
     "key@0 start stop sortby^6.2.0?{byscore=|bylex=} rev=^6.2.0? limit=^6.2.0?{" +

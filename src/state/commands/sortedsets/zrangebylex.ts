@@ -19,7 +19,7 @@ export const zrangebylex = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   group: "sorted-set",
   since: "2.8.9",
-  summary: "Reads the members between two names, lowest first",
+  summary: "Reads the members in a lexicographic range, lowest first",
   complexity: "O(log N + members of the reply)",
   arguments: "key@0 min max limit=?{offset:integer count:integer}",
   deprecated: { since: "6.2.0", use: "ZRANGE" },

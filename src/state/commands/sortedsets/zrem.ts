@@ -19,7 +19,7 @@ export const zrem = defineCommand<KeyAndMembers>({
   isShort: always,
   group: "sorted-set",
   since: "1.2.0",
-  summary: "Takes members out of a sorted set",
+  summary: "Deletes members from a sorted set",
   complexity: "O(log N) per member",
   arguments: "key@0 member*",
   parse: keyAndMembers,

@@ -21,7 +21,7 @@ export const zremrangebylex = defineCommand<Range>({
   ranges: true,
   group: "sorted-set",
   since: "2.8.9",
-  summary: "Deletes the members between two names",
+  summary: "Deletes the members in a lexicographic range",
   complexity: "O(log N) per removed member",
   arguments: "key@0 min max",
   parse: (args) => parseRange(args, 0, { by: "member", reverse: false }),

@@ -29,7 +29,7 @@ export const zscan = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "sorted-set",
   since: "2.8.0",
-  summary: "Reads a sorted set, a part per call",
+  summary: "Reads a sorted set incrementally",
   complexity: "O(log N + COUNT) per call",
   arguments: "key@0 cursor:integer pattern:pattern=MATCH? count:integer=? noscores=?",
   parse: (args) => ({ key: args.bytes(0), cursor: scanCursor(args, 1), args }),

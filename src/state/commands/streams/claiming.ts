@@ -1,5 +1,5 @@
 /**
- * Gives pending entries to another consumer, for XCLAIM and XAUTOCLAIM.
+ * Transfers pending entries to another consumer, for XCLAIM and XAUTOCLAIM.
  * @module
  */
 
@@ -25,7 +25,7 @@ interface ClaimOptions {
   readonly justIds: boolean;
 }
 
-/** An entry that XNACK has released counts as idle for any time. */
+/** An entry that XNACK has released satisfies any minimum idle time. */
 export const isIdle = (
   { consumer, deliveredMs }: Pending,
   minIdleMs: number,
@@ -33,7 +33,7 @@ export const isIdle = (
 ): boolean => minIdleMs === 0 || consumer === noConsumer || nowMs - deliveredMs >= minIdleMs;
 
 /**
- * The reply contains entries, unless JUSTID is given. Redis asks only for permission to write.
+ * The reply contains entries, unless JUSTID is given. Redis requires only write permission.
  * @param first - Index of the first argument that can be an option.
  */
 export function claimFlags(args: Args, first: number, change: "update" | "delete"): string {
@@ -58,15 +58,15 @@ export class Claim {
     this.options = options;
   }
 
-  /** Number of entries that were taken. */
+  /** Number of entries that were claimed. */
   get count(): number {
     return this.ids.length;
   }
 
   /**
-   * Takes an entry, unless it was delivered too recently.
+   * Claims an entry, unless it was delivered too recently.
    * @param old - Null if it is not pending.
-   * @param retryCount - New number of deliveries; -1: one more.
+   * @param retryCount - New number of deliveries, or -1 to increment it.
    */
   take(id: Buffer, old: Pending | null, retryCount = -1n): void {
     const { db, group } = this;
@@ -78,7 +78,7 @@ export class Claim {
     this.ids.push(id);
   }
 
-  /** Saves the group, and writes the entries that were taken. */
+  /** Saves the group, and writes the entries that were claimed. */
   finish(reply: Reply): void {
     if (this.ids.length > 0) endDelivery(this.db, this.key, this.group, this.consumer);
     reply.array(this.ids.length);

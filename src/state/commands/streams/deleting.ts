@@ -1,5 +1,5 @@
 /**
- * Shared code of XDELEX and XACKDEL:
+ * Code shared by XDELEX and XACKDEL:
  *
  *     [KEEPREF | DELREF | ACKED] IDS numids id [id ...]
  *

@@ -35,13 +35,16 @@ export interface Delivery {
   readonly count: number;
   /** The entries do not become pending. */
   readonly acknowledges: boolean;
-  /** Pending entries that are idle for so many ms come before new ones. Null: none does. */
+  /**
+   * Pending entries that have been idle for this many ms are delivered before new ones. Null
+   * disables this.
+   */
   readonly claimMs: number | null;
-  /** The consumer gets its pending entries with higher ids again. Null: it gets new entries. */
+  /** Redelivers the consumer's pending entries with higher ids. If null, it gets new entries. */
   readonly after: Buffer | null;
 }
 
-/** Call it after a consumer has received entries that are pending now. */
+/** Call after a consumer has received entries that are now pending. */
 export function endDelivery(db: Database, key: Buffer, group: Group, consumer: Consumer): void {
   consumer.activeMs = db.nowMs;
   group.saveConsumer(consumer);
@@ -115,19 +118,19 @@ export function deliverAgain(db: Database, delivery: Delivery, after: Buffer): F
   return { key, stream, start, count: history.length, history };
 }
 
-/** Units and bytes of one entry that becomes pending, or gets another owner. */
+/** Units and bytes of one entry that becomes pending, or changes its owner. */
 const deliveryUnits = 5 * price.change + 16 * price.search;
 const deliveryBytes = 300;
 
-/** A delivery passes an entry to claim it, to make it pending, and to reply with it. */
+/** A delivery visits an entry to claim it, to make it pending, and to reply with it. */
 const passes = 3;
-/** It writes the records with the names of the group and of the consumer at most so often. */
+/** Maximum number of times that it writes the records containing the group and consumer names. */
 const nameWrites = 3;
 
 /**
  * @param units - Further work of the command.
  * @param bytes - Further changes of the command.
- * @throws OverBudget if the request cannot afford to deliver or claim so many entries.
+ * @throws OverBudget if the request cannot afford to deliver or claim that many entries.
  */
 export function requireDeliveryBudget(db: Database, count: number, units = 0, bytes = 0): void {
   db.budget.need(count * deliveryUnits + units, count * deliveryBytes + bytes);
@@ -135,7 +138,7 @@ export function requireDeliveryBudget(db: Database, count: number, units = 0, by
 
 /**
  * Reads the entries that the deliveries of one command will write to the reply, which must not fail
- * later. Call it before the first change.
+ * later. Call before the first change.
  * @throws OverBudget if the request cannot afford all of them.
  */
 export function requireBudgetForAll(db: Database, deliveries: readonly Delivery[]): void {
@@ -157,7 +160,7 @@ export function requireBudgetForAll(db: Database, deliveries: readonly Delivery[
   requireDeliveryBudget(db, count, units, nameBytes);
 }
 
-/** @returns the most entries whose records the delivery changes. */
+/** @returns the maximum number of entries whose records the delivery changes. */
 function readFirst(delivery: Delivery, nowMs: number): number {
   const { group, consumer, count, claimMs, after } = delivery;
   const { stream } = group;
@@ -176,7 +179,7 @@ function readFirst(delivery: Delivery, nowMs: number): number {
 }
 
 /**
- * The same for a stream that the command has named before. The earlier deliveries decide which
+ * The same for a stream that the command has already listed. The earlier deliveries decide which
  * entries this one gets, so it reads all that can be pending by then.
  */
 function readRepeated({ group, count }: Delivery, repeats: number): number {

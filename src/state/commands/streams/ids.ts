@@ -12,7 +12,7 @@ const u64Max = 2n ** 64n - 1n;
 const invalidId = (): CommandError =>
   new CommandError("ERR Invalid stream ID specified as stream command argument");
 
-/** Argument i, up to a zero byte, at which Redis ends it. */
+/** Argument i, truncated at a zero byte as in Redis. */
 function textAt(args: Args, i: number): string {
   if (args.length(i) > textBytesMax) throw invalidId();
   return args.text(i).split("\0", 1)[0];

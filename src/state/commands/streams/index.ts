@@ -1,5 +1,5 @@
 /**
- * All commands of streams, for the table of commands.
+ * All stream commands, for the command table.
  * @module
  */
 

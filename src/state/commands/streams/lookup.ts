@@ -10,7 +10,7 @@ import { openStream, type Stream } from "../../keyspace/streams/stream.ts";
 import { ByteNames } from "../distinct.ts";
 import { nameInError, noSuchKey } from "../errors.ts";
 
-/** Opens each key of a command once, because a second view of a key ends the first one. */
+/** Opens each key of a command once, because a second view of a key invalidates the first one. */
 export function openedOnce<Opened>(open: (key: Buffer) => Opened): (key: Buffer) => Opened {
   const names = new ByteNames();
   const opened = new Map<string, Opened>();

@@ -10,7 +10,7 @@ import { xxh3, xxh3Units } from "../xxh3.ts";
 
 export interface GivenMessage {
   readonly producer: Buffer;
-  /** Null: the fields decide. */
+  /** If null, the id is derived from the fields. */
   readonly name: Buffer | null;
 }
 
@@ -38,7 +38,7 @@ export function messageAt(
 }
 
 /**
- * Without a name, a message is a hash of its fields, in any order.
+ * Without a name, a message is identified by a hash of its fields, in any order.
  * @param fields - Name, value, name, value …
  * @throws OverBudget
  */

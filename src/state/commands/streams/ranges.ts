@@ -1,5 +1,5 @@
 /**
- * Shared code of XRANGE and XREVRANGE.
+ * Code shared by XRANGE and XREVRANGE.
  * @module
  */
 

@@ -19,7 +19,7 @@ export interface ReadCall {
   readonly idsAt: number;
   /** 0: no limit. */
   readonly count: number;
-  /** Milliseconds, 0: no limit; null: do not wait. */
+  /** Milliseconds. 0 means no limit, and null means not to wait. */
   readonly blockMs: number | null;
   /** Null without CLAIM. */
   readonly claimMs: number | null;

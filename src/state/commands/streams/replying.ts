@@ -8,7 +8,7 @@ import { idText } from "../../keyspace/streams/ids.ts";
 import type { Stream } from "../../keyspace/streams/stream.ts";
 import { part, writeEntryOf, writeRange } from "./writing.ts";
 
-/** A pending entry that a read with CLAIM has taken, and its state before. */
+/** A pending entry that a read with CLAIM has claimed, and its previous state. */
 export interface Claimed {
   readonly id: Buffer;
   readonly idleMs: number;

@@ -14,7 +14,7 @@ import type { Trim } from "../../keyspace/streams/trim.ts";
 import type { Args } from "../args.ts";
 import { idAt } from "./ids.ts";
 
-/** Gives an approximate trim without LIMIT the server's default. Call it when the command runs. */
+/** Gives an approximate trim without LIMIT the server's default. Call when the command runs. */
 export function withLimit(trim: Trim, limits: EncodingLimits): Trim {
   return trim.limit < 0 ? { ...trim, limit: limits.streamTrimEntries } : trim;
 }
@@ -22,7 +22,7 @@ export function withLimit(trim: Trim, limits: EncodingLimits): Trim {
 const twoStrategies =
   "ERR syntax error, MAXLEN and MINID options at the same time are not compatible";
 
-/** The rule for references that argument i names. */
+/** The reference policy that argument i selects. */
 export const ruleAt = (args: Args, i: number): ReferenceRule | undefined =>
   referenceRules.find((word) => args.is(i, word));
 

@@ -44,7 +44,7 @@ export function writeRange(stream: Stream, range: EntryRange, reply: Reply, reve
 /**
  * Writes the entry with this id.
  * @param more - Number of elements that the caller adds to its array.
- * @returns false if there is none. Nothing was written then.
+ * @returns false if there is none. In that case nothing was written.
  */
 export function writeEntryOf({ records }: Stream, id: Buffer, reply: Reply, more = 0): boolean {
   const fields = records.get(section.entries, id);

@@ -23,7 +23,7 @@ export const xack = defineCommand<Args>({
   isShort: always,
   group: "stream",
   since: "5.0.0",
-  summary: "Confirms delivered entries, so that they are no longer pending",
+  summary: "Acknowledges delivered entries, so that they are no longer pending",
   complexity: "O(log N) per id",
   arguments: "key@0 group id*",
   // Redis checks the ids only if the group exists.

@@ -24,7 +24,7 @@ export const xackdel = defineCommand<Args>({
   argumentUnits: 600,
   group: "stream",
   since: "8.2.0",
-  summary: "Confirms delivered entries and deletes them",
+  summary: "Acknowledges delivered entries and deletes them",
   complexity: "O(log N) per id and group",
   arguments: "key@0 group condition?{keepref=|delref=|acked=} ids={numids:integer id*}",
   // Redis checks the type of the key first.

@@ -25,7 +25,7 @@ import { TrimOptions, withLimit } from "./trimming.ts";
 
 interface Parsed {
   readonly key: Buffer;
-  /** Null: the time of the entry decides. */
+  /** If null, the id comes from the log entry's time. */
   readonly given: GivenId | null;
   readonly createsKey: boolean;
   readonly trim: Trim | null;
@@ -79,7 +79,7 @@ function nextId(last: Buffer, given: GivenId | null, nowMs: number): Buffer {
   let { id } = given;
   if (!given.hasSequence && id.compare(last, 0, 8, 0, 8) === 0) {
     const next = idAfter(last) as Buffer;
-    // No sequence number may be left for the time.
+    // The sequence numbers for this time may be exhausted.
     if (next.compare(last, 0, 8, 0, 8) === 0) id = next;
   }
   if (id.compare(last) <= 0)
@@ -135,14 +135,14 @@ export const xadd = defineCommand<Parsed>({
   ],
   tips: ["nondeterministic_output"],
   argumentUnits: 120,
-  // Without LIMIT, an approximate trim removes a bounded number of neighbours.
+  // Without LIMIT, an approximate trim removes a bounded number of adjacent entries.
   isShort: ({ trim, sent }) =>
     sent === null && (trim === null || (trim.limit < 0 && trim.rule === "keepref")),
   appends: ({ trim, sent }) => trim === null && sent === null,
   wakes: true,
   group: "stream",
   since: "5.0.0",
-  summary: "Writes an entry at the end of a stream, and can trim the stream",
+  summary: "Appends an entry to a stream, and optionally trims the stream",
   complexity: "O(log N + trimmed entries)",
   arguments:
     "key@0 nomkstream=^6.2.0? condition?{keepref=|delref=|acked=} idmp^8.6.0?{" +

@@ -1,10 +1,9 @@
 /**
  * XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]
  *
- * Gives pending entries from `start` on to another consumer. Reply: the id at which the next call
- * continues (0-0 at the end), the entries or their ids, and the ids of deleted entries, which are
- * not pending any more.
- * https://redis.io/docs/latest/commands/xautoclaim/
+ * Transfers pending entries, starting at `start`, to another consumer. Reply: the id at which the
+ * next call continues (0-0 at the end), the entries or their ids, and the ids of deleted entries,
+ * which are no longer pending. https://redis.io/docs/latest/commands/xautoclaim/
  * @module
  */
 
@@ -32,7 +31,7 @@ interface Parsed {
   readonly justIds: boolean;
 }
 
-/** Redis examines at most so many pending entries for each entry that is wanted. */
+/** Maximum number of pending entries that Redis examines per requested entry. */
 const attemptsPerEntry = 10;
 
 /** Redis allocates 16 bytes for each. */

@@ -1,9 +1,8 @@
 /**
  * XCFGSET key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]
  *
- * Sets for how long, and for how many messages of each producer, XADD recognises a repetition. A
- * change forgets all messages. Reply: OK.
- * https://redis.io/docs/latest/commands/xcfgset/
+ * Sets for how long, and for how many messages of each producer, XADD recognises a duplicate. A
+ * change forgets all messages. Reply: OK. https://redis.io/docs/latest/commands/xcfgset/
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
@@ -45,7 +44,7 @@ export const xcfgset = defineCommand<Args>({
   ranges: true,
   group: "stream",
   since: "8.6.0",
-  summary: "Sets how long a stream recognises repeated messages",
+  summary: "Sets how long a stream recognises duplicate messages",
   complexity: "O(log N + remembered messages)",
   arguments: "key@0 idmp-duration:integer=? idmp-maxsize:integer=?",
   // Redis checks the options only if the key exists.

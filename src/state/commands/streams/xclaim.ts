@@ -1,8 +1,8 @@
 /**
- * XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-ms]
- * [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]
+ * XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-ms] [RETRYCOUNT
+ * count] [FORCE] [JUSTID] [LASTID id]
  *
- * Gives pending entries to another consumer. Reply: an array of the entries, or of their ids.
+ * Transfers pending entries to another consumer. Reply: an array of the entries, or of their ids.
  * https://redis.io/docs/latest/commands/xclaim/
  * @module
  */
@@ -23,7 +23,7 @@ interface Options {
   readonly ids: readonly Buffer[];
   /** -1: now. */
   deliveredMs: number;
-  /** -1: one more, unless only ids are wanted. */
+  /** -1 increments the count, unless only ids are requested. */
   retryCount: bigint;
   force: boolean;
   justIds: boolean;
@@ -32,7 +32,7 @@ interface Options {
 
 const invalid = (what: string): string => `ERR Invalid ${what} argument for XCLAIM`;
 
-/** The ids from argument 4 on, up to the first argument that is none. */
+/** The ids from argument 4 onward, up to the first argument that is not an id. */
 function leadingIds(args: Args): Buffer[] {
   const ids: Buffer[] = [];
   try {
@@ -75,7 +75,7 @@ function run(db: Database, args: Args, reply: Reply): void {
   const minIdleMs = Math.max(0, args.long(3, invalid("min-idle-time")));
   const options = optionsOf(args, db.nowMs);
   const { ids, force, justIds, lastId, retryCount } = options;
-  // An id of a long entry may be given many times. The reply reads the entries again.
+  // The id of a long entry may be given many times. The reply reads the entries again.
   const { budget } = db;
   const { used } = budget;
   if (!justIds) budget.reading(() => ids.filter((id) => group.stream.read(id)));
@@ -107,7 +107,7 @@ export const xclaim = defineCommand<Args>({
   argumentUnits: 300,
   group: "stream",
   since: "5.0.0",
-  summary: "Hands the named pending entries to another consumer",
+  summary: "Hands the given pending entries to another consumer",
   complexity: "O(log N) per id",
   arguments:
     "key@0 group consumer min-idle-time id* ms:integer=IDLE? " +

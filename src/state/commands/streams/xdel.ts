@@ -1,7 +1,7 @@
 /**
  * XDEL key id [id ...]
  *
- * Reply: the number of deleted entries. The key remains without entries.
+ * Reply: the number of deleted entries. The key remains even if no entries are left.
  * https://redis.io/docs/latest/commands/xdel/
  * @module
  */

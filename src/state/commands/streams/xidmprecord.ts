@@ -1,9 +1,8 @@
 /**
  * XIDMPRECORD key pid iid id
  *
- * Notes that an entry is the message `iid` of the producer `pid`, as XADD with IDMP does. The
- * append-only files of Redis contain it. Reply: OK.
- * https://redis.io/docs/latest/commands/xidmprecord/
+ * Records that an entry is the message `iid` of the producer `pid`, as XADD with IDMP does. Redis's
+ * append-only files contain it. Reply: OK. https://redis.io/docs/latest/commands/xidmprecord/
  * @module
  */
 import { CommandError } from "../../keyspace/errors.ts";
@@ -21,7 +20,7 @@ export const xidmprecord = defineCommand<Produced & { readonly key: Buffer }>({
   keySpecs: [{ flags: "RW update" }],
   group: "stream",
   since: "8.6.2",
-  summary: "Notes which message of a producer an entry is",
+  summary: "Associates an entry with a producer's message",
   complexity: "O(log N)",
   arguments: "key@0 pid iid stream-id",
   parse(args) {

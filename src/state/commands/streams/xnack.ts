@@ -1,8 +1,8 @@
 /**
  * XNACK key group SILENT | FAIL | FATAL IDS numids id [id ...] [RETRYCOUNT count] [FORCE]
  *
- * Releases pending entries, so that any consumer can claim them at once. SILENT takes back the last
- * delivery, FAIL keeps the number of deliveries, and FATAL sets it to the greatest one. FORCE also
+ * Releases pending entries, so that any consumer can claim them immediately. SILENT undoes the last
+ * delivery, FAIL keeps the number of deliveries, and FATAL sets it to the maximum. FORCE also
  * releases entries that are not pending. Reply: the number of released entries.
  * https://redis.io/docs/latest/commands/xnack/
  * @module
@@ -65,7 +65,7 @@ export const xnack = defineCommand<Args>({
   wakes: true,
   group: "stream",
   since: "8.8.0",
-  summary: "Gives up delivered entries, so that others can claim them at once",
+  summary: "Releases delivered entries, so that others can claim them immediately",
   complexity: "O(log N) per id",
   arguments:
     "key@0 group mode{silent=|fail=|fatal=} ids={numids:integer id*} count:integer=RETRYCOUNT? " +

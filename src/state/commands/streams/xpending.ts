@@ -113,7 +113,7 @@ export const xpending = defineCommand<Parsed>({
   tips: ["nondeterministic_output"],
   group: "stream",
   since: "5.0.0",
-  summary: "Shows the delivered entries that a group has not confirmed",
+  summary: "Shows the delivered entries that a group has not acknowledged",
   complexity: "O(log N + examined entries)",
   arguments:
     "key@0 group filters?{min-idle-time:integer=IDLE^6.2.0? start end count:integer consumer?}",

@@ -91,7 +91,7 @@ function idFor(call: ReadCall, key: Buffer): Buffer {
   let known = positions.get(call);
   if (known === undefined) {
     known = { names: new ByteNames(), byName: new Map() };
-    // The first position of a repeated key counts.
+    // For a repeated key, the first position is used.
     for (let n = call.keys.length - 1; n >= 0; n--)
       known.byName.set(known.names.of(call.keys[n]), n);
     positions.set(call, known);
@@ -103,7 +103,7 @@ function idFor(call: ReadCall, key: Buffer): Buffer {
 const xreadBlocking = defineBlocking<ReadCall>({
   ...parts,
   code: 0x0a0e,
-  // The command changes no data. So it is accepted while the disk is full.
+  // The command changes no data, so it is accepted while the disk is full.
   frees: true,
   waits: {
     type: "stream",

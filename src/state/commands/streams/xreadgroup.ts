@@ -53,7 +53,7 @@ function deliver(db: Database, call: ReadCall): Found[] {
           `'${nameInError(name)}' in XREADGROUP with GROUP option`,
       );
     const after = idFor(call, n);
-    // In Redis, CLAIM ends at the first key with another id than `>`.
+    // In Redis, CLAIM ends at the first key whose id is not `>`.
     if (after !== null) claimMs = null;
     return { key, group, consumer, count, acknowledges, claimMs, after };
   });
@@ -123,7 +123,7 @@ const xreadgroupBlocking = defineBlocking<ReadCall>({
       // The counter of reads needs the first entry.
       void group?.stream.firstId;
       if (group && call.claimMs !== null) idleInMs(group, call.claimMs, db.nowMs);
-      // New entries become pending behind all others.
+      // New entries become pending after all others.
       group?.pending(maxId);
       if (consumer) group?.pendingIds(consumer.number, maxId);
     },

@@ -16,9 +16,9 @@ import { idAt } from "./ids.ts";
 interface Parsed {
   readonly key: Buffer;
   readonly lastId: Buffer;
-  /** -1: it does not change. */
+  /** -1 leaves it unchanged. */
   readonly entriesAdded: bigint;
-  /** 0-0: it does not change. */
+  /** 0-0 leaves it unchanged. */
   readonly maxDeletedId: Buffer;
 }
 

@@ -1,7 +1,7 @@
 /**
  * XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]
  *
- * Removes the entries with the lowest ids: all but `threshold` ones, or those with ids below it.
+ * Removes the entries with the lowest ids: all but `threshold` entries, or those with ids below it.
  * With ~, more entries may remain. Reply: the number of removed entries.
  * https://redis.io/docs/latest/commands/xtrim/
  * @module

@@ -31,7 +31,7 @@ export interface Places {
 export interface Outcome {
   readonly value: string;
   readonly added: string;
-  /** The sum is outside the bounds, and the value stays. */
+  /** The sum is out of bounds, and the value is unchanged. */
   readonly isRefused: boolean;
 }
 

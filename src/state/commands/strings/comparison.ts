@@ -14,7 +14,7 @@ export type Comparison = (typeof comparisons)[number];
 
 const digestLength = 16;
 
-/** The comparison that argument i names. */
+/** The comparison that argument i selects. */
 export const comparisonAt = (args: Args, i: number): Comparison | undefined =>
   comparisons.find((word) => args.is(i, word));
 

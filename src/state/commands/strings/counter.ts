@@ -1,5 +1,5 @@
 /**
- * Shared code of INCR, DECR, INCRBY and DECRBY.
+ * Code shared by INCR, DECR, INCRBY and DECRBY.
  * @module
  */
 

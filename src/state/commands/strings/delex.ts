@@ -43,7 +43,7 @@ export const delex = defineCommand<Args>({
   changes: "replaces",
   group: "string",
   since: "8.4.0",
-  summary: "Deletes a key, optionally only for a certain value or digest",
+  summary: "Deletes a key, optionally only if it has a given value or digest",
   complexity: "O(bytes of the value) with a condition",
   arguments:
     "key@0 condition?{ifeq-value:string=IFEQ|ifne-value:string=IFNE|ifdeq-digest:integer=IFDEQ|" +

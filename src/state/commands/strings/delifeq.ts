@@ -1,7 +1,7 @@
 /**
  * DELIFEQ key value
  *
- * Reply: 1 if the string had this value and was deleted, else 0. A command of Valkey 9.
+ * Reply: 1 if the string had this value and was deleted, else 0. This is a Valkey 9 command.
  * https://valkey.io/commands/delifeq/
  * @module
  */
@@ -18,7 +18,7 @@ export const delifeq = defineCommand<{ readonly key: Buffer; readonly given: Buf
   keySpecs: [{ flags: "RM delete" }],
   changes: "replaces",
   group: "string",
-  summary: "Deletes a string that has a certain value",
+  summary: "Deletes a string if it has a given value",
   complexity: "O(bytes of the value)",
   arguments: "key@0 value",
   parse: (args) => ({ key: args.bytes(0), given: args.bytes(1) }),

@@ -21,7 +21,10 @@ import {
 
 interface Parsed {
   readonly key: Buffer;
-  /** Null: not a number. Reported after the check of the key's type, as in Redis. */
+  /**
+   * Null if it is not a number. As in Redis, this is reported only after the key's type has been
+   * checked.
+   */
   readonly by: LongDouble | null;
 }
 

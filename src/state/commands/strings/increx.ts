@@ -1,10 +1,10 @@
 /**
  * INCREX key [BYINT increment | BYFLOAT increment] [LBOUND lowerbound] [UBOUND upperbound]
- * [SATURATE] [EX seconds | PX milliseconds | EXAT unix-time-seconds |
- * PXAT unix-time-milliseconds | PERSIST] [ENX]
+ * [SATURATE] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds |
+ * PERSIST] [ENX]
  *
- * Reply: the number afterwards, and the amount that was added. A sum outside the bounds changes
- * nothing; with SATURATE it ends at the bound. With ENX, only a key without an expiry gets one.
+ * Reply: the new value, and the amount that was added. A sum outside the bounds changes nothing;
+ * with SATURATE it is clamped to the bound. With ENX, only a key without an expiry gets one.
  * https://redis.io/docs/latest/commands/increx/
  * @module
  */
@@ -63,7 +63,7 @@ function optionsOf(args: Args): Options {
 const sumOf = (args: Args, options: Options): BoundedSum =>
   options.isFloat ? floatSum(args, options) : integerSum(args, options);
 
-/** Redis reports a wrong increment before any later option. */
+/** Redis reports an invalid increment before any later option. */
 function checkIncrement(args: Args, options: Options): void {
   sumOf(args, { ...options, lowerAt: 0, upperAt: 0 });
 }
@@ -111,7 +111,7 @@ export const increx = defineCommand<Parsed>({
   argumentUnits: 200,
   group: "string",
   since: "8.8.0",
-  summary: "Adds to a number within bounds, and can set its expiry",
+  summary: "Adds to a number within bounds, and optionally sets its expiry",
   complexity: "O(1)",
   arguments:
     "key@0 increment?{float:double=BYFLOAT|integer:integer=BYINT} saturate=? " +

@@ -1,5 +1,5 @@
 /**
- * All commands of strings, for the table of commands.
+ * All string commands, for the command table.
  * @module
  */
 

@@ -15,7 +15,7 @@ import { type CommandContext, defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
 import { stringBytesMax } from "../limits.ts";
 
-/** Cells of the table between two looks at the time limit. */
+/** Number of table cells between two checks of the time limit. */
 const cellsPerCheck = 1 << 20;
 
 interface Parsed {
@@ -52,7 +52,7 @@ function optionsOf(args: Args): Options {
   return options;
 }
 
-/** Pays for the table and for copies of both strings. @throws CommandError */
+/** Charges for the table and for copies of both strings. @throws CommandError */
 function payFor(budget: Budget, oneLength: number, otherLength: number): void {
   const cells = (oneLength + 1) * (otherLength + 1);
   if (cells * 4 > stringBytesMax)
@@ -138,7 +138,7 @@ function run({ keyspace, db }: CommandContext, { one, other, args }: Parsed, rep
   const types = [db.typeOf(one), db.typeOf(other)];
   if (types.some((type) => type !== null && type !== "string"))
     throw new CommandError("ERR The specified keys must contain string values");
-  // `typeOf` has already counted both look-ups.
+  // `typeOf` has already counted both lookups.
   keyspace.counting = keyspace.accesses.noting = false;
   const options = optionsOf(args);
   const empty = Buffer.alloc(0);

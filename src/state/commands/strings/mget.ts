@@ -23,9 +23,9 @@ export const mget = defineCommand<Buffer[]>({
   parse: (args) => keysFrom(args, 0),
   run({ keyspace, db }, keys, reply) {
     const strings: boolean[] = [];
-    // Read all keys first: after the start of the array an error could not be reported.
+    // Read all keys first, because an error cannot be reported once the array has started.
     eachKey(db, keys, (key) => strings.push(db.typeOf(key) === "string"));
-    // `typeOf` has already counted the look-ups.
+    // `typeOf` has already counted the lookups.
     keyspace.counting = keyspace.accesses.noting = false;
     reply.array(keys.length);
     for (let n = 0; n < keys.length; n++)

@@ -1,7 +1,7 @@
 /**
  * MSET key value [key value ...]
  *
- * Reply: OK. Sets all keys atomically. The last value of a repeated key counts.
+ * Reply: OK. Sets all keys atomically. If a key is repeated, its last value wins.
  * https://redis.io/docs/latest/commands/mset/
  * @module
  */

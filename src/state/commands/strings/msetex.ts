@@ -1,8 +1,8 @@
 /**
- * MSETEX numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds |
- * EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]
+ * MSETEX numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT
+ * unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]
  *
- * Reply: 1 if all keys were set; 0 if one of them fails the condition, and then none is set.
+ * Reply: 1 if all keys were set; 0 if one of them fails the condition, in which case none is set.
  * https://redis.io/docs/latest/commands/msetex/
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * MSETNX key value [key value ...]
  *
- * Reply: 1 if all keys were set; 0 if any key exists, and then none is set.
+ * Reply: 1 if all keys were set; 0 if any key exists, in which case none is set.
  * https://redis.io/docs/latest/commands/msetnx/
  * @module
  */

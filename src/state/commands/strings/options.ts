@@ -1,6 +1,6 @@
 /**
- * Parses the options of SET, MSETEX and GETEX: condition, reply and expiry. As in Redis, options
- * exclude each other, and may be repeated.
+ * Parses the options of SET, MSETEX and GETEX: condition, reply and expiry. As in Redis, the
+ * options are mutually exclusive, but each may be repeated.
  * @module
  */
 
@@ -24,13 +24,13 @@ export interface StringOptions {
   readonly get: boolean;
   readonly keepTtl: boolean;
   readonly persist: boolean;
-  /** Undefined: no expiry given. */
+  /** Undefined if no expiry was given. */
   readonly unit: ExpireUnit | undefined;
   /** Index of the time in args. Parsed in `run`, because GETEX looks up the key first. */
   readonly timeAt: number;
 }
 
-/** The option of an expiry at this index, if a time follows it. */
+/** The expiry option at this index, if it is followed by a time. */
 export function unitAt(args: Args, at: number): ExpireUnit | undefined {
   if (at + 1 >= args.count) return undefined;
   if (args.is(at, "ex")) return unitEx;

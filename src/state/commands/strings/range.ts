@@ -1,5 +1,5 @@
 /**
- * Shared code of GETRANGE and SUBSTR. Positions start at 0, negative ones count from the end. Both
+ * Code shared by GETRANGE and SUBSTR. Positions start at 0, negative ones count from the end. Both
  * ends are included, and the range is limited to the string.
  * @module
  */

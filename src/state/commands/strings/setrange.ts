@@ -25,7 +25,7 @@ export const setrange = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW update" }],
   group: "string",
   since: "2.2.0",
-  summary: "Replaces the bytes of a string from an offset on",
+  summary: "Overwrites part of a string, starting at an offset",
   complexity: "O(written bytes)",
   arguments: "key@0 offset:integer value",
   parse(args) {

@@ -1,5 +1,5 @@
 /**
- * Remembers the sizes of the values that dry-run writes have made. The databases do not
+ * Remembers the sizes of the values that writes created during their dry runs. The databases do not
  * show them, but a later COPY or SUNIONSTORE of the same transaction will find them. Hazard: three
  * short commands could otherwise pass the estimate, and change gigabytes.
  * @module
@@ -12,7 +12,7 @@ const namesMax = 10_000;
 
 /** The part of a value that the keyspace does not have yet. */
 export class Carried extends ValueSize {
-  /** The present value does not count any more. */
+  /** The current value no longer counts. */
   isReplaced = false;
   /** Number of the last write that has changed it. */
   write = 0;
@@ -23,7 +23,7 @@ export class DryRunChanges {
    * True if the command has announced the size of a new value. Its changes do not count.
    */
   replaces = false;
-  /** True while a script gets a dry run. */
+  /** True during a script's dry run. */
   isScripted = false;
   /** The largest of the carried values that the command has looked up. */
   read: ValueSize | null = null;
@@ -54,7 +54,7 @@ export class DryRunChanges {
     this.read = null;
   }
 
-  /** Call it when a request is not submitted, because its values will not exist. */
+  /** Call when a request is not submitted, because its values will not exist. */
   forgetRequest(): void {
     this.takings.forgetRequest();
     if (this.last !== this.pending.written) return;
@@ -70,7 +70,7 @@ export class DryRunChanges {
     return found === undefined || found.write < written - writes ? null : found;
   }
 
-  /** Notes that the command reads a value. */
+  /** Records that the command reads a value. */
   reads(name: string): void {
     const found = this.find(name);
     if (found !== null && found.bytes > (this.read?.bytes ?? 0)) this.read = found;

@@ -1,7 +1,8 @@
 /**
  * Databases on which a write runs without changing anything. It loads all records and pages that
- * the write needs. A write in the log must be applied, so a corrupted page must refuse it before.
- * It also charges the budget as the write will, so that a request is refused whole, not in part.
+ * the write needs. A write in the log must be applied, so a corrupted page must cause it to be
+ * refused beforehand. It also charges the budget as the write will, so that a request is refused as
+ * a whole and never in part.
  * @module
  */
 
@@ -64,7 +65,7 @@ const viewNames = {
   zset: "sortedSet",
 } as const;
 
-/** A database that also tells the size of a record. */
+/** A database that also reports the size of a record. */
 type RealDatabase = Database & {
   residentLength(buffer: Buffer, start: number, end: number): number;
   loadTimed(source: Database, from: Uint8Array, to: Uint8Array): void;
@@ -164,7 +165,7 @@ class DryRunDatabase implements Database {
     return new DryRunStream(view, this.keyOf(key));
   }
 
-  /** A key that the command has replaced is empty. Its present value may even be corrupted. */
+  /** A key that the command has replaced is empty. Its current value may even be corrupted. */
   private open(type: (typeof viewNames)[keyof typeof viewNames], key: Uint8Array): unknown {
     return this.changes.replaces ? this.internal[type](noKey) : this.real[type](this.named(key));
   }
@@ -186,7 +187,7 @@ class DryRunDatabase implements Database {
     return this.real.residentLength(present, 0, present.length);
   }
 
-  /** Counts a key's record, unless the request has counted it with this length already. */
+  /** Counts a key's record, unless the request has already counted it with this length. */
   private rewrite(key: Uint8Array, length: number): void {
     const { budget, changes } = this;
     if (changes.replaces) return;
@@ -208,7 +209,7 @@ class DryRunDatabase implements Database {
     changes.replace(name, size);
   }
 
-  /** The result may be as large as a source that earlier commands of the request have made. */
+  /** The result may be as large as a source that earlier commands of the request have created. */
   reserve(key: Uint8Array, size: ValueSize): void {
     const { read } = this.changes;
     this.store(key, read !== null && read.bytes > size.bytes ? read : size);

@@ -1,6 +1,6 @@
 /**
  * Keys that pending writes rename. Hazard: a later write to the new name needs pages that are still
- * stored under the old one, and a corrupted page must refuse that write, too.
+ * stored under the old one, and a corrupted page must cause that write to be refused too.
  * @module
  */
 import { asBuffer } from "../types/view.ts";
@@ -13,7 +13,7 @@ export interface Pending {
 }
 
 interface Renaming {
-  /** The name under which the value is stored at present. */
+  /** The name under which the value is currently stored. */
   readonly present: Buffer;
   /** Number of the write. */
   readonly write: number;
@@ -21,7 +21,7 @@ interface Renaming {
 
 const namesMax = 1000;
 
-/** Keys that differ only after so many bytes count as one. */
+/** Keys that differ only after this many bytes are treated as the same key. */
 const nameBytesMax = 4096;
 
 export const nameOf = (database: number, key: Uint8Array): string =>
@@ -29,7 +29,7 @@ export const nameOf = (database: number, key: Uint8Array): string =>
 
 export class RenamedKeys {
   private readonly pending: Pending;
-  /** By database and new name. */
+  /** Keyed by database and new name. */
   private readonly names = new Map<string, Renaming>();
   /** Number of the last write that renames a key. */
   private last = 0;
@@ -49,13 +49,13 @@ export class RenamedKeys {
     return this.names.size === 0;
   }
 
-  /** The name under which the value of a key is stored at present. */
+  /** The name under which a key's value is currently stored. */
   find(database: number, key: Uint8Array): Uint8Array {
     const found = this.isEmpty ? undefined : this.names.get(nameOf(database, key));
     return found === undefined || found.write < this.done ? key : found.present;
   }
 
-  /** Call it before the write is submitted. */
+  /** Call before the write is submitted. */
   note(database: number, from: Uint8Array, to: Uint8Array): void {
     const present = Buffer.from(this.find(database, from));
     if (this.names.size >= namesMax) this.names.clear();
@@ -63,7 +63,7 @@ export class RenamedKeys {
     this.names.set(nameOf(database, to), { present, write: this.last });
   }
 
-  /** Call it when a request is not submitted, because its renames will not take place. */
+  /** Call when a request is not submitted, because its renames will not take place. */
   forgetRequest(): void {
     if (this.last !== this.pending.written) return;
     for (const [name, { write }] of this.names) if (write === this.last) this.names.delete(name);

@@ -21,13 +21,13 @@ export class Takings {
     return this.sums.get(name) ?? 0;
   }
 
-  /** For the write that is in its dry run. */
+  /** The count for the write whose dry run is in progress. */
   add(name: string, count: number): void {
     this.all.push({ name, count, write: this.pending.written });
     this.sum(name, count);
   }
 
-  /** Call it when that write is not submitted. */
+  /** Call when that write is not submitted. */
   forgetRequest(): void {
     const { all, pending } = this;
     for (let one = all.at(-1); one?.write === pending.written; one = all.at(-1)) {

@@ -30,7 +30,7 @@ import type { CollectionView } from "../types/view.ts";
 import type { DryRunChanges } from "./changes.ts";
 import type { Pending } from "./renamed.ts";
 
-/** Most elements that are loaded for pending writes. */
+/** Maximum number of elements that are loaded for pending writes. */
 const aheadMax = 10_000;
 const aheadInBothOrdersMax = 100;
 
@@ -59,7 +59,7 @@ export interface DryRunKey {
   readonly budget: Budget;
   readonly pending: Pending;
   readonly changes: DryRunChanges;
-  /** Counts the record of the key, once in a request. */
+  /** Counts the key's record, once per request. */
   rewrite(): void;
 }
 
@@ -85,7 +85,8 @@ class DryRunView<View extends CollectionView> {
   fill(): void {}
 
   /**
-   * Counts the change of one element. Parameters as of `CollectionView.countChange`.
+   * Counts the change of one element. The parameters are the same as for
+   * `CollectionView.countChange`.
    * @returns false if the view shows a value that the command has replaced.
    * @throws OverBudget
    */
@@ -108,7 +109,7 @@ class DryRunView<View extends CollectionView> {
     return exists;
   }
 
-  /** Counts the removal of neighbours. @returns whether it needs their pages. */
+  /** Counts the removal of adjacent elements. @returns whether their pages are needed. */
   protected removeRange(from: number, count: number, isAdjacent: boolean): boolean {
     const { key, view } = this;
     const removed = Math.min(count, view.length - from);
@@ -194,7 +195,7 @@ export class DryRunHash extends DryRunView<StoredHash> implements HashView {
     if (!this.change(field.length + value.length)) return true;
     const old = this.view.expireAt(field);
     if (old > 0 || expireAt > 0) {
-      // The second tree changes at two places.
+      // The second tree changes in two places.
       this.change(field.length);
       this.change(-1);
     }

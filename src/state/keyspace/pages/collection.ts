@@ -111,7 +111,7 @@ export class Collection implements TreeOwner {
     this.open(keyspace, root);
   }
 
-  /** As `create`, but with a tree of own pages for each kind. */
+  /** Like `create`, but with a separate tree of pages for each kind. */
   createTrees(keyspace: number, root: number, kinds: readonly number[]): void {
     const { store } = this;
     store.beforeUpdate(root);
@@ -192,7 +192,7 @@ export class Collection implements TreeOwner {
     const elements = new PageCopy();
     elements.load(this.store, root);
     this.createTrees(keyspace, root, [kind]);
-    // The element that needs room is not added yet.
+    // The element that needs the space has not been added yet.
     tree.wanted = new Element(this.store);
     elements.each(this.store, (element) => tree.add(element));
     tree.wanted = wanted;

@@ -17,7 +17,9 @@ export function toHashOrder(collection: Collection, secret: HashSecret): void {
   toHashedKind(collection, secret, (collection.tree.kind & ~single) | hashed);
 }
 
-/** Lets a set of integers take other members, which follow in the order of insertion. */
+/**
+ * Converts a set of integers so that it can take other members, which follow in insertion order.
+ */
 export function toListedSet(collection: Collection, secret: HashSecret): void {
   toHashedKind(collection, secret, treeKind.listedSet);
 }

@@ -1,9 +1,9 @@
-// The stored value of a field of a hash. docs/formats/collections.md.
+// The stored value of a field of a hash. See docs/formats/collections.md.
 //
 //   bytes                                 no expiry, not long, and the first byte is not 255
 //   255 u8 | expiry in ms u48 | bytes     all other values; an expiry of 0 means none
 /**
- * Stores the expiry of a field inside its value. No text in UTF-8 begins with the mark, so most
+ * Stores the expiry of a field inside its value. No UTF-8 text begins with the marker byte, so most
  * values are stored as they are.
  * @module
  */
@@ -13,7 +13,7 @@ export const fieldHeaderBytes = 7;
 /** A value of this length has a header, so that its length is known without its bytes. */
 const longBytesMin = 8192;
 
-/** Whether a stored value of this length belongs to such a long one. */
+/** Whether a stored value of this length is such a long value. */
 export const isLongValue = (storedBytes: number): boolean =>
   storedBytes >= longBytesMin + fieldHeaderBytes;
 

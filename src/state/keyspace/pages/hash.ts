@@ -18,7 +18,7 @@ export function hashSecret(seed: number): HashSecret {
   return { seed: seed | 0, first: finish(seed + 1) | 1, second: finish(seed + 2) | 1 };
 }
 
-/** The finalizer of MurmurHash3: every bit of the input reaches every bit of the output. */
+/** The finalizer of MurmurHash3: every bit of the input affects every bit of the output. */
 function finish(value: number): number {
   let hash = value ^ (value >>> 16);
   hash = Math.imul(hash, 0x85ebca6b);

@@ -7,20 +7,20 @@ import { hashed, keyed, single, valued } from "./page/layout.ts";
 
 export const treeKind = {
   list: valued,
-  /** Members with values, by the hashes of the members. Also the first tree of a sorted set. */
+  /** Members with values, ordered by the members' hashes. Also the first tree of a sorted set. */
   hash: keyed | valued | hashed,
-  /** A hash in the order of insertion. */
+  /** A hash in insertion order. */
   compactHash: keyed | valued | hashed | single,
-  /** Members by their hashes. */
+  /** Members ordered by their hashes. */
   set: keyed | hashed,
-  /** Members in the order of insertion. */
+  /** Members in insertion order. */
   listedSet: keyed | hashed | single,
-  /** Members by a number: a set of integers, or a sorted set while it fits one page. */
+  /** Members ordered by a number: a set of integers, or a sorted set while it fits one page. */
   compactSet: keyed | single,
-  /** Members by their scores: the second tree of a sorted set. */
+  /** Members ordered by score: the second tree of a sorted set. */
   scores: keyed,
-  /** Records with values, by their section and key. */
+  /** Records with values, ordered by section and key. */
   stream: keyed | valued,
-  /** The chunks of a long string, by their offsets. */
+  /** The chunks of a long string, ordered by offset. */
   chunks: keyed | valued,
 } as const;

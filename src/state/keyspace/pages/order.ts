@@ -31,7 +31,10 @@ export class NumberKey {
   bytes: Buffer = Buffer.alloc(0);
   end = 0;
 
-  /** The key of a member with a score. Without a member, it lies before all members with it. */
+  /**
+   * The key of a member with a score. Without a member, it sorts before all members with that
+   * score.
+   */
   setScore(score: number, member?: Buffer, start = 0, end = member?.length ?? 0): void {
     // Equal scores need equal keys, and -0 equals 0.
     float.setFloat64(0, score === 0 ? 0 : score);
@@ -42,7 +45,7 @@ export class NumberKey {
     else this.set(high, low, member, start, end);
   }
 
-  /** A key that lies behind all members with a score, and before those with a greater one. */
+  /** A key that sorts after all members with this score, and before those with a greater one. */
   setAfterScore(score: number): void {
     this.setScore(score);
     const low = (this.bytes.readInt32BE(0) + 1) | 0;
@@ -50,7 +53,7 @@ export class NumberKey {
   }
 
   /**
-   * The key of a member that is a canonical signed 64-bit integer (string2ll of Redis).
+   * The key of a member that is a canonical signed 64-bit integer (Redis's string2ll).
    * @returns false if it is not.
    */
   setInteger(member: Buffer, start = 0, end = member.length): boolean {

@@ -12,7 +12,7 @@ export interface Span {
 
 export type ElementChange = "insert" | "replace" | "remove";
 
-/** Learns about each change in the first tree of a collection, before the change happens. */
+/** Is notified of each change in a collection's first tree, before the change happens. */
 export interface ElementObserver {
   /** It must not throw, and must not use the collection. The element is valid during the call. */
   changing(
@@ -53,7 +53,7 @@ export interface PageStore {
    */
   find(page: number): number;
   /**
-   * As `find`, for a leaf or an overflow page that the caller only reads. If memory is full, the
+   * Like `find`, for a leaf or an overflow page that the caller only reads. If memory is full, the
    * page is not kept, so that one command can read a collection that is larger than memory. Its id
    * is then `slot`, which works only with `open`, until the next `read` with this slot. Its bytes
    * stay valid as long as the caller refers to them.
@@ -71,10 +71,12 @@ export interface PageStore {
   /** Deletes a page, which need not be in memory. */
   delete(page: number): void;
 
-  /** Makes a page, or a root, the open one. */
+  /** Opens a page or a root. */
   open(id: number): void;
   /** Must precede each change of a page's bytes or size. Does not move the page. */
   beforeUpdate(id: number): void;
-  /** Changes the size of a page and keeps the first min(old, new) bytes. Open it again after. */
+  /**
+   * Changes the size of a page and keeps the first min(old, new) bytes. Reopen the page afterwards.
+   */
   resize(id: number, bytes: number): void;
 }

@@ -1,8 +1,8 @@
 /**
  * Lists the pages of a deleted collection, so that a background job can delete them in small steps.
  * Each page follows all pages that it refers to. After an interruption the job starts again from
- * the root record: what is still stored can still be found. COPY lists the pages of its source in
- * the same way.
+ * the root record: every page that is still stored can still be found. COPY lists the pages of its
+ * source in the same way.
  * @module
  */
 import { isStrongroomError } from "../../../base/errors.ts";
@@ -28,15 +28,13 @@ interface Pending {
   readonly last: number[];
 }
 
-/**
- * Lets the store note those of the pages that are on the disk, so that it fetches them together.
- */
+/** Lets the store record which of the pages are on disk, so that it can fetch them together. */
 function wantAll(store: PageStore, pages: readonly number[]): void {
   for (const page of pages)
     try {
       if (page !== 0) store.exists(page);
     } catch {
-      // The page's own turn reports corruption.
+      // Corruption is reported when the page itself is read.
     }
 }
 
@@ -48,7 +46,8 @@ export class DroppedPages {
 
   /**
    * @param store - Not shared with a collection in use.
-   * @param root - Copy of the value of the deleted root. It names trees (`isSinglePage` is false).
+   * @param root - Copy of the value of the deleted root. It refers to trees (`isSinglePage` is
+   *   false).
    */
   constructor(store: PageStore, keyspace: number, root: Buffer) {
     store.select(keyspace, root, collectionOffset);
@@ -62,8 +61,8 @@ export class DroppedPages {
   }
 
   /**
-   * The next page to delete, or 0 at the end. The page may be deleted already. Reads at most one
-   * page per level of the tree.
+   * The next page to delete, or 0 at the end. The page may already have been deleted. Reads at most
+   * one page per level of the tree.
    */
   next(): number {
     this.descend();

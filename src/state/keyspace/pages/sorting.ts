@@ -6,7 +6,7 @@
 
 const digitBits = 11;
 const digitMask = (1 << digitBits) - 1;
-/** Fewer elements are sorted by comparisons alone. */
+/** Below this number of elements, a comparison sort alone is used. */
 const radixCountMin = 256;
 
 /**

@@ -1,8 +1,8 @@
 /**
- * Remembers the accesses of an entry in one 32-bit field: the time of the last
- * one in seconds since 1970, or with an LFU policy a counter, as Redis does (evict.c). The counter
- * is logarithmic and loses one for each `decayMinutes` without access. The field is local to a node
- * and never part of the replicated state, so its random numbers may differ between replicas.
+ * Tracks the accesses to an entry in one 32-bit field: the time of the last one in seconds since
+ * 1970, or with an LFU policy a counter, as Redis does (evict.c). The counter is logarithmic and is
+ * decremented for every `decayMinutes` without access. The field is local to a node and never part
+ * of the replicated state, so its random numbers may differ between replicas.
  * @module
  */
 import type { Accesses, AccessNotes } from "../api.ts";
@@ -28,7 +28,7 @@ export interface AccessPolicy {
   readonly samples: number;
 }
 
-/** The values of `maxmemory-policy`, in the order of Redis. */
+/** The values of `maxmemory-policy`, in Redis's order. */
 export const evictionPolicies = [
   ...["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm"],
   ...["allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "noeviction"],
@@ -47,7 +47,7 @@ export class AccessRecorder implements AccessNotes {
   policy: AccessPolicy = defaultPolicy;
   private readonly entries: EntryTable;
   private on = true;
-  /** The entry whose access was noted last. A command may look up a key several times. */
+  /** The entry whose access was recorded last. A command may look up a key several times. */
   private last = 0;
   private random = 0x2545_f491;
 
@@ -87,7 +87,7 @@ export class AccessRecorder implements AccessNotes {
     return Math.max(isCounter(field) ? 0 : field, Math.floor(writtenMs / 1000));
   }
 
-  /** Keys with a lower rank are evicted first. A field that says nothing has the lowest. */
+  /** Keys with a lower rank are evicted first. A field without information has the lowest rank. */
   rankOf(field: number, nowMs: number): number {
     if (isCounter(field) !== this.policy.counts) return -1;
     return this.policy.counts ? this.counter(field, nowMs) : field;
@@ -110,7 +110,7 @@ export class AccessRecorder implements AccessNotes {
       entries.setAccess(id, Math.max(1, nowMs / 1000 - idleSeconds));
   }
 
-  /** A key that was not counted yet has the counter of a new one. */
+  /** A key that has not been counted yet gets the counter of a new key. */
   private counter(field: number, nowMs: number): number {
     if (!isCounter(field)) return counterInit;
     const { decayMinutes } = this.policy;

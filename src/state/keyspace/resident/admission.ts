@@ -14,7 +14,10 @@ export class RecentMisses {
   /** Pairs of marks, the newer one first. Two keys that share a pair do not displace each other. */
   private readonly marks = new Uint16Array(rememberedMisses);
 
-  /** Notes a miss. @param hash - An int32. @returns whether the key was missed recently before. */
+  /**
+   * Records a miss. @param hash - An int32. @returns whether the key had already been missed
+   * recently.
+   */
   again(hash: number): boolean {
     const { marks } = this;
     const at = hash & (rememberedMisses - 2);
@@ -26,7 +29,7 @@ export class RecentMisses {
     return false;
   }
 
-  /** Takes back the miss that `again` has just noted as a first one. */
+  /** Undoes the miss that `again` has just recorded as a first miss. */
   forget(hash: number): void {
     const at = hash & (rememberedMisses - 2);
     this.marks[at] = this.marks[at + 1];

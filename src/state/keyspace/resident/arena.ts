@@ -20,7 +20,7 @@ export const slotBytesMax = slabBytes / 4;
 /** Slabs filled below this share may be drained: the contents of four such slabs fit into three. */
 const sparseShare = 3 / 4;
 
-/** Empty slabs that keep their memory, and the most that are returned at a time. */
+/** Number of empty slabs that keep their memory, and the maximum number returned at a time. */
 const spareSlabs = 64;
 const idleSlabsMax = 256;
 
@@ -34,7 +34,7 @@ classSizes.push(slotBytesMax);
 
 const sizesOfClasses = Int32Array.from(classSizes);
 
-/** Size class by number of 8-byte words. A look-up replaces a search. */
+/** Size class by number of 8-byte words. A lookup replaces a search. */
 const classOfWords = new Int32Array(slotBytesMax / 8 + 1);
 for (let words = 0, at = 0; words < classOfWords.length; words++) {
   if (words * 8 > classSizes[at]) at++;
@@ -78,9 +78,9 @@ export class Arena {
   /** First slab with free slots, per size class. */
   private readonly heads = new Int32Array(classSizes.length);
   private readonly emptySlabs: number[] = [];
-  /** The first so many empty slabs were returned to the system. */
+  /** Number of empty slabs, counted from the first, that have been returned to the system. */
   private returned = 0;
-  /** The fewest empty slabs since the last `takeIdle`. */
+  /** The lowest number of empty slabs since the last `takeIdle`. */
   private emptyMin = 0;
   private readonly large: (Buffer | null)[] = [];
   private readonly largeFree: number[] = [];
@@ -101,7 +101,7 @@ export class Arena {
     return this.tally[0] + this.largeBytes;
   }
 
-  /** No allocation is larger. Infinity while there are large buffers. */
+  /** Upper bound on the size of any allocation. Infinity while there are large buffers. */
   get allocationBytesMax(): number {
     return this.largeBytes > 0 ? Number.POSITIVE_INFINITY : this.slotBytesSeen;
   }

@@ -1,8 +1,8 @@
 /**
- * Operations on many entries of the resident set at once. The native addon does them if it is
- * loaded; otherwise, and for entries that it leaves out, JavaScript handles the entries one by one.
- * Hazard: the addon changes the state of the entry table and the arena, so both ways must leave the
- * same state.
+ * Operations on many entries of the resident set in bulk. The native addon does them if it is
+ * loaded; otherwise, and for entries that it skips, JavaScript handles the entries one by one.
+ * Hazard: the addon changes the state of the entry table and the arena, so both implementations
+ * must leave the same state.
  * @module
  */
 
@@ -19,7 +19,7 @@ export const cachePrefetchKeysMax = prefetchKeysMax;
 export const setsMax = 256;
 /** The addon applies SETs only in the first databases. */
 const bulkDatabases = 16;
-/** Maximum size of a record beside key and value: frame, header, envelope, root. */
+/** Maximum overhead of a record beyond its key and value: frame, header, envelope, root. */
 export const recordOverheadBytes = 128;
 
 /**
@@ -80,7 +80,7 @@ export class BulkEntries {
   private readonly sets = new Int32Array(set.ids + setsMax);
   private readonly eviction = new Int32Array(evict.words);
 
-  /** @param native - Null: JavaScript does everything. */
+  /** @param native - If null, JavaScript does everything. */
   constructor(entries: EntryTable, native: EntriesNative | null) {
     this.entries = entries;
     this.native = native;
@@ -91,8 +91,8 @@ export class BulkEntries {
   }
 
   /**
-   * Loads the memory that look-ups of the first `count` named keys will read into the CPU cache.
-   * The prefetches wait for memory in parallel; look-ups would wait one after the other. Also
+   * Loads the memory that lookups of the first `count` named keys will read into the CPU cache.
+   * The prefetches wait for memory in parallel; lookups would wait one after the other. Also
    * computes the hashes of the keys.
    */
   cachePrefetchKeys(buffer: Buffer, count: number): void {

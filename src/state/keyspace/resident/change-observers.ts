@@ -1,5 +1,5 @@
 /**
- * Several observers of changes that look like one.
+ * Combines several change observers into one.
  * @module
  */
 import type { ElementObserver } from "../pages/ports.ts";

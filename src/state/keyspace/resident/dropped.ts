@@ -10,7 +10,7 @@ export interface DroppedCollection {
   readonly keyspace: number;
   /** The value of the root record, which names the trees, without its counts. */
   readonly root: Buffer;
-  /** See `pagesBytesIn`. It is unknown after a start. */
+  /** See `pagesBytesIn`. It is unknown after a restart. */
   readonly bytes?: number;
 }
 
@@ -20,7 +20,7 @@ export interface DropChange {
   readonly finished: boolean;
 }
 
-/** Finished collections at the front of the list before it is shortened. */
+/** Number of finished collections at the front of the list before it is compacted. */
 const finishedMax = 1024;
 
 export class DroppedCollections {
@@ -62,7 +62,7 @@ export class DroppedCollections {
     return collection;
   }
 
-  /** The first collection has no pages any more. */
+  /** Called when the first collection has no pages left. */
   finishFirst(): void {
     const { collections, first } = this;
     if (first === undefined) return;

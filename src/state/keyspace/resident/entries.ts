@@ -1,8 +1,8 @@
 /**
  * Stores the entries of the resident set outside the JavaScript heap. A sharded hash table finds
  * them (linear probing, deletion by shifting back). An entry is a number. Its fields fill one cache
- * line of 64 bytes, because cache misses dominate the cost of a look-up. Key and value lie in the
- * arena as `physical key 16 | key | value`. A slot of the table is `hash, id`, so a look-up reads
+ * line of 64 bytes, because cache misses dominate the cost of a lookup. Key and value lie in the
+ * arena as `physical key 16 | key | value`. A slot of the table is `hash, id`, so a lookup reads
  * only the matching entry.
  * @module
  */
@@ -18,7 +18,7 @@ export const flag = {
   deleted: 16,
   /** OBJECT ENCODING reports raw. */
   raw: 32,
-  /** Used since the clock hand passed. */
+  /** Used since the clock hand last passed. */
   used: 64,
   /** In the dirty list: changed since the last freeze. */
   dirty: 128,
@@ -110,7 +110,7 @@ export class EntryTable {
   private readonly shards: Int32Array[] = [];
   private readonly shardUsed = new Int32Array(shardCount);
   readonly secret: HashSecret;
-  /** Grows with each change and each eviction. While it stays the same, ids remain valid. */
+  /** Incremented on each change and each eviction. While it stays the same, ids remain valid. */
   version = 0;
   private moves = 0;
   private moved: EntryTables | null = null;
@@ -156,8 +156,8 @@ export class EntryTable {
 
   /**
    * Moves entries out of sparse slabs when the arena holds much more memory than its live entries,
-   * for example after the sizes of values changed. Takes one pass over all entries, then none for a
-   * while.
+   * for example after the sizes of values changed. Makes one pass over all entries, then pauses for
+   * a while.
    */
   compact(): void {
     const arena = this.arena;

@@ -32,8 +32,8 @@ export class Eviction {
   }
 
   /**
-   * Evicts clean entries until `limit` holds or a bounded number of entries was visited. Entries
-   * that were used since the last visit of the clock hand get a second chance.
+   * Evicts clean entries until they fit into `limit` or a bounded number of entries was visited.
+   * Entries that were used since the last visit of the clock hand get a second chance.
    * @param limit - Bytes that the entries may take.
    * @param live - Keyspaces that still belong to a database.
    */
@@ -54,7 +54,7 @@ export class Eviction {
     else this.skipPinned();
   }
 
-  /** Call it when a keyspace has lost its database. */
+  /** Call when a keyspace no longer belongs to a database. */
   keyspaceDropped(): void {
     this.sweepsAgain = true;
   }

@@ -26,7 +26,7 @@ export class KeyPrefetch {
     this.ids = ids;
   }
 
-  /** Loads the memory that look-ups of these keys will read into the CPU cache. Changes nothing. */
+  /** Loads the memory that lookups of these keys will read into the CPU cache. Changes nothing. */
   cachePrefetch(
     buffer: Buffer,
     starts: Int32Array,

@@ -1,10 +1,10 @@
 /**
- * Finds the pages of collections in memory, and knows collections whose pages are all there.
+ * Finds the pages of collections in memory, and tracks which collections are fully resident.
  * @module
  */
 import { type EntryTable, flag, lineWords, wordWhole } from "./entries.ts";
 
-/** 65,536 ids take 256 KiB, and as many pages up to 128 MiB. */
+/** 65,536 ids take 256 KiB, and cover up to 128 MiB of pages. */
 const placesMask = 0xffff;
 
 export class PageIndex {
@@ -38,7 +38,7 @@ export class PageIndex {
     return id;
   }
 
-  /** Call it when pages were evicted. */
+  /** Call when pages have been evicted. */
   evicted(): void {
     this.evictions++;
   }
@@ -52,12 +52,12 @@ export class PageIndex {
     return this.entries.lines[root * lineWords + wordWhole] === this.evictions;
   }
 
-  /** Notes that all pages of a collection are in memory. */
+  /** Records that all pages of a collection are in memory. */
   setWhole(root: number): void {
     this.entries.lines[root * lineWords + wordWhole] = this.evictions;
   }
 
-  /** Call it when the value of a key is replaced. */
+  /** Call when the value of a key is replaced. */
   forget(root: number): void {
     this.entries.lines[root * lineWords + wordWhole] = 0;
   }

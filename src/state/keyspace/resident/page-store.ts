@@ -1,7 +1,8 @@
 /**
  * Keeps the pages of collections in the resident set. A page is an entry whose key is the id of its
  * collection and its number, in a keyspace of its own: the keyspace of the collection's key with
- * `pageBit`. So pages are loaded, evicted and flushed like keys, and no key can name a page.
+ * `pageBit`. So pages are loaded, evicted and flushed like keys, and no key can collide with a
+ * page.
  * @module
  */
 import { putSafe64, putU32 } from "../../../base/bytes.ts";
@@ -24,9 +25,11 @@ export class ResidentPages implements PageStore {
   length = 0;
   private readonly resident: ResidentSet;
   private keyspace = 0;
-  /** Differs between collections, so that their pages have different places in the page index. */
+  /**
+   * Differs between collections, so that their pages have different positions in the page index.
+   */
   private firstPlace = 0;
-  /** Id of the selected collection, and the number of the page that was asked for last. */
+  /** Id of the selected collection, and the number of the page that was requested last. */
   private readonly key = Buffer.alloc(keyBytes);
   private readonly keyView = new DataView(this.key.buffer, this.key.byteOffset, keyBytes);
   /** The last page of each slot that was read but not kept. Slot -1 comes first. */

@@ -12,7 +12,7 @@ export interface LoadedRoot {
   readonly type: number;
   readonly raw: boolean;
   readonly timed?: boolean;
-  /** The field of access.ts as the store has kept it; 0: unknown. */
+  /** The access.ts field as stored, or 0 if unknown. */
   readonly access?: number;
   readonly expireAt: number;
   readonly index: number;
@@ -47,7 +47,7 @@ export interface RecordSource {
   endPrefetch(): void;
 }
 
-/** Learns about keys for which clients may wait. A key is `buffer[start, end)`. */
+/** Is notified of keys on which clients may be blocked. A key is `buffer[start, end)`. */
 export interface KeyObserver {
   /** Whether `changed` also receives deleted keys, and those that become strings. */
   readonly wantsRemovals: boolean;
@@ -55,7 +55,7 @@ export interface KeyObserver {
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void;
 }
 
-/** Learns about every change of a key, also of its expiry, for caches of clients. */
+/** Is notified of every change to a key, including its expiry, for client-side caching. */
 export interface ChangeObserver {
   /** Pages of collections are reported, too: their keyspace has `pageBit`. */
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void;

@@ -44,9 +44,15 @@ export class ResidentSet {
   /** Log position of the current entry. Stamped on every key that the entry changes. */
   index = 0;
   ordinal = 0;
-  /** Counts the current command. Whoever runs a request puts its budget here for that time. */
+  /**
+   * The budget that the current command is charged to. The code that runs a request sets it for
+   * that time.
+   */
   budget = new Budget();
-  /** `all` records of the store are in memory, or they are being loaded. Evictions end both. */
+  /**
+   * Whether `all` records of the store are in memory, or are being loaded. An eviction ends both
+   * states.
+   */
   holds: "some" | "loading" | "all" = "some";
   dirty = new IdList();
   /** Estimated size of a flush of the dirty set, in bytes. */
@@ -66,15 +72,17 @@ export class ResidentSet {
   private created = 0;
   private createdAt = 0;
   private watcher: FrozenEntryObserver | null = null;
-  /** Null if nobody waits for keys. */
+  /** Null if no client is blocked. */
   observer: KeyObserver | null = null;
   readonly changeObservers = new ChangeObservers();
   /** The last entry with a long key whose change the current command has reported; else 0. */
   reportedId = 0;
-  /** Ids of the last frozen set. The memory serves the dirty set after the next freeze. */
+  /** Ids of the last frozen set. The memory is reused for the dirty set after the next freeze. */
   private frozen = new IdList();
 
-  /** @param seed - 32 secret bits. @param native - Null: JavaScript handles entries one by one. */
+  /**
+   * @param seed - 32 secret bits. @param native - If null, JavaScript handles entries one by one.
+   */
   constructor(source: RecordSource, seed: number, native: EntriesNative | null = null) {
     this.source = source;
     this.entries = new EntryTable(seed);
@@ -188,9 +196,9 @@ export class ResidentSet {
   }
 
   /**
-   * Takes a record out of an overfull set again, so that a command with many keys stays within the
-   * limit. Call it directly after the look-up, before anything refers to the entry.
-   * @param countBefore - Number of entries before that look-up. An older entry stays.
+   * Removes a just-loaded record from an overfull set, so that a command with many keys stays
+   * within the limit. Call directly after the lookup, before anything refers to the entry.
+   * @param countBefore - Number of entries before that lookup. An older entry stays.
    */
   release(id: number, countBefore: number): void {
     if (id !== 0 && this.entries.count > countBefore && this.isOverfull) this.entries.remove(id);
@@ -230,7 +238,7 @@ export class ResidentSet {
    * Applies the plain SETs of the current entry in bulk, from command `ordinal` on, with the same
    * result as `replace` for each. Stops at the first command that cannot be applied in bulk.
    * @param code - Command code of SET.
-   * @returns the number of applied commands, at most `max`. `run.at` points behind them.
+   * @returns the number of applied commands, at most `max`. `run.at` points past them.
    */
   applySets(
     run: CommandSpan,
@@ -289,7 +297,7 @@ export class ResidentSet {
     return this.created++;
   }
 
-  /** Notes the pages of an entry whose value will be replaced or deleted. */
+  /** Records the pages of an entry whose value will be replaced or deleted. */
   private dropPages(id: number): void {
     const { entries } = this;
     if (!hasPages(entries, id)) return;
@@ -361,7 +369,7 @@ export class ResidentSet {
     observer.changed(entries.keyspace(id), entries.buffer(id), key, key + entries.keyLength(id));
   }
 
-  /** Sets the expiry and notes a possible deletion, because a key expires without a log entry. */
+  /** Sets the expiry and records a possible deletion, because a key expires without a log entry. */
   setExpiry(id: number, expireAt: number): void {
     this.entries.setExpireAt(id, expireAt);
     if (expireAt !== 0) this.noteDeletion(id);

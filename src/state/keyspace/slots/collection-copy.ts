@@ -1,10 +1,10 @@
 /**
  * Copies a large collection or a long string in parts while clients change it. The edits so far
  * always give exactly the first `copied` elements or chunks. A change among these becomes an edit
- * at once. A change behind them needs none, because the copy reads those elements later.
+ * immediately. A change after them needs none, because the copy reads those elements later.
  *
- * Hazard: a key can get another value, and a value can get another key. So the copy observes the id
- * of the collection, and the caller checks after each change that the key still has this id.
+ * Hazard: a key's value can be replaced, and a value can be renamed. So the copy observes the id of
+ * the collection, and the caller checks after each change that the key still has this id.
  * @module
  */
 import { isStrongroomError } from "../../../base/errors.ts";
@@ -50,7 +50,9 @@ export class CollectionCopy implements ElementObserver {
   private readonly observers: Map<string, ElementObserver>;
   private readonly emit: (edit: Edit) => void;
 
-  /** Ends an earlier copy of the same collection. @param emit - Gets all edits, in order. */
+  /**
+   * Cancels any earlier copy of the same collection. @param emit - Receives all edits, in order.
+   */
   constructor(
     { changeObservers }: ResidentSet,
     { id, collection }: PagedCollection,

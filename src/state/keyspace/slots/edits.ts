@@ -1,11 +1,11 @@
-// Edits of one value. Integers are big-endian. docs/formats/log-entry.md.
+// Edits of one value. Integers are big-endian. See docs/formats/log-entry.md.
 //
 //   255 u8 | type u8 | count u32 | count × (change u8 | place u32 | name | value)
 //
 // A name or a value is `length u32 | bytes`. No DUMP payload begins with 255.
 /**
  * A large value moves to another group as a sequence of edits. Each group orders members by hashes
- * under its own key, so an edit names a member, and never a page.
+ * under its own key, so an edit refers to a member, never to a page.
  * @module
  */
 
@@ -19,11 +19,11 @@ import type { ElementChange } from "../pages/ports.ts";
 
 export interface Edit {
   readonly change: ElementChange;
-  /** Position in a list, offset in a string, or section of a stream. Else 0. */
+  /** Position in a list, offset in a string, or section of a stream. Otherwise 0. */
   readonly place: number;
   /** Field, member, or key of a stream's record. */
   readonly name: Buffer;
-  /** Of a sorted set: the score as a double. Of a hash: the stored value, with its expiry. */
+  /** For a sorted set, the score as a double. For a hash, the stored value with its expiry. */
   readonly value: Buffer;
 }
 

@@ -12,13 +12,13 @@ import type { RowChange } from "../stored-rows.ts";
 export interface ListedGroup {
   /** 32 hex digits. It never changes. */
   readonly cluster: string;
-  /** 0 while the group has no keys. It never falls. */
+  /** 0 while the group has no keys. It never decreases. */
   readonly floor: number;
-  /** True after `cluster remove-group`. Nobody accepts a group with this number again. */
+  /** True after `cluster remove-group`. A group with this number is never accepted again. */
   readonly removed?: boolean;
 }
 
-/** By number. */
+/** Keyed by group number. */
 export type GroupList = ReadonlyMap<number, ListedGroup>;
 
 const prefix = "group:";

@@ -23,7 +23,7 @@ const outgoingStates = ["copying", "given", "undone", "ended"] as const;
 const incomingStates = ["receiving", "complete", "taken", "dropped"] as const;
 
 export interface OutgoingMove {
-  /** Counts the moves of the source. */
+  /** Counts the source's migrations. */
   readonly number: number;
   /**
    * `copying`: the source owns the slots. `given`: the target owns them, or will. `undone`: it
@@ -32,7 +32,7 @@ export interface OutgoingMove {
   readonly state: (typeof outgoingStates)[number];
   readonly target: number;
   readonly slots: SlotTable;
-  /** Why the move was undone; else "". */
+  /** Why the migration was undone. Otherwise "". */
   readonly problem: string;
 }
 
@@ -51,7 +51,7 @@ export interface IncomingMove {
 export const leftoverRow = "leftover";
 export const removedRow = "removed";
 export const queuesRow = "queues";
-/** The row of the last move from a group. */
+/** The row for the last migration from a group. */
 const incomingRow = (source: number): string => `in:${source}`;
 const noSlots = "none";
 

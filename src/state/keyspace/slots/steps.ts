@@ -21,13 +21,13 @@ import {
   type SlotTable,
 } from "./state.ts";
 
-/** Source: the first step. The last move must have ended. */
+/** Source: the first step. The previous migration must have finished. */
 export function beginMove(state: SlotState, target: number, slots: SlotTable): RowChange[] {
   const number = (state.outgoing?.number ?? 0) + 1;
   return [state.setOutgoing({ number, state: "copying", target, slots, problem: "" })];
 }
 
-/** Source: changes nothing, but fails unless the move is still the present one. */
+/** Source: changes nothing, but fails unless this is still the current migration. */
 export function confirmMove(state: SlotState, move: OutgoingMove): RowChange[] {
   return [state.setOutgoing(move)];
 }
@@ -71,7 +71,7 @@ export function takeSlots(state: SlotState, source: number, move: IncomingMove):
   ];
 }
 
-/** Target: will not take the slots, and deletes the keys that it has of them. */
+/** Target: will not take the slots, and deletes any keys that it holds in them. */
 export function dropMove(
   state: SlotState,
   source: number,

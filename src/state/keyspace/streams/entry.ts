@@ -25,11 +25,11 @@ export interface NewEntry {
   /** Number of fields. */
   readonly count: number;
   readonly bytes: Buffer;
-  /** Offset behind the names. */
+  /** The offset just after the names. */
   readonly namesEnd: number;
   /** Sum of the lengths of names and values. */
   readonly contentBytes: number;
-  /** Bytes of the names and of the values in a listpack of Redis. */
+  /** Bytes of the names and of the values in a Redis listpack. */
   readonly packedNames: number;
   readonly packedValues: number;
 }
@@ -68,7 +68,7 @@ export function namesHashOf({ bytes, namesEnd }: NewEntry): number {
   return hash & 0xffff;
 }
 
-/** Reads the fields of an entry in their order. */
+/** Reads the fields of an entry in order. */
 export class EntryReader {
   /** Number of fields. */
   readonly count: number;

@@ -20,7 +20,7 @@ export const noConsumer = 0;
 /** In place of the active time of a consumer. */
 export const neverActive = -1;
 
-/** The number of deliveries after one more. It ends at the greatest i64. */
+/** The delivery count after one more delivery. It saturates at the largest i64. */
 export const oneMore = (deliveries: bigint): bigint =>
   deliveries < 2n ** 63n - 1n ? deliveries + 1n : deliveries;
 
@@ -131,7 +131,7 @@ export class Group {
     bytes.writeUInt32BE(this.number, 0);
     bytes.writeUInt32BE(this.lastConsumer, 4);
     this.lastId.copy(bytes, 8);
-    // A client may have begun with the greatest number.
+    // A client may have started at the largest number.
     bytes.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead), 8 + idBytes);
     putSafe64(bytes, this.lastTurn, 16 + idBytes);
     bytes[24 + idBytes] = this.hasAges ? 1 : 0;
@@ -164,7 +164,7 @@ export class Group {
     return found;
   }
 
-  /** The name of a consumer. That of `noConsumer` is empty. */
+  /** The name of a consumer. It is empty for `noConsumer`. */
   consumerName(number: number): Buffer {
     const name = this.stream.records.get(section.consumers, keyOf(this.number + namesBase, number));
     return Buffer.from(name ?? "");
@@ -190,7 +190,7 @@ export class Group {
     return bytes === null ? null : readConsumer(name, bytes);
   }
 
-  /** Adds a consumer. `save` the group afterwards. */
+  /** Adds a consumer. Call `save` on the group afterwards. */
   addConsumer(name: Buffer, seenMs: number, activeMs = neverActive): Consumer {
     const consumer = { name, number: ++this.lastConsumer, seenMs, activeMs };
     this.saveConsumer(consumer);
@@ -210,7 +210,7 @@ export class Group {
     this.stream.records.set(section.consumers, keyOf(this.number, null, name), bytes);
   }
 
-  /** Deletes a consumer and its pending entries. @returns the number of these. */
+  /** Deletes a consumer and its pending entries. @returns the number of those entries. */
   deleteConsumer({ name, number }: Consumer): number {
     const { records } = this.stream;
     if (this.hasAges) for (const id of this.pendingIds(number)) this.forgetAge(this.pending(id));
@@ -290,7 +290,7 @@ export class Group {
     return ids;
   }
 
-  /** Fills the section `ages`, once. `save` the group afterwards. */
+  /** Fills the `ages` section, once. Call `save` on the group afterwards. */
   addAges(): void {
     if (this.hasAges) return;
     this.hasAges = true;
@@ -320,7 +320,7 @@ export class Group {
   }
 
   /**
-   * Makes an entry pending. `save` the group afterwards.
+   * Makes an entry pending. Call `save` on the group afterwards.
    * @param old - Its state so far; null if it was not pending.
    */
   setPending(id: Buffer, delivered: Delivered, old: Pending | null): void {
@@ -337,7 +337,7 @@ export class Group {
     records.set(section.owned, keyOf(this.number, consumer, id), Buffer.alloc(0));
   }
 
-  /** The entry is not pending any more. @returns whether it was. */
+  /** Removes the entry from the pending entries. @returns whether it was pending. */
   acknowledge(id: Buffer): boolean {
     const old = this.pending(id);
     if (old === null) return false;

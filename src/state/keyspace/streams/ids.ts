@@ -1,6 +1,6 @@
 /**
  * Ids of stream entries: 16 bytes, first the time in milliseconds and then the sequence number.
- * Both are u64. So the order of the bytes is the order of the ids.
+ * Both are u64, so byte order equals id order.
  * @module
  */
 export const idBytes = 16;
@@ -26,7 +26,7 @@ export function idBefore(id: Buffer): Buffer | null {
   return step(id, 0, -1);
 }
 
-/** Adds 1 or -1. Bytes with the value `carried` pass the change on to the byte before them. */
+/** Adds 1 or -1. Bytes with the value `carried` carry over to the byte before them. */
 function step(id: Buffer, carried: number, change: number): Buffer | null {
   const next = Buffer.from(id);
   for (let at = idBytes - 1; at >= 0; at--) {

@@ -38,7 +38,7 @@ function hasRoom(
 
 function newNode(id: Buffer, entry: NewEntry): StreamNode {
   const { count, packedNames } = entry;
-  // The listpack begins with the numbers of entries and deleted ones, and the names.
+  // The listpack begins with the entry count, the deleted count and the names.
   const header = emptyPackBytes + 3 * packedInteger(0) + packedInteger(count) + packedNames;
   const bytes = header + entryBytes(id, id, entry, true);
   return { id, lastId: id, bytes, live: 1, deleted: 0, namesHash: namesHashOf(entry) };

@@ -1,8 +1,8 @@
 /**
- * Idempotent production (XADD with IDMP): a stream remembers which entry each recent message of a
- * producer became, so that a repeated message adds none. A message is forgotten `seconds` after the
- * time in its entry's id, or when its producer has `countMax` newer ones. Reads hide the records of
- * expired messages, and later messages remove them.
+ * Idempotent production (XADD with IDMP): a stream remembers the entry created for each recent
+ * message of a producer, so that a duplicate adds nothing. A message is forgotten `seconds` after
+ * the time in its entry's id, or when its producer has `countMax` newer ones. Reads hide the
+ * records of expired messages, and later messages remove them.
  * @module
  */
 
@@ -16,7 +16,7 @@ import type { Stream } from "./stream.ts";
 
 export const productionMax = { seconds: 86_400, countMax: 10_000 } as const;
 
-/** Most records of expired messages that one new message removes, per producer. */
+/** Maximum number of expired message records that one new message removes, per producer. */
 const sweptMax = 16;
 
 export interface Message {
@@ -32,7 +32,7 @@ export interface Produced extends Message {
 export interface ProductionState {
   seconds: number;
   countMax: number;
-  /** Numbers of all messages so far that were new, and that were repeated. */
+  /** Total counts of new and duplicate messages. */
   added: number;
   repeated: number;
 }
@@ -47,7 +47,7 @@ function keyOf(producer: Buffer, ...parts: Buffer[]): Buffer {
 const orderKeyOf = ({ producer, id, name }: Produced): Buffer =>
   keyOf(producer, id, Buffer.of(0), name);
 
-/** The state of a stream that has one of its own; else null. */
+/** The state of a stream that has its own. Otherwise null. */
 export function storedProduction({ records }: Stream): ProductionState | null {
   const bytes = records.get(section.production, noKey);
   if (bytes === null) return null;
@@ -70,7 +70,7 @@ export function productionOf(
 
 export class Production {
   private readonly stream: Stream;
-  /** Changes reach the keyspace with `save`. */
+  /** Changes are written to the keyspace by `save`. */
   readonly state: ProductionState;
   /** Messages with lower ids have expired. */
   private readonly liveFrom: Buffer;
@@ -102,7 +102,7 @@ export class Production {
     return id !== null && id.compare(this.liveFrom) >= 0 ? id : null;
   }
 
-  /** The records of all messages in order, also of expired ones. */
+  /** The records of all messages in order, including expired ones. */
   private get all(): Part {
     const { records } = this.stream;
     const from = records.countBelow(section.producedInOrder, noKey);
@@ -114,7 +114,7 @@ export class Production {
   private partOf(producer: Buffer, start: Buffer): Part {
     const { records } = this.stream;
     const from = records.countBelow(section.producedInOrder, keyOf(producer, start));
-    // The byte behind the id is 0.
+    // The byte after the id is 0.
     const behind = keyOf(producer, maxId, Buffer.of(1));
     return { from, count: records.countBelow(section.producedInOrder, behind) - from };
   }
@@ -170,7 +170,8 @@ export class Production {
     const id = this.storedId(message);
     if (id !== null) outdated.push({ ...message, id });
     if (count === 0) return outdated;
-    // A producer may never come back. Two looks at others remove more than one message adds.
+    // A producer may never come back. Checking two other producers removes more than one message
+    // adds.
     for (const turn of [0, 1]) {
       const scattered = Math.imul(2 * this.state.added + turn, 0x9e3779b1) >>> 0;
       const [other] = this.read({ from: from + (scattered % count), count: 1 });

@@ -13,7 +13,7 @@ export const section = {
   nodes: 1,
   /** Consumer groups, by name. */
   groups: 2,
-  /** Consumers, by group and name. Behind them their names, by group and number. */
+  /** Consumers, by group and name, followed by their names, by group and number. */
   consumers: 3,
   /** Entries that were delivered and not acknowledged, by group and id. */
   pending: 4,
@@ -54,7 +54,7 @@ export class StreamHeader {
   entriesAdded = 0n;
   /** Number of entries. */
   length = 0;
-  /** Number of the newest consumer group. Numbers are not used again. */
+  /** Number of the newest consumer group. Numbers are never reused. */
   lastGroup = 0;
   /** The last node; null if there is none. */
   tail: StreamNode | null = null;
@@ -112,7 +112,7 @@ export interface StreamNode {
   deleted: number;
   /**
    * 16 bits of a hash of the field names of the first entry. Later entries with the same names take
-   * less space in a listpack. The names themselves would outlast the deletion of their entry.
+   * less space in a listpack. The names themselves would outlive the deletion of their entry.
    */
   readonly namesHash: number;
 }
@@ -125,7 +125,7 @@ function copyOf(bytes: Buffer, start: number): Buffer {
   return id;
 }
 
-/** @returns the offset behind the id. */
+/** @returns the offset after the id. */
 function putId(id: Buffer, bytes: Buffer, start: number): number {
   copyBytes(bytes, start, id, 0, idBytes);
   return start + idBytes;

@@ -1,5 +1,5 @@
 /**
- * Treats the references of consumer groups to entries that are deleted. KEEPREF leaves them
+ * Handles consumer groups' references to entries that are being deleted. KEEPREF leaves them
  * pending, DELREF acknowledges them in all groups, and ACKED deletes only entries that every group
  * has read and acknowledged.
  * @module
@@ -29,7 +29,7 @@ export class References {
       if (lastId.compare(this.lastFreeId) < 0) this.lastFreeId = lastId;
   }
 
-  /** The most units that `keeps` and `drop` need for one entry. */
+  /** The maximum number of units that `keeps` and `drop` need for one entry. */
   get units(): number {
     return this.groups.length * groupUnits;
   }
@@ -40,7 +40,7 @@ export class References {
     return id.compare(this.lastFreeId) > 0 || this.groups.some((group) => group.pending(id));
   }
 
-  /** Call it for each entry that is deleted. */
+  /** Call for each entry that is deleted. */
   drop(id: Buffer): void {
     if (this.rule === "delref") for (const group of this.groups) group.acknowledge(id);
   }

@@ -66,7 +66,7 @@ export class Stream {
     return this.records.has(section.entries, id);
   }
 
-  /** As `has`, but loads the entry and pays for its bytes. */
+  /** Like `has`, but loads the entry and charges for its bytes. */
   read(id: Buffer): boolean {
     return this.records.get(section.entries, id) !== null;
   }
@@ -81,7 +81,7 @@ export class Stream {
     header.lastId = id;
     header.entriesAdded = BigInt.asUintN(64, header.entriesAdded + 1n);
     header.length++;
-    // The last search has probably ended at the header.
+    // The last search probably ended at the header.
     this.save();
     records.set(section.entries, id, entry.bytes);
   }
@@ -103,7 +103,7 @@ export class Stream {
 
   /**
    * Deletes entries of one node for a trim.
-   * @param mayGo - The node goes with its last entry.
+   * @param mayGo - Whether the node is removed along with its last entry.
    */
   trimNode(node: StreamNode, ids: readonly Buffer[], mayGo: boolean): void {
     for (const id of ids) this.records.delete(section.entries, id);
@@ -123,7 +123,7 @@ export class Stream {
     return ids;
   }
 
-  /** The nodes in their order. The caller may read the stream between two of them. */
+  /** The nodes in order. The caller may read the stream between two of them. */
   *nodes(): Generator<StreamNode> {
     const { fullNodes, header } = this;
     for (let position = 1; position <= fullNodes; position++)
@@ -152,7 +152,7 @@ export class Stream {
     return node;
   }
 
-  /** Number of nodes besides the last one. They follow the header. */
+  /** Number of nodes other than the last one. They follow the header. */
   private get fullNodes(): number {
     return Math.max(0, this.records.countBelow(section.groups, noKey) - 1);
   }
@@ -173,7 +173,7 @@ export class Stream {
     return this.records.countBelow(section.nodes, id);
   }
 
-  /** Visits all nodes in their order, until a visit returns false. */
+  /** Visits all nodes in order, until a visit returns false. */
   visitNodes(visit: (node: StreamNode) => boolean): void {
     const { header, records } = this;
     let goesOn = true;

@@ -9,12 +9,12 @@ import { type ReferenceRule, References } from "./references.ts";
 import type { Stream } from "./stream.ts";
 
 export interface Trim {
-  /** Number of entries that remain; null: `minId` decides. */
+  /** Number of entries to keep. If null, `minId` decides. */
   readonly maxLength: number | null;
   /** Entries with lower ids are removed. */
   readonly minId: Buffer;
   readonly approximate: boolean;
-  /** Most entries that an approximate trim removes; 0: no limit. */
+  /** Maximum number of entries that an approximate trim removes. 0 means no limit. */
   readonly limit: number;
   readonly rule: ReferenceRule;
 }
@@ -52,7 +52,7 @@ export function trimStream(stream: Stream, trim: Trim): number {
 interface Loss {
   readonly node: StreamNode;
   readonly ids: Buffer[];
-  /** The threshold lies behind the node. */
+  /** The threshold lies beyond the node. */
   readonly isWhole: boolean;
 }
 
@@ -107,7 +107,7 @@ function shrinkNode(stream: Stream, node: StreamNode, entries: number): void {
 }
 
 /**
- * Call it before the first change of a command that trims.
+ * Call before the first change of a command that trims.
  * @param added - Number of entries that the command adds first.
  * @throws OverBudget if the request cannot afford the removal.
  */

@@ -9,7 +9,7 @@ import { contentBytesOffset, elementsOffset, treeBytes, treesOffset } from "../p
 import { type EntryTable, flag } from "../resident/entries.ts";
 import { hasPages, typeLongString } from "../resident/resident.ts";
 
-/** A change at any place makes a leaf and an inner page dirty. */
+/** A change at an arbitrary position dirties a leaf and an inner page. */
 const scatteredBytes = 3072;
 /** A change next to the previous one shares its pages. */
 const adjacentBytes = 32;
@@ -21,7 +21,7 @@ const deletedBytesMax = 128;
 const slack = 2;
 
 /**
- * The most bytes that changes of existing elements can make dirty: those of all pages.
+ * The maximum number of bytes that changes of existing elements can make dirty: those of all pages.
  * @param root - Entry of a key. The result is 0 unless it is a collection with pages.
  */
 export function allPagesBytes(entries: EntryTable, root: number): number {
@@ -52,8 +52,9 @@ export function changeBytes(pages: CountedPages, count: number, isAdjacent: bool
 }
 
 /**
- * The bytes that the removal of neighbours makes dirty. Their pages only leave short records.
- * @param bytes - Of the pages that hold these `count` elements.
+ * The bytes that the removal of adjacent elements makes dirty. Their pages leave only short records
+ * behind.
+ * @param bytes - Size of the pages that hold these `count` elements.
  */
 export function removalBytes(count: number, bytes: number): number {
   return Math.min(bytes * deletedShare, count * deletedBytesMax);
@@ -61,7 +62,7 @@ export function removalBytes(count: number, bytes: number): number {
 
 /**
  * The bytes that `count` members make dirty when they leave the first tree of a sorted set. They
- * are neighbours only in the second tree. Each tree has half of the pages.
+ * are adjacent only in the second tree. Each tree has half of the pages.
  */
 export function membersBytes({ all, counted, members }: CountedPages, count: number): number {
   return Math.min(count * scatteredBytes, all / 2 - members, all - counted);

@@ -1,6 +1,5 @@
 /**
- * Creates the views of collections. Views are large objects, so later commands use those of earlier
- * commands again.
+ * Creates the views of collections. Views are large objects, so they are reused across commands.
  * @module
  */
 import { wrongType } from "../errors.ts";
@@ -16,7 +15,7 @@ import { StoredStream } from "./stream.ts";
 import { StoredString } from "./string.ts";
 import type { CollectionView } from "./view.ts";
 
-/** Views that a command may leave behind for the next ones. */
+/** Maximum number of views that are kept for later commands. */
 const keptViewsMax = 64;
 
 export class ViewPool<View extends CollectionView> {
@@ -28,7 +27,7 @@ export class ViewPool<View extends CollectionView> {
     this.make = make;
   }
 
-  /** All views may be used again. */
+  /** Makes all views available for reuse. */
   reset(): void {
     this.used = 0;
     if (this.views.length > keptViewsMax) this.views.length = keptViewsMax;
@@ -65,7 +64,7 @@ export class Collections {
     this.streams = new ViewPool(() => new StoredStream(shared));
   }
 
-  /** Ends the life of all views. Call it before each command. */
+  /** Invalidates all views. Call before each command. */
   reset(): void {
     this.shared.reset();
     this.strings.reset();

@@ -1,6 +1,6 @@
 /**
- * The encodings that OBJECT ENCODING of Redis 8.8 reports. Those of collections also decide about
- * the order of the elements.
+ * The encodings that OBJECT ENCODING reports in Redis 8.8. For collections, the encoding also
+ * determines the order of the elements.
  * @module
  */
 import type { ListView, MemberVisitor } from "../collections.ts";

@@ -1,10 +1,10 @@
 /**
- * Hashes. A small one keeps its fields in the order of insertion, like the listpack of Redis. A
- * larger one is ordered by the hashes of its fields.
+ * Hashes. A small one keeps its fields in insertion order, like a Redis listpack. A larger one is
+ * ordered by the hashes of its fields.
  *
  * A hash is timed once a field has had an expiry. A timed hash with pages lists such fields in a
  * second tree, by time. Hazard: a due field is absent for commands, but only a log entry may remove
- * it. docs/decisions/0109-field-expiry.md.
+ * it. See docs/decisions/0109-field-expiry.md.
  * @module
  */
 import { price, sortingUnits } from "../budget.ts";
@@ -62,7 +62,7 @@ export class StoredHash extends CollectionView implements HashView {
     return this.collection.isSinglePage ? this.shownPositions.length : super.length - this.dueCount;
   }
 
-  /** Goes to a field, even if it is due. */
+  /** Seeks to a field, even if it is due. */
   private findStored(field: Buffer): boolean {
     if (this.id === 0) return false;
     const { tree } = this.collection;
@@ -128,7 +128,7 @@ export class StoredHash extends CollectionView implements HashView {
     if (old > 0 && isNew) this.shared.owner.timedHashes.expired(this.keyspace, this.key, [name]);
     const expireAt = wanted !== keptExpiry ? wanted : isNew ? 0 : old;
     const moves = wanted > 0 || expireAt !== Math.max(0, old);
-    // In Redis, a field of a listpack gets a new place when its expiry changes.
+    // In Redis, a listpack field moves when its expiry changes.
     if (moves && old >= 0 && !this.isConverted) collection.tree.removeFound();
     if (moves && old > 0) this.changeTimes(name, old, "remove");
     if (moves && expireAt > 0) this.changeTimes(name, expireAt, "add");
@@ -161,7 +161,7 @@ export class StoredHash extends CollectionView implements HashView {
     else scores.remove(sortKey.prefix, sortKey.bytes, 0, sortKey.end);
   }
 
-  /** Makes the second tree of a timed hash that has just left its single page. */
+  /** Builds the second tree of a timed hash that has just left its single page. */
   private fillTimes(): void {
     const { collection } = this;
     if (!this.isTimed || collection.isSinglePage || collection.hasSecondTree) return;
@@ -239,7 +239,9 @@ export class StoredHash extends CollectionView implements HashView {
     return names;
   }
 
-  /** Loads the pages that a change of this field needs. Parameters as of `set`. */
+  /**
+   * Loads the pages that a change of this field needs. The parameters are the same as for `set`.
+   */
   load(field: Uint8Array, expireAt: number): void {
     const name = asBuffer(field);
     const old = this.findStored(name) && this.isTimed ? expiryOf(this.collection.tree.element) : 0;
@@ -259,7 +261,7 @@ export class StoredHash extends CollectionView implements HashView {
   }
 
   /**
-   * The positions of the fields of a timed single page that are not due, in the order of Redis: by
+   * The positions of the fields of a timed single page that are not due, in Redis's order: by
    * expiry, among equal ones the newest first, and then the fields without one.
    */
   private get shownPositions(): readonly number[] {
@@ -300,7 +302,7 @@ export class StoredHash extends CollectionView implements HashView {
     return position + low;
   }
 
-  /** Passes up to `count` fields to `visitor`, and steps over due ones. */
+  /** Passes up to `count` fields to `visitor`, and skips due ones. */
   private shown(visitor: FieldVisitor, count: number, needsValue?: ValueFilter) {
     let left = count;
     const filter = needsValue === undefined || this.mayHaveDue ? null : needsValue;

@@ -1,6 +1,6 @@
 /**
  * Opens the trees of the views. An open collection is a large object, and a command may use a
- * million views, so the views share a few. A view whose collection was taken opens its key again.
+ * million views, so the views share a few. A view whose collection was taken over reopens its key.
  * @module
  */
 
@@ -46,7 +46,7 @@ export class OpenCollections {
   /** Orders members by their hashes, in the same way on every replica. */
   readonly secret: HashSecret;
   readonly owner: ViewOwner;
-  /** For sort keys that are used at once. */
+  /** For sort keys that are used immediately. */
   readonly number = new NumberKey();
   private readonly open: OpenCollection[] = [];
   private next = 0;
@@ -79,7 +79,7 @@ export class OpenCollections {
 
   /**
    * Keeps a collection open for the next command. A client that uses a list as a queue then finds
-   * the end of the list without a search. Call it after a change.
+   * the end of the list without a search. Call after a change.
    */
   keep(used: OpenCollection): void {
     used.version = this.resident.entries.version;
@@ -96,7 +96,7 @@ export class OpenCollections {
     return kept;
   }
 
-  /** Ends all views. */
+  /** Invalidates all views. */
   reset(): void {
     if (!this.isUsed) return;
     this.isUsed = false;

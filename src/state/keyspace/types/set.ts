@@ -1,7 +1,7 @@
 /**
- * Sets, in the three encodings of Redis. A small set of integers is in numeric order (intset).
- * Another small set keeps the order of insertion (listpack). A larger one is ordered by the hashes
- * of its members.
+ * Sets, in Redis's three encodings. A small set of integers is in numeric order (intset). Another
+ * small set preserves insertion order (listpack). A larger one is ordered by the hashes of its
+ * members.
  * @module
  */
 import type { MemberVisitor, SetView } from "../collections.ts";

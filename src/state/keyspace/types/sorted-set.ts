@@ -1,6 +1,6 @@
 /**
- * Sorted sets. A small one is a single page in the order of scores. A larger one has two trees: one
- * from members to scores, and one in the order of scores.
+ * Sorted sets. A small one is a single page in score order. A larger one has two trees: one from
+ * members to scores, and one in score order.
  * @module
  */
 import type { ScoredVisitor, SortedSetView } from "../collections.ts";
@@ -15,13 +15,13 @@ import type { Tree } from "../pages/tree/tree.ts";
 import { typeSortedSet } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
-/** A score as it is stored beside a member. */
+/** A score as it is stored next to a member. */
 const scoreBytes = Buffer.alloc(8);
 
-/** Units for each member that the search in a single page passes. */
+/** Units for each member that a search in a single page visits. */
 const comparedUnits = 4;
 
-/** A range leaves in parts, whose members are copied. A part ends at one of these sizes. */
+/** A range is removed in batches, whose members are copied. A batch ends at one of these sizes. */
 const partMembersMax = 1 << 17;
 const partBytesMax = 4 << 20;
 
@@ -30,12 +30,12 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   override readonly trees = 2;
   protected readonly newKind = treeKind.compactSet;
 
-  /** The tree in the order of scores. */
+  /** The tree in score order. */
   private get ordered(): Tree {
     return this.isConverted ? this.collection.scores : this.collection.tree;
   }
 
-  /** Goes to the member in `tree`. */
+  /** Seeks to the member in `tree`. */
   private find(member: Buffer): boolean {
     this.chargeSearch(member.length);
     if (this.id === 0) return false;
@@ -65,7 +65,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     return this.find(asBuffer(member)) ? this.foundScore() : Number.NaN;
   }
 
-  /** Score of the member to which `find` went. */
+  /** Score of the member that `find` stopped at. */
   private foundScore(): number {
     const { element } = this.collection.tree;
     if (!this.isConverted) return scoreOf(element);
@@ -127,7 +127,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     collection.tree.set(hash, member, 0, member.length, scoreBytes, 0, 8);
   }
 
-  /** Removes a member from the tree in the order of scores. */
+  /** Removes a member from the tree in score order. */
   private removeOrdered(member: Buffer, score: number): void {
     const { number: sortKey } = this.shared;
     sortKey.setScore(score, member);
@@ -161,8 +161,8 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
   }
 
   /**
-   * Removes the first members of a range from the first tree. They leave in the order of that tree,
-   * so that each leaf changes once.
+   * Removes the first members of a range from the first tree. They are removed in that tree's
+   * order, so that each leaf changes once.
    * @returns their number.
    */
   private removeMembers(from: number, count: number): number {
@@ -215,7 +215,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     return entries.count > before;
   }
 
-  /** Number of elements before the place of a member with this score. */
+  /** Number of elements before the position of a member with this score. */
   countBefore(score: number, member: Uint8Array): number {
     if (this.id === 0) return 0;
     const { number: sortKey } = this.shared;

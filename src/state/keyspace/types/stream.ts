@@ -35,7 +35,7 @@ export class StoredStream extends CollectionView implements StreamView {
     this.resident.budget.charge(recordUnits);
   }
 
-  /** Goes to a record without loading its value. */
+  /** Seeks to a record without loading its value. */
   has(section: number, key: Uint8Array): boolean {
     this.chargeRecord(key);
     return this.id !== 0 && this.collection.tree.find(section, asBuffer(key), 0, key.length);

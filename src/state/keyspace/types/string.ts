@@ -99,7 +99,7 @@ export class StoredString extends CollectionView implements StringView {
 
   /**
    * @throws OverBudget before any change if the string would grow too long. A gap costs nothing to
-   *   make, but GETDEL, DUMP and others copy all of it.
+   *   create, but GETDEL, DUMP and others copy all of it.
    */
   write(offset: number, bytes: Uint8Array): void {
     const end = offset + bytes.length;
@@ -171,7 +171,7 @@ export class StoredString extends CollectionView implements StringView {
   }
 
   /**
-   * Makes an entry without pages a long string that begins with `bytes`. Counts nothing.
+   * Turns an entry without pages into a long string that begins with `bytes`. Counts nothing.
    * @param bytes - Not a view of that entry.
    */
   fill(id: number, bytes: Buffer): void {
@@ -189,7 +189,7 @@ export class StoredString extends CollectionView implements StringView {
   }
 
   /**
-   * Deletes the chunks at once if the current log entry has made them all. Call it only before the
+   * Deletes the chunks immediately if the current log entry created them all. Call only before the
    * value is replaced. A script can then write a long string many times in bounded memory.
    * @returns the bytes of the deleted chunks.
    */

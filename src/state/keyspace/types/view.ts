@@ -22,7 +22,7 @@ import {
 } from "./changed-pages.ts";
 import type { OpenCollection, OpenCollections } from "./open-collections.ts";
 
-/** Units for an element that leaves together with its neighbours. */
+/** Units for an element that is removed as part of a range. */
 const neighbourUnits = 4;
 /** A longer collection that loses all its elements is deleted like a key, in the background. */
 const removedSinglyMax = 10_000;
@@ -58,17 +58,17 @@ export abstract class CollectionView {
     return this.used.collection;
   }
 
-  /** Keeps the collection open for the next command. Call it after a change. */
+  /** Keeps the collection open for the next command. Call after a change. */
   protected keepOpen(): void {
     if (this.id !== 0) this.shared.keep(this.used as OpenCollection);
   }
 
-  /** Charges the search for an element whose name has this length. */
+  /** Charges for the search for an element whose name has this length. */
   protected chargeSearch(bytes: number): void {
     this.resident.budget.charge(price.search + bytes * price.examinedByte);
   }
 
-  /** Charges an element that is read. Call it before its bytes are loaded. */
+  /** Charges for an element that is read. Call before its bytes are loaded. */
   protected chargeVisit({ key, value }: Element, bytePrice: number = price.copiedByte): void {
     this.resident.budget.charge(price.visit + (key.length + value.length) * bytePrice);
   }
@@ -122,7 +122,7 @@ export abstract class CollectionView {
     return this.id === 0 ? 0 : this.collection.tree.count;
   }
 
-  /** The most bytes that changes of the existing elements can make dirty in pages. */
+  /** The maximum number of bytes that changes of the existing elements can make dirty in pages. */
   get pagesBytes(): number {
     return this.id === 0 ? 0 : allPagesBytes(this.resident.entries, this.id);
   }
@@ -132,7 +132,7 @@ export abstract class CollectionView {
     return this.id !== 0 && (this.resident.entries.flags(this.id) & flag.raw) !== 0;
   }
 
-  /** Call it when the elements have left the compact encoding. They never return to it. */
+  /** Call when the elements have left the compact encoding. They never return to it. */
   protected setConverted(): void {
     const { entries } = this.resident;
     entries.setFlags(this.id, entries.flags(this.id) | flag.raw);
@@ -158,13 +158,13 @@ export abstract class CollectionView {
 
   /**
    * Counts the change of one element.
-   * @param bytes - Of a new element or value; -1 for a removal.
+   * @param bytes - Size of a new element or value, or -1 for a removal.
    * @param isAdjacent - Changes of this kind are next to each other, and so share their pages.
    */
   countChange(bytes: number, isAdjacent = false): void {
     const { counted } = this;
     this.countElement(bytes);
-    // New elements beside each other fill new pages, which `countElement` counts.
+    // Adjacent new elements fill new pages, which `countElement` counts.
     const isCovered = isAdjacent && bytes >= 0 && counted?.counted !== 0;
     if (counted !== null && !isCovered)
       this.countPages(counted, changeBytes(counted, 1, isAdjacent));
@@ -201,7 +201,7 @@ export abstract class CollectionView {
     this.resident.budget.need(this.removalUnits(count), bytes);
   }
 
-  /** Counts the removal of `count` neighbours, which must exist. */
+  /** Counts the removal of `count` adjacent elements, which must exist. */
   countRemoval(count: number, isAdjacent: boolean): void {
     if (this.dropsAll(count)) return;
     const { counted, trees } = this;
@@ -216,8 +216,8 @@ export abstract class CollectionView {
   }
 
   /**
-   * Must precede the removal of `count` neighbours.
-   * @returns false if they were all elements, and the key is deleted already.
+   * Must precede the removal of `count` adjacent elements.
+   * @returns false if those were all the elements and the key has already been deleted.
    */
   protected beginRemoval(count: number, isAdjacent: boolean): boolean {
     if (this.dropsAll(count)) {
@@ -231,7 +231,7 @@ export abstract class CollectionView {
     return true;
   }
 
-  /** Must precede each change of one element. Parameters as of `countChange`. */
+  /** Must precede each change of one element. The parameters are the same as for `countChange`. */
   protected beginChange(bytes: number, isAdjacent = false): void {
     this.countChange(bytes, isAdjacent);
     this.beginUpdate();
@@ -259,7 +259,7 @@ export abstract class CollectionView {
     else resident.markChanged(this.id);
   }
 
-  /** Must follow each removal. The key disappears with its last element, and so have its pages. */
+  /** Must follow each removal. The key disappears with its last element, and so do its pages. */
   protected endRemoval(): void {
     if (this.collection.tree.count > 0) return;
     this.resident.markMoved(this.id);
@@ -273,7 +273,7 @@ export abstract class CollectionView {
   }
 }
 
-/** A view of a key's or value's bytes. @param offset - Bytes of the sort key to leave out. */
+/** A view of a key's or value's bytes. @param offset - Bytes of the sort key to skip. */
 export function bytesOf({ buffer, start, end }: Field, offset = 0): Buffer {
   return buffer.subarray(start + offset, end);
 }

@@ -28,9 +28,9 @@ import {
 import { ResidentPages } from "../resident/page-store.ts";
 import type { ResidentSet } from "../resident/resident.ts";
 
-/** Most pages that one search visits. It takes a few milliseconds. */
+/** Maximum number of pages that one search visits. This takes a few milliseconds. */
 const visitedMax = 16_384;
-/** Calls without a search after one that visited a page. They keep the mean costs low. */
+/** Number of calls to skip after a search that visited a page, to keep the average cost low. */
 const pausePerPage = 4;
 
 export class WholeCollections {
@@ -46,8 +46,8 @@ export class WholeCollections {
   }
 
   /**
-   * Searches now and then for a page that is not in memory. If there is none, `isWhole` of the
-   * page index becomes true. Call it when a write had to find out which pages it needs.
+   * Occasionally searches for a page that is not in memory. If there is none, `isWhole` of the page
+   * index becomes true. Call when a write had to find out which pages it needs.
    * @param root - Entry of a key that has pages.
    */
   inspect(root: number): void {

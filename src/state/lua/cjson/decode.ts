@@ -208,7 +208,7 @@ class JsonDecoder {
     return parsed;
   }
 
-  /** Reads an integer of few digits. @returns false if there is something else. */
+  /** Reads an integer with few digits. @returns false if something else is there. */
   private shortInteger(L: number): boolean {
     const { bytes } = this.lua;
     let value = 0;

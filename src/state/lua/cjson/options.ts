@@ -7,7 +7,9 @@ import { luaType } from "../api.ts";
 import type { HostFunction } from "../host-functions.ts";
 import type { LuaInstance } from "../instance.ts";
 
-/** Most nested tables. A greater setting has no effect, because V8's stack is limited. */
+/**
+ * Maximum nesting depth of tables. A higher setting has no effect, because V8's stack is limited.
+ */
 export const depthMax = 1000;
 export const digitsMax = 14;
 const integerMax = 2147483647;
@@ -27,7 +29,10 @@ export class JsonOptions {
   /** An array is sparse if its greatest index exceeds both of these limits. */
   sparseRatio = 2;
   sparseSafe = 10;
-  /** How to encode NaN and infinity: true as such, null as null, false raises an error. */
+  /**
+   * How to encode NaN and infinity: true writes them literally, null writes null, and false raises
+   * an error.
+   */
   encodesInvalid: boolean | null = false;
   decodesInvalid = true;
   /** Decoded arrays get `arrayMetatable`. */

@@ -1,9 +1,9 @@
 /**
- * Describes the token at a place of a JSON text, for the errors of `cjson.decode`.
+ * Describes the token at a position in a JSON text, for the errors of `cjson.decode`.
  * @module
  */
 
-/** The token's name, or what is wrong with it, and the place to report. */
+/** The token's name, or what is wrong with it, and the position to report. */
 export interface Token {
   readonly name: string;
   readonly at: number;
@@ -20,7 +20,7 @@ const punctuation: Readonly<Record<string, string>> = {
 
 const hexadecimal = "0x[\\da-f]+(?:\\.[\\da-f]*)?(?:p[+-]?\\d+)?";
 const decimal = "\\d+\\.?\\d*(?:e[+-]?\\d+)?";
-/** Numbers that `strtod` of C accepts. */
+/** Numbers that C's `strtod` accepts. */
 export const numberPattern = new RegExp(
   `^[+-]?(?:${hexadecimal}|${decimal}|inf(?:inity)?|nan)`,
   "i",

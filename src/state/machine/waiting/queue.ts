@@ -27,18 +27,18 @@ export type Line = ReadonlySet<Waiter>;
 
 /** The clients that wait for one key. */
 interface Awaited extends Place {
-  /** By the type that they wait for, or by their `rivals`. */
+  /** Keyed by the type that they wait for, or by their `rivals`. */
   readonly lines: Map<string, Set<Waiter>>;
-  /** The clients that take nothing away, with the positions behind which they read. */
+  /** The clients that consume nothing, with the positions after which they read. */
   readonly readers: Map<Waiter, string>;
-  /** No reader has a lower position. */
+  /** A lower bound on the readers' positions. */
   lowest: string;
 }
 
 export class WaitingQueue implements KeyObserver {
   private readonly databases: Databases;
   private readonly waiters = new Map<string, Waiter>();
-  /** By database and name. */
+  /** Keyed by database and name. */
   private readonly places: Map<string, Awaited>[] = [];
   /** Keys that changed while clients wait for them, in order. */
   private readonly ready = new Map<string, Place>();
@@ -61,7 +61,7 @@ export class WaitingQueue implements KeyObserver {
     return this.ready.size > 0;
   }
 
-  /** Reads the queue from the internal database. Call it before the first entry. */
+  /** Reads the queue from the internal database. Call before the first entry. */
   load(specOf: (code: number) => CommandSpec | undefined): void {
     const found: Waiter[] = [];
     this.databases.beginCommand(false);
@@ -105,7 +105,7 @@ export class WaitingQueue implements KeyObserver {
     this.observe(true);
   }
 
-  /** Changes are reported only while somebody waits. */
+  /** Changes are reported only while a client is blocked. */
   private observe(on: boolean): void {
     this.databases.resident.observer = on ? this : null;
     this.databases.remappedKeys = on ? (one, other) => this.swapped(one, other) : null;
@@ -127,7 +127,8 @@ export class WaitingQueue implements KeyObserver {
       found.readers.delete(waiter);
       line?.delete(waiter);
       if (line?.size === 0) found.lines.delete(lineName);
-      // Only the first of a line learns when time alone serves it. The next one must learn it now.
+      // Only the first client in a line is told when it will be served by the passage of time. The
+      // next one must be told now.
       else if (wasFirst && waiter.spec.waits.isTimed?.(waiter.parsed)) this.wake(name, found);
       if (found.lines.size + found.readers.size === 0) places.delete(name);
     }

@@ -89,7 +89,7 @@ export class Waiting {
 
   /**
    * Ends waits after a timeout, or because their clients are gone. A wait that was served before is
-   * not in the queue any more.
+   * no longer in the queue.
    * @param args - Numbers of waits of the proposing node, and whole fields of waits of other nodes.
    */
   end(args: Args, node: bigint, sink: BatchSink): void {
@@ -114,7 +114,7 @@ export class Waiting {
     this.budget.pause();
   }
 
-  /** Looks only at the first client of each line, and at the next one if that was served. */
+  /** Checks only the first client in each line, and the next one if the first was served. */
   private serveAt(place: Place, nowMs: number, sink: BatchSink): void {
     const { databases, queue } = this;
     const context = this.contexts[place.database];
@@ -146,9 +146,9 @@ export class Waiting {
   }
 
   /**
-   * Asks the command whether a key serves its client now. That may search the data, so the client
-   * pays for it.
-   * @returns the error that ends the wait, if the client's budget does not suffice.
+   * Asks the command whether its client can be served from a key now. That may search the data, so
+   * the client pays for it.
+   * @returns the error that ends the wait, if the client's budget is insufficient.
    */
   private look(waiter: Waiter, { key }: Place, sink: BatchSink): boolean | OverBudget {
     const { spec, database, parsed } = waiter;
@@ -170,8 +170,8 @@ export class Waiting {
   }
 
   /**
-   * Runs the command again, as Redis does. So an earlier key of it may serve the client.
-   * @param refusal - The reply in place of that.
+   * Runs the command again, as Redis does, so one of its earlier keys may serve the client.
+   * @param refusal - If given, the reply to send instead.
    */
   private answer(waiter: Waiter, sink: BatchSink, refusal: OverBudget | null): void {
     const { spec, database, parsed } = waiter;
@@ -197,7 +197,7 @@ export class Waiting {
   }
 }
 
-/** @param turns - The earliest client is the last. */
+/** @param turns - The earliest client comes last. */
 function insertTurn(turns: Turn[], turn: Turn): void {
   let low = 0;
   let high = turns.length;

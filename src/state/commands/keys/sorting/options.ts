@@ -14,15 +14,15 @@ export const storeKey: KeySpec = { flags: "OW update", keys: null };
 
 export interface SortCall {
   readonly key: Buffer;
-  /** Names the weights. Null: the elements are their own weights. */
+  /** Locates the weights. If null, the elements are their own weights. */
   by: Pattern | null;
-  /** False after a BY that names no key, such as "nosort". */
+  /** False after a BY that refers to no key, such as "nosort". */
   sorted: boolean;
-  /** Null for a pattern that names no key. */
+  /** Null for a pattern that refers to no key. */
   readonly get: (Pattern | null)[];
   /** LIMIT: number of elements to skip. */
   offset: number;
-  /** LIMIT: maximum number of elements; below 0: all. */
+  /** LIMIT: maximum number of elements. Negative means all. */
   count: number;
   descending: boolean;
   /** Weights are compared as bytes, not as numbers. */
@@ -39,7 +39,7 @@ function operands(args: Args, at: number, readonly: boolean): number {
   return args.is(at, "store") && !readonly ? 1 : -1;
 }
 
-/** Of repeated options the last one counts, except that GET adds a pattern. */
+/** If an option is repeated, the last one wins, except that GET adds a pattern. */
 function addOption(call: SortCall, args: Args, at: number): void {
   if (args.is(at, "asc")) call.descending = false;
   else if (args.is(at, "desc")) call.descending = true;

@@ -13,7 +13,7 @@ export interface Pattern {
   /** Parts of the key's name around the element. */
   readonly before: Buffer;
   readonly after: Buffer;
-  /** Null: the key is a string. */
+  /** Null if the key is a string. */
   readonly field: Buffer | null;
 }
 

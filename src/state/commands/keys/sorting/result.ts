@@ -1,7 +1,7 @@
 /**
  * Sorts the elements of a list, set or sorted set. Elements with equal numbers are ordered by their
  * bytes. With ALPHA, elements with equal weights keep their order in the key. Text is compared byte
- * by byte, as by a Redis in the locale C.
+ * by byte, as Redis does in the C locale.
  * @module
  */
 
@@ -16,7 +16,7 @@ import type { SortCall } from "./options.ts";
 import { type Pattern, patternValue } from "./patterns.ts";
 import { weightBytesMax, weightIn } from "./weights.ts";
 
-/** The score of a value that a pattern has not found. Such a value has no bytes. */
+/** The score of a value that a pattern did not find. Such a value has no bytes. */
 const absent = Number.NaN;
 export const isAbsent = Number.isNaN;
 
@@ -48,7 +48,7 @@ function valuesOf(
   return values;
 }
 
-/** Number of bytes with which all texts begin. */
+/** Length of the prefix that all strings share. */
 function commonBytes({ length, bytes, starts, ends }: Members): number {
   let common = length === 0 ? 0 : ends[0] - starts[0];
   for (let n = 1; n < length && common > 0; n++) {
@@ -59,7 +59,7 @@ function commonBytes({ length, bytes, starts, ends }: Members): number {
   return common;
 }
 
-/** Absent texts come before empty ones. */
+/** Missing strings sort before empty ones. */
 function textOrder(texts: Members, descending: boolean): number[] {
   const { bytes, starts, ends, scores } = texts;
   const common = commonBytes(texts);
@@ -104,7 +104,7 @@ function elementsOf(context: CommandContext, given: SortCall): Members {
   const from = Math.min(Math.max(call.offset, 0), length);
   const count = call.count < 0 ? length - from : Math.min(call.count, length - from);
   const found = new Members(context.db.budget);
-  // The scores of a sorted set are no weights.
+  // The scores of a sorted set are not used as weights.
   const add = (buffer: Buffer, start: number, end: number): void => found.add(buffer, start, end);
   if (call.sorted) {
     view.visit(0, length, add);

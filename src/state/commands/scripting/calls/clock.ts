@@ -1,14 +1,14 @@
 /**
  * TIME in scripts. A log entry has a time in milliseconds. Rate limiters use the microseconds as
- * unique names, so each call returns a later time than all calls before it, also of other scripts.
- * The last one is replicated state: the string "clock" of the internal database.
+ * unique names, so each call returns a later time than all calls before it, including calls from
+ * other scripts. The last one is replicated state: the string "clock" of the internal database.
  * @module
  */
 import type { Keyspace } from "../../../keyspace/api.ts";
 
 export const clock = Buffer.from("clock");
 const clockBytes = 8;
-/** The last time that a read-only script got. */
+/** The last time that was returned to a read-only script. */
 let lastRead = 0;
 
 /** @param isRead - Nothing may be written, and the results need not be the same elsewhere. */

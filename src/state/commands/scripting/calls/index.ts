@@ -1,5 +1,5 @@
 /**
- * Commands that the server answers for clients, and that scripts may call as well: PING, ECHO,
+ * Commands that the server handles for clients, and that scripts may call as well: PING, ECHO,
  * SELECT, TIME, WAIT, PUBLISH, PUBSUB NUMSUB, INFO. Their results must not depend on the node.
  * @module
  */
@@ -39,7 +39,7 @@ export const dependsOnServer =
 
 const publishingUnits = 1000;
 
-/** The subscribers of the channel in argument `at`, as the leader has counted them. */
+/** The subscribers of the channel in argument `at`, as counted by the leader. */
 function subscribersOf({ subscribers }: InnerCommands, args: Args, at: number): Subscribers {
   const found = args.length(at) > channelBytesMax ? undefined : subscribers?.get(args.text(at));
   return found ?? { direct: 0, matching: 0, shard: 0 };
@@ -59,7 +59,7 @@ const pubsub: SessionCommand = {
   },
 };
 
-/** The lines of INFO that are the same on each node, by section. */
+/** The INFO lines that are the same on every node, by section. */
 const infoSections = {
   server: `# Server\r\nredis_version:${redisVersion}\r\narch_bits:64\r\n`,
   replication: "# Replication\r\nrole:master\r\n",

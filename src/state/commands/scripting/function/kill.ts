@@ -1,7 +1,7 @@
 /**
  * FUNCTION KILL
  *
- * The reply is always an error, for the same reason as that of SCRIPT KILL.
+ * The reply is always an error, for the same reason as for SCRIPT KILL.
  * https://redis.io/docs/latest/commands/function-kill/
  * @module
  */

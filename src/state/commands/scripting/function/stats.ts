@@ -1,8 +1,8 @@
 /**
  * FUNCTION STATS
  *
- * Reply: the number of libraries and functions. No function runs while a command is answered.
- * https://redis.io/docs/latest/commands/function-stats/
+ * Reply: the number of libraries and functions. No function can be running while this command is
+ * answered. https://redis.io/docs/latest/commands/function-stats/
  * @module
  */
 import { defineCommand } from "../../command.ts";

@@ -1,8 +1,8 @@
 /**
  * SCRIPT KILL
  *
- * A script ends by itself or when its work budget is used up, and no other command runs meanwhile.
- * So the reply is always an error. https://redis.io/docs/latest/commands/script-kill/
+ * A script runs until it finishes or its work budget is used up, and no other command runs in the
+ * meantime, so the reply is always an error. https://redis.io/docs/latest/commands/script-kill/
  * @module
  */
 import { CommandError } from "../../../keyspace/errors.ts";

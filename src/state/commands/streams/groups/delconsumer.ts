@@ -1,7 +1,7 @@
 /**
  * XGROUP DELCONSUMER key group consumer
  *
- * Deletes a consumer with its pending entries. Reply: the number of these.
+ * Deletes a consumer with its pending entries. Reply: the number of those entries.
  * https://redis.io/docs/latest/commands/xgroup-delconsumer/
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Shared code of the subcommands of XGROUP.
+ * Code shared by the subcommands of XGROUP.
  * @module
  */
 import type { Database } from "../../../keyspace/api.ts";
@@ -51,7 +51,7 @@ export function existingGroup(db: Database, { key, name }: GroupCall): Group {
 
 /** CREATE and SETID. */
 export interface PositionCall extends GroupCall {
-  /** The id is checked after the key was found, as in Redis. */
+  /** The id is checked after the key has been found, as in Redis. */
   readonly args: Args;
   readonly createsStream: boolean;
   /** -1: unknown. */

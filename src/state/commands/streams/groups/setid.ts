@@ -1,7 +1,7 @@
 /**
  * XGROUP SETID key group id | $ [ENTRIESREAD entries-read]
  *
- * The group continues after another id. Reply: OK.
+ * Sets the id after which the group continues to read. Reply: OK.
  * https://redis.io/docs/latest/commands/xgroup-setid/
  * @module
  */
@@ -25,7 +25,7 @@ export const setid = defineCommand<PositionCall>({
   keySpecs: [{ flags: "RW update" }],
   group: "stream",
   since: "5.0.0",
-  summary: "Lets a group continue after another id",
+  summary: "Makes a group continue after a different id",
   complexity: "O(log N)",
   arguments: "key@0 group id-selector{id|new-id='$'} entriesread~entries-read:integer=?",
   parse: (args) => parsePosition(args, false),

@@ -13,7 +13,9 @@ import {
 import { idText, zeroId } from "../../../keyspace/streams/ids.ts";
 import { writeId, writeName, writeNumber, writeProgress } from "./replies.ts";
 
-/** @param count - Most pending entries that are written for the group and for each consumer. */
+/**
+ * @param count - Maximum number of pending entries to write for the group and for each consumer.
+ */
 export function writeFullGroup(group: Group, count: number, reply: Reply): void {
   const consumers = group.consumers();
   reply.map(8);

@@ -1,5 +1,5 @@
 /**
- * Shared code of the subcommands of XINFO.
+ * Code shared by the subcommands of XINFO.
  * @module
  */
 

@@ -35,7 +35,7 @@ export function checkPage(buffer: Buffer, start: number, end: number): void {
 function checkTrees(length: number): void {
   const trees = (length - treesOffset) / treeBytes;
   if (trees !== 1 && trees !== treesMax)
-    throw new StrongroomError("FORMAT_RANGE", "the root of a collection has a wrong size");
+    throw new StrongroomError("FORMAT_RANGE", "the root of a collection has the wrong size");
 }
 
 function checkSlots(buffer: Buffer, start: number, end: number): void {

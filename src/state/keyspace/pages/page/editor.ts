@@ -44,7 +44,7 @@ export interface PageLimits {
 export class PageEditor {
   readonly store: PageStore;
   readonly limits: PageLimits;
-  /** Old contents of a page that is written anew. */
+  /** The old contents of a page that is being rewritten. */
   readonly copy = new PageCopy();
   private readonly joined = new PageCopy();
   /** Bytes in the heap of the page that `begin` and `append` write. */
@@ -90,7 +90,7 @@ export class PageEditor {
   }
 
   /**
-   * Adds a slot before slot `index`, for an element of `bytes` heap bytes. The page is open after.
+   * Adds a slot before slot `index`, for an element of `bytes` heap bytes. The page is left open.
    * @param prefix - First bytes of the key; ignored in lists.
    * @returns the offset in the store's buffer at which the caller writes the element, or `noRoom`.
    */
@@ -121,7 +121,7 @@ export class PageEditor {
     if (added > 0) {
       const moved = heap + added * slotBytes;
       moveBytes(buffer, moved, heap, start + length);
-      // New memory may hold old data of other keys, which must not get into this record.
+      // New memory may hold old data of other keys, which must not leak into this record.
       buffer.fill(0, heap, moved);
       heap = moved;
       view.setUint16(start + capacityOffset, capacity + added);
@@ -214,7 +214,7 @@ export class PageEditor {
     this.write(id, copy, 0, copy.count);
   }
 
-  /** Replaces the contents of a page by slots [from, to) of a copy. */
+  /** Replaces the contents of a page with slots [from, to) of a copy. */
   write(id: number, source: PageCopy, from: number, to: number): void {
     this.begin(id, source, to - from, source.heapBytes(from, to));
     this.append(id, source, from, to);
@@ -244,7 +244,7 @@ export class PageEditor {
     this.append(id, copy, 0, copy.count);
   }
 
-  /** Adds a slot at the end of the page that was extended. Otherwise as `insertSlot`. */
+  /** Adds a slot at the end of the page that was extended. Otherwise like `insertSlot`. */
   appendSlot(prefix: number, bytes: number): number {
     const { kind, slotBytes } = this.copy;
     const { view, start } = this.store;
@@ -260,7 +260,7 @@ export class PageEditor {
 
   /**
    * Empties a page, for `count` elements of `bytes` heap bytes that `append` writes. Kind and level
-   * are those of `like`. The caller has announced the change.
+   * are taken from `like`. The caller has announced the change.
    */
   private begin(id: number, like: PageCopy, count: number, bytes: number): void {
     const { store } = this;

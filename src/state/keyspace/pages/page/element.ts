@@ -1,6 +1,6 @@
 /**
  * Positions of an element's key and value. Long ones have a page of their own, which is loaded when
- * the bytes are asked for: HKEYS must not load the values, nor HSTRLEN.
+ * the bytes are requested: HKEYS must not load the values, nor HSTRLEN.
  * @module
  */
 import type { PageStore } from "../ports.ts";
@@ -29,7 +29,7 @@ export class Field {
   referenceAt = 0;
   private memory = none;
   private from = 0;
-  /** Bytes. Never loads a page. */
+  /** The length in bytes. Never loads a page. */
   length = 0;
 
   constructor(store: PageStore) {
@@ -57,7 +57,7 @@ export class Field {
     this.length = end - start;
   }
 
-  /** Reads the position from a heap. @returns the offset behind the field. */
+  /** Reads the position from a heap. @returns the offset after the field. */
   read(buffer: Buffer, view: DataView, at: number): number {
     const first = buffer[at];
     if (first < 128) {
@@ -97,7 +97,7 @@ export class Element {
     this.value = new Field(store);
   }
 
-  /** Makes this an element of a list. */
+  /** Turns this into a list element. */
   setItem(buffer: Buffer, start: number, end: number): void {
     this.prefix = 0;
     this.key.set(none, 0, 0);

@@ -4,20 +4,20 @@
  * @module
  */
 
-/** Bits of a page's first byte. All tree pages of one tree have the same. */
+/** Bits of a page's first byte. They are the same in all pages of one tree. */
 export const keyed = 1;
 /** Elements have a value. In lists, which are not keyed, they have nothing else. */
 export const valued = 2;
 /** Keys begin with a keyed hash. */
 export const hashed = 4;
 /**
- * The collection stays in one page, whatever its size. With `hashed`, the elements are in the order
- * of their insertion.
+ * The collection stays in one page, whatever its size. With `hashed`, the elements are in insertion
+ * order.
  */
 export const single = 8;
 /** The page holds the bytes of one long key or value. No other bit is set. */
 export const overflow = 16;
-/** First byte of a root that names trees instead of containing a page. */
+/** First byte of a root that refers to trees instead of containing a page. */
 export const treesForm = 128;
 
 /** kind u8 | level u8 | slots in use u16 | slots u16 | unused heap bytes u16 */
@@ -37,7 +37,7 @@ export const childCountOffset = 12;
 
 /** Highest level of an inner page. Leaves have level 0. */
 export const levelMax = 15;
-/** Most elements of a single page. */
+/** Maximum number of elements in a single page. */
 export const slotsMax = 0xffff;
 
 /** Longest key or value that a page can hold itself. */
@@ -73,7 +73,7 @@ export function fieldBytes(length: number): number {
   return length < 128 ? length + 1 : length + 2;
 }
 
-/** Writes the length of a key or value. @returns the offset behind it. */
+/** Writes the length of a key or value. @returns the offset after it. */
 export function putLength(buffer: Buffer, at: number, length: number): number {
   if (length < 128) {
     buffer[at] = length;
@@ -84,7 +84,7 @@ export function putLength(buffer: Buffer, at: number, length: number): number {
   return at + 2;
 }
 
-/** Writes a reference to an overflow page. @returns the offset behind it. */
+/** Writes a reference to an overflow page. @returns the offset after it. */
 export function putReference(view: DataView, at: number, page: number, length: number): number {
   view.setUint16(at, 0x8000 | referenceMark);
   putU48(view, at + 2, page);
@@ -96,7 +96,7 @@ export function isReference(buffer: Buffer, at: number): boolean {
   return buffer[at] === 0xff && buffer[at + 1] === 0xff;
 }
 
-/** Offset behind a key or value in the heap. */
+/** The offset just after a key or value in the heap. */
 export function fieldEnd(buffer: Buffer, at: number): number {
   const first = buffer[at];
   if (first < 128) return at + 1 + first;
@@ -104,7 +104,7 @@ export function fieldEnd(buffer: Buffer, at: number): number {
   return length === referenceMark ? at + referenceBytes : at + 2 + length;
 }
 
-/** Offset behind an element in the heap. */
+/** The offset just after an element in the heap. */
 export function elementEnd(buffer: Buffer, at: number, kind: number, level: number): number {
   const end = fieldEnd(buffer, at);
   return level === 0 && (kind & (keyed | valued)) === (keyed | valued)
@@ -121,7 +121,7 @@ export function putU48(view: DataView, at: number, value: number): void {
   view.setUint32(at + 2, value >>> 0);
 }
 
-/** Up to this length, a loop in JavaScript is faster than a call of Buffer's method. */
+/** Up to this length, a JavaScript loop is faster than calling Buffer's method. */
 const shortBytes = 48;
 
 /** Copies from[start, end) to to[at]. */

@@ -8,7 +8,7 @@ import { copyBytes, getU48, isReference, overflow } from "./layout.ts";
 
 export const overflowHeaderBytes = 1;
 
-/** Opens an overflow page with `length` bytes behind its header. */
+/** Opens an overflow page with `length` bytes after its header. */
 export function openOverflow(store: PageStore, page: number, length: number): void {
   openChecked(store, store.read(page), length);
 }
@@ -17,7 +17,7 @@ function openChecked(store: PageStore, id: number, length: number): void {
   store.open(id);
   const isValid = store.buffer[store.start] === overflow;
   if (!isValid || store.length !== overflowHeaderBytes + length)
-    throw new StrongroomError("FORMAT_RANGE", "a collection refers to a wrong overflow page");
+    throw new StrongroomError("FORMAT_RANGE", "a collection refers to the wrong overflow page");
 }
 
 /** Writes buffer[start, end) to a new overflow page. */

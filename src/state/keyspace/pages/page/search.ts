@@ -21,11 +21,11 @@ import {
 } from "./layout.ts";
 import { openOverflow, overflowHeaderBytes } from "./overflow.ts";
 
-/** A single page with hashes keeps the order of insertion. */
+/** A single page with hashes preserves insertion order. */
 const unsorted = single | hashed;
 
 /**
- * Searches the open page for (prefix, key[start, end)). The page is open after, too.
+ * Searches the open page for (prefix, key[start, end)). The page is left open.
  * @param id - Id of the open page.
  * @returns the slot of the key, or ~slot: the slot before which the key belongs.
  */
@@ -78,7 +78,7 @@ function searchEqual(
   const slotBytes = slotBytesOf(kind, buffer[page + levelOffset]);
   const prefixes = page + headerBytes + prefixOffsetOf(kind);
   let high = view.getUint16(page + countOffset);
-  // The last slot comes first, because streams and queues add their keys at the end.
+  // The last slot is checked first, because streams and queues add their keys at the end.
   for (let middle = high - 1; low < high; middle = (low + high) >>> 1) {
     const isEqual = view.getInt32(prefixes + middle * slotBytes) === prefix;
     const order = isEqual ? compareKey(store, id, middle, key, start, end) : 1;

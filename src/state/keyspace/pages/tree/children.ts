@@ -1,5 +1,5 @@
 /**
- * Slots of inner pages. Each names a child, the number of elements below it, and a separator: the
+ * Slots of inner pages. Each holds a child, the number of elements below it, and a separator: the
  * lowest key that the child may hold. The first child has none.
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Removes empty pages after elements were removed, and joins small pages with a neighbour that is
+ * Removes empty pages after elements were removed, and merges small pages with a neighbour that is
  * in memory. Only the boundaries of pages depend on that, never the elements or their order.
  * @module
  */
@@ -7,11 +7,11 @@ import { countOffset, levelOffset } from "../page/layout.ts";
 import { childAt, putChild, putFirstSeparator, removeChild, separatorAt } from "./children.ts";
 import type { TreeState } from "./state.ts";
 
-/** Pages below this share of their largest size are joined, up to `joinedShare`. */
+/** Pages filled below this share of their maximum size are merged, up to `joinedShare`. */
 const smallShare = 1 / 4;
 const joinedShare = 3 / 4;
 
-/** Repairs the pages of the tree's path, from the leaf upwards. The path is not valid after. */
+/** Repairs the pages of the tree's path, from the leaf upwards. This invalidates the path. */
 export function shrink(tree: TreeState): void {
   for (let depth = tree.path.depth; depth > 0; depth--) if (!shrinkPage(tree, depth)) return;
   removeLevels(tree);
@@ -41,7 +41,7 @@ function shrinkPage(tree: TreeState, depth: number): boolean {
   return join(tree, parent, Math.max(0, slot - 1), bytesMax * joinedShare);
 }
 
-/** Joins the children in slots `slot` and `slot` + 1, if they are in memory and small enough. */
+/** Merges the children in slots `slot` and `slot` + 1, if they are in memory and small enough. */
 function join(tree: TreeState, parent: number, slot: number, bytesMax: number): boolean {
   const { editor, store } = tree.collection;
   store.open(parent);
@@ -56,14 +56,14 @@ function join(tree: TreeState, parent: number, slot: number, bytesMax: number): 
   if (length + store.length > bytesMax) return false;
   const isInner = store.buffer[store.start + levelOffset] !== 0;
   store.open(parent);
-  // The first child of the right page gets a separator, because it is not the first one any more.
+  // The first child of the right page gets a separator, because it is no longer the first.
   if (isInner) putFirstSeparator(editor, other, separatorAt(store, slot + 1));
   editor.join(id, other);
   store.delete(right.page);
   store.beforeUpdate(parent);
   store.open(parent);
   putChild(store, slot, { page: left.page, count: left.count + right.count });
-  // The separator of an inner page lives on in the joined page.
+  // An inner page's separator is kept in the merged page.
   if (isInner) editor.removeSlots(parent, slot + 1, 1);
   else removeChild(editor, parent, slot + 1);
   return true;

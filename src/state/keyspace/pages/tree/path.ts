@@ -1,5 +1,5 @@
 /**
- * The way from the top of a tree to an element: one page and one slot per level. Inner pages count
+ * The path from the top of a tree to an element: one page and one slot per level. Inner pages count
  * the elements below each child, so a path leads to a key or to a position.
  * @module
  */
@@ -27,7 +27,7 @@ export class Path {
   depth = 0;
   /** True while the ids and slots above the leaf lead to it. */
   private leads = false;
-  /** Position of the leaf's first slot in the tree; NaN: unknown. */
+  /** Position of the leaf's first slot in the tree, or NaN if unknown. */
   private leafPosition = Number.NaN;
   /** Id of a leaf that the store has not kept. */
   private readonly passing: number;
@@ -73,14 +73,17 @@ export class Path {
     return level;
   }
 
-  /** Call it when pages were added to the tree or removed from it, and for another tree. */
+  /**
+   * Call when pages have been added to or removed from the tree, and when switching to another
+   * tree.
+   */
   end(): void {
     this.leads = false;
   }
 
   /**
    * Enters a child of the inner page at `depth`, which is open. Levels decrease by one, so even
-   * malformed pages cannot lead in a circle.
+   * malformed pages cannot cause a cycle.
    */
   private enter(depth: number, slot: number): void {
     const { store } = this;
@@ -97,7 +100,7 @@ export class Path {
     this.ids[depth + 1] = id;
   }
 
-  /** Goes to a key, or to the slot where it belongs. @returns whether the key exists. */
+  /** Seeks to a key, or to the slot where it belongs. @returns whether the key exists. */
   toKey(top: number, prefix: number, key: Buffer, start: number, end: number): boolean {
     const leafDepth = this.begin(top);
     for (let depth = 0; depth < leafDepth; depth++) {
@@ -112,7 +115,7 @@ export class Path {
   }
 
   /**
-   * Goes to a key that belongs to the same leaf as the last one. Commands often search a key again.
+   * Seeks to a key in the same leaf as the last one, because commands often search for a key again.
    * @returns whether the key exists; null if it may belong to another leaf.
    */
   toKeyNearby(prefix: number, key: Buffer, start: number, end: number): boolean | null {
@@ -128,7 +131,7 @@ export class Path {
   }
 
   /**
-   * Goes to the element at a position, which must exist. With `forInsert`, goes to the slot at
+   * Seeks to the element at a position, which must exist. With `forInsert`, seeks to the slot at
    * which a new element gets this position; it may be the end.
    * @param count - Number of elements in the tree.
    */
@@ -152,7 +155,7 @@ export class Path {
       for (let at = counts; slot < last; slot++, at += innerSlotBytes) {
         const inChild = view.getUint32(at);
         if (left < inChild) break;
-        // Between two children, the new element goes to the empty one, which was made for it.
+        // Between two children, the new element goes to the empty one, which was created for it.
         const isHere = inChild === 0 || view.getUint32(at + innerSlotBytes) !== 0;
         if (forInsert && left === inChild && isHere) break;
         left -= inChild;
@@ -169,7 +172,7 @@ export class Path {
     this.leafPosition = position - left;
   }
 
-  /** Goes to a position in the leaf of the last search. LPOP reads there and then removes. */
+  /** Seeks to a position in the leaf of the last search. LPOP reads there and then removes. */
   private toPositionNearby(position: number, forInsert: boolean): boolean {
     const { depth, leaf, store } = this;
     const slot = position - this.leafPosition;
@@ -195,12 +198,12 @@ export class Path {
     return position;
   }
 
-  /** Goes to the first slot of the next leaf. @returns false at the end of the tree. */
+  /** Moves to the first slot of the next leaf. @returns false at the end of the tree. */
   nextLeaf(): boolean {
     return this.besideLeaf(1);
   }
 
-  /** Goes to the last slot of the previous leaf. @returns false at the beginning of the tree. */
+  /** Moves to the last slot of the previous leaf. @returns false at the beginning of the tree. */
   previousLeaf(): boolean {
     return this.besideLeaf(-1);
   }
@@ -229,5 +232,8 @@ export class Path {
 }
 
 function malformed(): StrongroomError {
-  return new StrongroomError("FORMAT_RANGE", "a page of a collection does not fit into its tree");
+  return new StrongroomError(
+    "FORMAT_RANGE",
+    "a page of a collection is inconsistent with its tree",
+  );
 }

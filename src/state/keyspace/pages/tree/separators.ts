@@ -1,7 +1,7 @@
 /**
  * Keeps deleted keys out of inner pages. A split takes a separator from the first bytes of a key.
  * When that key is removed, the separator is taken from the next key instead. So each separator is
- * the beginning of a key that exists.
+ * a prefix of a key that exists.
  * @module
  */
 import { Element, Field } from "../page/element.ts";
@@ -37,8 +37,8 @@ export function renewSeparator(tree: TreeState, number: number): void {
   while (depth >= 0 && path.slots[depth] === 0) depth--;
   // The first leaf of a tree has no separator.
   if (depth < 0) return;
-  // The old separator is a part of the removed key, whose length the command has paid for. The next
-  // key may be far longer.
+  // The old separator is a prefix of the removed key, whose length the command has paid for. The
+  // next key may be far longer.
   const old = separatorIn(store, path.ids[depth], path.slots[depth], Number.POSITIVE_INFINITY);
   const next = nextKey(tree, number, depth, old.rest.length);
   if (next === null) return;
@@ -85,7 +85,7 @@ function separatorIn(store: PageStore, id: number, slot: number, bytesMax: numbe
 }
 
 function copyOf(field: Field, bytesMax: number): Buffer {
-  // A long field is not loaded for nothing.
+  // Avoid loading a long field needlessly.
   if (bytesMax === 0) return Buffer.alloc(0);
   const { buffer, start, length } = field;
   return Buffer.from(buffer.subarray(start, start + Math.min(length, bytesMax)));
@@ -94,7 +94,7 @@ function copyOf(field: Field, bytesMax: number): Buffer {
 const prefixOffset = (store: PageStore, slot: number): number =>
   store.start + headerBytes + slot * innerSlotBytes + childPrefixOffset;
 
-/** Replaces a separator of the path in its place. The new one is never longer than the old one. */
+/** Replaces a separator of the path in place. The new one is never longer than the old one. */
 function overwrite({ collection, path }: TreeState, depth: number, separator: SortKey): void {
   const { store } = collection;
   const { prefix, rest } = separator;

@@ -30,12 +30,14 @@ import {
 } from "./children.ts";
 import type { TreeState } from "./state.ts";
 
-/** A separator is at most so much longer than the key that causes the split. */
+/**
+ * Maximum number of bytes by which a separator may be longer than the key that causes the split.
+ */
 const unpaidBytesMax = 4096;
 
 /**
- * Takes one step to make room in the leaf of the tree's path. The caller searches the place of its
- * element again, and repeats this until the leaf has room.
+ * Takes one step to make room in the leaf of the tree's path. The caller searches for its element's
+ * position again, and repeats this until the leaf has room.
  */
 export function split(tree: TreeState): void {
   tree.path.end();
@@ -93,7 +95,7 @@ function splitSlot(tree: TreeState, depth: number, copy: PageCopy): number {
   const margin = level > 0 ? 1 : 0;
   if (isAtEdge(tree, depth, true)) return count - margin;
   if (isAtEdge(tree, depth, false)) return margin;
-  // A new element beside a single large one.
+  // A new element next to a single large one.
   if (count === 1) return tree.path.slot;
   const half = (copy.heapBytes(0, count) + count * copy.slotBytes) / 2;
   let slot = 0;
@@ -125,7 +127,8 @@ function elementIn(tree: TreeState, { buffer, view }: PageCopy, slot: number): E
 
 /**
  * Whether the keys on both sides of a slot are far longer than the new one. Their separator could
- * be as long as they are, and nobody has paid for that. The leaf is then split at the new key.
+ * be as long as they are, and no request has been charged for that. The leaf is then split at the
+ * new key.
  */
 function partsLongKeys(tree: TreeState, copy: PageCopy, slot: number): boolean {
   if ((copy.kind & keyed) === 0 || copy.level > 0 || slot === 0 || slot === copy.count)
@@ -152,7 +155,7 @@ function separatorBefore(
     const field = Buffer.from(buffer.subarray(at, fieldEnd(buffer, at)));
     return { prefix: view.getInt32(copy.slotAt(slot) + prefixOffsetOf(kind)), field };
   }
-  // At an end, the new element will be alone on its side.
+  // At either end, the new element will be alone on its side.
   const isLower = slot === 0 || (isAtNew && slot < count);
   const lower = isLower ? tree.wanted : elementIn(tree, copy, slot - 1);
   const upper = slot === count ? tree.wanted : elementIn(tree, copy, slot);

@@ -25,7 +25,7 @@ export interface TreeOwner {
   writeOverflow(buffer: Buffer, start: number, end: number): number;
   /** Moves a single page that became too large to pages of its own. */
   moveToPages(): void;
-  /** Writes the state of a tree to the root. Follows every change. */
+  /** Writes the state of a tree to the root. Must follow every change. */
   save(tree: TreeState): void;
 }
 

@@ -34,10 +34,13 @@ import { TreeState } from "./state.ts";
 
 const none = Buffer.alloc(0);
 
-/** A walk that meets the disk looks ahead by so many elements, and by a multiple of its way. */
+/**
+ * A walk that hits the disk reads ahead by this many elements, plus a multiple of the distance
+ * covered.
+ */
 const aheadMin = 32;
 const aheadFactor = 8;
-/** It stops at this number of pages that are on the disk. */
+/** The read-ahead stops after this many pages that are on disk. */
 const missesMax = 8192;
 
 const isCold = (error: unknown): boolean => isStrongroomError(error, "STORE_RECORD_COLD");
@@ -45,7 +48,7 @@ const isCold = (error: unknown): boolean => isStrongroomError(error, "STORE_RECO
 /** Return false to end the walk. Other collections may be used and changed during the call. */
 export type Visitor = (element: Element) => unknown;
 
-/** Makes `element` the one with this index. It may be asked for an index more than once. */
+/** Makes `element` the one with this index. It may be called for the same index more than once. */
 export type ElementSource = (index: number, element: Element) => void;
 
 export class Tree extends TreeState {
@@ -59,7 +62,7 @@ export class Tree extends TreeState {
   }
 
   /**
-   * Goes to a key, or to the first element behind it.
+   * Seeks to a key, or to the first element after it.
    * @param prefix - First 4 bytes of the sort key as a signed number. key[start, end) is the rest.
    * @returns whether the key exists.
    */
@@ -70,12 +73,12 @@ export class Tree extends TreeState {
     return top !== 0 && this.path.toKey(top, prefix, key, start, end);
   }
 
-  /** Position of the element to which `find` went: the number of elements before it. */
+  /** Position of the element that `find` stopped at: the number of elements before it. */
   get position(): number {
     return this.count === 0 ? 0 : this.path.position();
   }
 
-  /** The element to which `find` went. It must exist. */
+  /** The element that `find` stopped at. It must exist. */
   get element(): Element {
     const { path, found } = this;
     const { store } = this.collection;
@@ -177,7 +180,7 @@ export class Tree extends TreeState {
   }
 
   /**
-   * Writes into the chunk of a string to which `find` went. It must have an overflow page. The
+   * Writes into the chunk of a string that `find` stopped at. It must have an overflow page. The
    * observer gets only these bytes, with their offset in the string as the prefix.
    */
   editFound(offset: number, bytes: Buffer): void {
@@ -205,7 +208,7 @@ export class Tree extends TreeState {
     else this.set(prefix, key.buffer, key.start, key.end, buffer, start, end);
   }
 
-  /** Adds `count` elements behind all others, a leaf at a time. Their keys must ascend. */
+  /** Appends `count` elements, a leaf at a time. Their keys must be in ascending order. */
   appendAll(count: number, source: ElementSource): void {
     const { collection } = this;
     const element = new Element(collection.store);
@@ -254,7 +257,9 @@ export class Tree extends TreeState {
     return true;
   }
 
-  /** Removes the keys of `count` elements, a leaf at a time. The keys must ascend. */
+  /**
+   * Removes the keys of `count` elements, a leaf at a time. The keys must be in ascending order.
+   */
   removeAll(count: number, source: ElementSource): void {
     const { collection, path, wanted } = this;
     const { key } = wanted;
@@ -275,20 +280,20 @@ export class Tree extends TreeState {
         collection.editor.removeEach(path.leaf, others);
         this.addToCounts(-others.length);
       }
-      // The first key leaves last, because that repairs the separator and the size of the leaf.
+      // The first key is removed last, because that repairs the separator and the size of the leaf.
       path.slots[path.depth] = first;
       this.removeFound();
     }
   }
 
-  /** Removes the element to which `find` or `at` went. It must exist. */
+  /** Removes the element that `find` or `at` stopped at. It must exist. */
   removeFound(): void {
     this.removeSlots(1);
   }
 
   /** Inserts a value into a list, so that it gets a position from 0 to `count`. */
   insertAt(position: number, value: Buffer, start = 0, end = value.length): void {
-    assert(position >= 0 && position <= this.count, "a position behind the end of a list");
+    assert(position >= 0 && position <= this.count, "a position past the end of a list");
     this.wanted.setItem(value, start, end);
     this.collection.observerOf(this)?.changing("insert", position, this.wanted);
     this.seekPosition(position);
@@ -448,7 +453,7 @@ export class Tree extends TreeState {
     collection.addContentBytes(key.length + value.length);
   }
 
-  /** Writes a key or value to a heap. @returns the offset behind it. */
+  /** Writes a key or value to a heap. @returns the offset after it. */
   private putField(buffer: Buffer, view: DataView, at: number, field: Field): number {
     const { length } = field;
     if (this.isLong(field)) {
