@@ -1,4 +1,4 @@
-// Goal: nobody keeps events out of the audit log by making it long.
+// Goal: an attacker cannot keep events out of the audit log by making it long.
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { AuditFile, fileBytesMax, oldFilesMax } from "./file.ts";

@@ -1,5 +1,5 @@
-// Goal: one command accepts a replaced data directory, which a start refuses, without changing the
-// data.
+// Goal: one command accepts a replaced data directory, which the node refuses at startup, without
+// changing the data.
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

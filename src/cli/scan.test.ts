@@ -1,5 +1,5 @@
-// Goal: the search finds each encoding of a text at every position, also across the border of two
-// chunks. A search with gaps would wrongly prove that there is no plaintext.
+// Goal: the search finds each encoding of a string at every position, even across a chunk boundary.
+// A search with gaps would wrongly prove that there is no plaintext.
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// Goal: calls take effect in the order in which they were made, also if nobody awaits them.
+// Goal: calls take effect in the order in which they were made, even if they are not awaited.
 import { expect, test } from "vitest";
 import { noAudit } from "../audit/event.ts";
 import { Strongroom } from "../index.ts";

@@ -29,7 +29,7 @@ const server = new Server({ flags: ["--backup", destination] });
 const rdb = join(folder, "export", "dump.rdb");
 
 const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
-/** Above the size up to which an export holds a collection in memory. */
+/** Larger than the size up to which an export holds a collection in memory. */
 const many = Array.from({ length: 1200 }, (_, n) => `${n}`.padEnd(1000, "."));
 const writes = [
   ["SET", "greeting", "hello", "PXAT", "4102444800123"],
@@ -160,7 +160,7 @@ test("nothing is restored or exported to where others can read or redirect it", 
     ["export", "--rdb", join(server.dataDir, "dump.rdb"), "--data-dir", server.dataDir],
     ["export", "--rdb", join(shared, "linked.rdb")],
   ];
-  // Only root can create the directory of another user.
+  // Only root can create a directory that belongs to another user.
   if (process.geteuid?.() === 0) {
     chmodSync(shared, 0o1777);
     mkdirSync(join(shared, "planted"));

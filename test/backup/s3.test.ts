@@ -1,4 +1,4 @@
-// Goal: a bucket of a real S3 server keeps the promises of an object store, and of a backup.
+// Goal: a bucket on a real S3 server meets the guarantees of an object store and of a backup.
 // @module-tag minio
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { restoreSuite } from "../../src/node/restore/suite.ts";

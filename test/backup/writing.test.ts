@@ -1,5 +1,5 @@
-// Goal: a real node keeps its backup close behind, in a directory and in S3, also after kill -9 and
-// after a failure of the destination. An old copy of its data is refused.
+// Goal: a real node keeps its backup up to date, in a directory and in S3, even after kill -9 or a
+// destination failure. An old copy of its data is refused.
 // Method: `examine` decrypts the objects, and finds the numbered keys that a client has written.
 import { cpSync, renameSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

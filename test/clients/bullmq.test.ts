@@ -21,14 +21,14 @@ afterAll(async () => {
   await server.kill();
 });
 
-/** Closes it after the test. A lost connection is no failure, because the client connects again. */
+/** Closes it after the test. A lost connection is not a failure, because the client reconnects. */
 function kept<T extends Queue | Worker | FlowProducer>(each: T): T {
   open.push(each);
   (each as Queue).on("error", () => {});
   return each;
 }
 
-/** @param started - Receives each job when it starts, also again. */
+/** @param started - Receives each job whenever it starts, including retries. */
 function startWorker(name: string, started: Job[]): Worker {
   const run = async (job: Job): Promise<string> => {
     started.push(job);

@@ -1,4 +1,4 @@
-// Goal: the examples run, print what their page says, and end by themselves.
+// Goal: the examples run, print what their page says, and exit on their own.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,5 +1,5 @@
 // Goal: values of any size that Redis accepts can be written, changed and read with redis-cli and
-// ioredis. Two large values at once wait for each other, and memory stays bounded.
+// ioredis. Two concurrent large values wait for each other, and memory stays bounded.
 // Method: the long run tests the maximum size.
 
 import { spawn } from "node:child_process";

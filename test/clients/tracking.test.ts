@@ -1,6 +1,6 @@
 // Goal: a client with a local cache never keeps a stale value, whatever changes the keys.
-// Method: random changes by another client. After each round, the values of caches are compared
-// with those of the server.
+// Method: random changes by another client. After each round, the values in the caches are compared
+// with the server's.
 
 import { afterAll, beforeAll, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";

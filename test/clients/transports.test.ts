@@ -1,4 +1,4 @@
-// Goal: TLS and the Unix socket work with documented commands, ioredis and redis-cli, also if the
+// Goal: TLS and the Unix socket work with documented commands, ioredis and redis-cli, even if the
 // data directory is a symbolic link.
 // @module-tag redis
 import { execFileSync } from "node:child_process";

@@ -166,7 +166,7 @@ test("cluster: no acknowledged write is lost or repeated when processes die", as
   await cluster.kill(first);
   await progress();
   const leader = await cluster.leader();
-  // A client of Sentinel finds the new leader.
+  // A Sentinel client finds the new leader.
   expect(await guided.call("CONFIG", "GET", "port")).toEqual(["port", `${leader.port}`]);
   if (leader.port !== first.port)
     await expect

@@ -90,7 +90,7 @@ test("groups: messages reach the subscribers in all groups", async () => {
   for (const subscriber of direct) subscriber.disconnect();
 });
 
-/** Runs `strongroom …`, which asks this node. */
+/** Runs `strongroom …` against this node. */
 async function administer({ name, dataDir }: ListedProcess, ...words: string[]): Promise<string> {
   const place = ["--data-dir", dataDir, "--state-dir", join(cluster.folder, "state", name)];
   const { status, output } = await runProgram([...words, ...place]);

@@ -1,4 +1,4 @@
-// Goal: an operator takes a single node into a cluster, through a restore of etcd, and back to a
+// Goal: an operator takes a single node into a cluster, through an etcd restore, and back to a
 // single node, with the commands of the operations pages. No acknowledged write is lost.
 // @module-tag etcd
 

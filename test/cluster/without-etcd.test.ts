@@ -1,4 +1,4 @@
-// Goal: a node that cannot reach etcd at its start keeps trying, and then says what is wrong.
+// Goal: a node that cannot reach etcd at startup keeps retrying, and then reports what is wrong.
 import { expect, test } from "vitest";
 import { freePort, Server } from "../support/server.ts";
 

@@ -1,4 +1,4 @@
-// Goal: no format of the console changes a byte, and no name can hide or reorder text.
+// Goal: no display format in the console changes a byte, and no name can hide or reorder text.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {

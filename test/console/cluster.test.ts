@@ -1,4 +1,4 @@
-// Goal: the console of one node shows and manages a whole cluster, also when a leader dies.
+// Goal: the console of one node shows and manages a whole cluster, even when a leader dies.
 // Method: Chromium drives the pages of a real cluster: group 0 has two nodes, and group 1 has one.
 // @module-tag chromium
 // @module-tag etcd

@@ -1,4 +1,5 @@
-// Goal: the console of a single node shows the truth, does what it offers, and lets no stranger in.
+// Goal: the console of a single node shows accurate data, does what it offers, and keeps
+// unauthenticated clients out.
 // Method: Chromium drives the pages of one real node. The command line checks what they produce.
 // @module-tag chromium
 import { randomBytes } from "node:crypto";

@@ -1,7 +1,7 @@
-// Goal: blocked clients are served as by Redis: by the same commands, in the same order, with the
+// Goal: blocked clients are served as in Redis: by the same commands, in the same order, with the
 // same replies.
 // Method: run scripts of steps on named connections against both servers. After each step, wait
-// until every command has its reply or waits, and compare the replies that arrived.
+// until every command has its reply or is blocked, and compare the replies that arrived.
 // @module-tag redis8
 
 import { setImmediate } from "node:timers/promises";

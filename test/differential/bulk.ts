@@ -7,7 +7,9 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 
 const cr = 13;
-/** Of each byte that starts a part of a reply: 1 a line, 2 a line and bytes, 3 and 4 parts. */
+/**
+ * The kind of each byte that starts a part of a reply: 1 a line, 2 a line and bytes, 3 and 4 parts.
+ */
 const kinds = new Uint8Array(256).fill(1);
 for (const type of "$=!") kinds[type.charCodeAt(0)] = 2;
 for (const type of "*~>") kinds[type.charCodeAt(0)] = 3;

@@ -85,13 +85,13 @@ const withPlainScores = (tree: Tree): Tree =>
   );
 
 /**
- * SORT leaves some orders open: of equal texts, and of a set with BY nosort. Then LIMIT selects any
- * elements, and GET may find a value for other ones.
+ * SORT leaves the order unspecified for equal strings, and for a set with BY nosort. LIMIT then
+ * selects arbitrary elements, and GET may find a value for other ones.
  */
 function sortedOpenly(args: readonly Buffer[], tree: Tree): Tree {
   const words = args.map((arg) => arg.toString("latin1").toLowerCase());
   const by = words.lastIndexOf("by");
-  // For Redis, texts that differ only behind a zero byte are equal.
+  // For Redis, strings that differ only after a zero byte are equal.
   if (by < 0 && words.includes("alpha")) return withTexts(tree, (text) => text.split("\0")[0]!);
   if (by < 0 || (words[by + 1]?.includes("*") && !words.includes("alpha"))) return tree;
   if (!words.includes("limit") || typeof tree === "string") return sorted(tree, 1);
@@ -99,8 +99,8 @@ function sortedOpenly(args: readonly Buffer[], tree: Tree): Tree {
 }
 
 /**
- * A payload without version and checksum, that of a hash in any order. Sets and sorted sets may
- * have another encoding than in Redis (see `sameObject`).
+ * A payload without version and checksum, with a hash's fields in any order. Sets and sorted sets
+ * may have another encoding than in Redis (see `sameObject`).
  */
 function dumped(tree: Tree): Tree {
   if (typeof tree !== "string" || !tree.startsWith("$")) return tree;
@@ -216,7 +216,7 @@ export function sameReply(
 const isOfValkey = (args: readonly Buffer[]): boolean =>
   /^bitcount$/i.test(`${args[0]}`) && args.length === 3;
 
-/** Texts have two types. */
+/** Strings have two reply types. */
 const kindOf = (tree: Tree): string =>
   typeof tree === "string" ? tree.slice(0, 1).replace("=", "$") : tree.type;
 
@@ -227,7 +227,7 @@ function sameTree(
   queued: readonly (readonly Buffer[])[],
 ): boolean {
   const command = String(args[0]).toLowerCase();
-  // Strongroom runs every script that is in memory, also after EVAL_RO or in a failed transaction.
+  // Strongroom runs every script that is in memory, even after EVAL_RO or in a failed transaction.
   if (command === "evalsha_ro" && String(one).startsWith("-NOSCRIPT")) return true;
   if (String(one).startsWith("-") && isOfValkey(args)) return true;
   // Redis keeps the type for fields with an expiry after the last of them is gone.

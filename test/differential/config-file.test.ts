@@ -1,4 +1,4 @@
-// Goal: the configuration of a real server starts a node, and CONFIG REWRITE survives a restart.
+// Goal: a node starts with a real server's configuration, and CONFIG REWRITE survives a restart.
 // Method: the installed stock files, and everything that Redis 8.8 and Valkey 9.1 show in CONFIG
 // GET. Valkey's package has no stock file.
 import {

@@ -1,4 +1,5 @@
-// Goal: commands report the keyspace events of Redis 8.8, in its order and with its classes.
+// Goal: commands report the same keyspace events as Redis 8.8, in the same order and with the same
+// classes.
 // Method: send the same random commands to Redis and to the oracle. A connection receives the
 // events of Redis. A message that the test publishes ends the events of each command.
 // @module-tag redis8

@@ -47,8 +47,8 @@ const edges = [
 ];
 
 /**
- * Changed, SPOP could remove random members, and ranges of members need equal scores. Ids
- * of entries could depend on the clock.
+ * If mutated, SPOP could remove random members, and lexicographic ranges need equal scores. Entry
+ * ids could depend on the clock.
  */
 const fixed = /^(spop|zadd (even|\{t\}even)|xadd future) /;
 
@@ -66,7 +66,7 @@ export function randomCommand(choices: Choices): Buffer[] {
     if (at > 0) args[at] = Buffer.from(choices.of(edges), "latin1");
   }
   const name = args[0] as Buffer;
-  // Redis cuts such an index to 32 bits, and then changes a wrong element.
+  // Redis truncates such an index to 32 bits, and then changes the wrong element.
   if (`${name}` === "lset" && /^-?\d{10}/.test(`${args[2]}`)) args[2] = Buffer.from("999999999");
   if (choices.once(4)) args[0] = Buffer.from(name.toString("latin1").toUpperCase(), "latin1");
   return args;

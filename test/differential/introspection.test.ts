@@ -42,7 +42,7 @@ function items(tree: Tree | undefined): Tree[] {
   return tree.items;
 }
 
-/** Fields that hold sentences. Ours have other words, or are absent. */
+/** Fields that hold sentences. Ours are worded differently, or are absent. */
 const prose = ["$summary", "$complexity", "$history", "$replaced_by", "$notes", "$reply_schema"];
 
 /** A reply without the fields of `prose`. */

@@ -1,6 +1,7 @@
-// Goal: subscribers of a node get the keyspace notifications of Redis 8.8, in its order.
+// Goal: subscribers of a node get the same keyspace notifications as in Redis 8.8, in the same
+// order.
 // Method: send the same random commands to both, pipelined and in transactions. A connection to
-// each server receives all messages. A message that the test publishes ends those of a batch.
+// each server receives all messages. A message that the test publishes marks the end of each batch.
 // @module-tag redis8
 
 import { afterAll, beforeAll, expect, test } from "vitest";

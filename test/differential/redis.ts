@@ -12,7 +12,7 @@ export const startRedis = (): Promise<Running> => startPeer("redis8");
 
 /**
  * Resolves when Redis has run the short commands that were sent before, and this process has read
- * the replies. Redis serves all connections in turns of one thread.
+ * the replies. Redis serves all connections in turn on one thread.
  */
 export async function caughtUp(port: number): Promise<void> {
   const client = await RawClient.open(port);

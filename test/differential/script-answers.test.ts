@@ -1,5 +1,5 @@
 // Goal: a script gets the answers that a client gets, although it runs on every replica.
-// Method: the same calls to Redis 8.8 and to a node, with subscribers and a monitor at both.
+// Method: the same calls to Redis 8.8 and to a node, with subscribers and a monitor on both.
 // @module-tag redis8
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
@@ -8,7 +8,7 @@ import { nodeOfTests, redisOfTests } from "./redis.ts";
 
 const servers = [redisOfTests(), nodeOfTests()];
 
-/** Runs the steps at both servers, and compares their results. @returns the node's. */
+/** Runs the steps on both servers, and compares their results. @returns the node's. */
 async function both<Result>(steps: (open: () => Redis) => Promise<Result>): Promise<Result> {
   const results: Result[] = [];
   for (const { port } of servers) {

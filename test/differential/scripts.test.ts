@@ -23,7 +23,7 @@ const sources = [
   "local reply = redis.pcall(unpack(ARGV)) redis.call('set', 'other', 1) return reply",
   "redis.setresp(3) return redis.pcall(unpack(ARGV))",
 ];
-/** Their results depend on the server, or on the moment of the call. */
+/** Their results depend on the server, or on the time of the call. */
 const local = /^(object|scan|keys|randomkey|pfdebug|pfselftest|dbsize|sort|sort_ro|expiretime)$/i;
 
 test.each(seeds(1, 2))("scripts: random commands in scripts, seed %i", async (seed) => {

@@ -79,7 +79,7 @@ test("blocking: kills lose no element and deliver none twice", async () => {
     // A kill can lose the reply to each consumer that was just served.
     const lost = [...pushed].filter((value) => !tasks.includes(value));
     expect(lost.length).toBeLessThanOrEqual(consumersEach * round);
-    // The consumers of the killed process are not in the queue any more.
+    // The consumers of the killed process are no longer in the queue.
     expect(await client.call("RPUSH", "none", "x")).toBe(1);
     expect(await client.call("LPOP", "none")).toBe("x");
     client.close();

@@ -55,7 +55,7 @@ async function round(server: Server, writers: Writer[], dice: Dice, quiet: boole
   const clients = await Promise.all(writers.map(() => server.client()));
   const load = writers.map((writer, at) => writer.run(clients[at]!, () => over));
   if (!quiet) {
-    // The checks at the end count on these, however slow the machine is.
+    // The checks at the end depend on these, however slow the machine is.
     const before = acknowledgedBy(writers);
     await until(
       () => acknowledgedBy(writers) > before + 1000,

@@ -63,7 +63,7 @@ async function recovers(subject: Subject): Promise<void> {
   await subject.close();
 }
 
-/** Nobody frees space, except by deleting keys. */
+/** Space is freed only by deleting keys. */
 async function makesRoom(subject: Subject): Promise<void> {
   const held = await fill(subject);
   await subject.restart();

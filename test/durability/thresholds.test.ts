@@ -1,5 +1,5 @@
-// Goal: a change of an encoding threshold is an entry of the log that no client sent. The node goes
-// on serving after it, applies it, and keeps it over a restart.
+// Goal: a change of an encoding threshold is a log entry that no client sent. The node applies it,
+// continues to serve, and keeps it across a restart.
 import { expect, test } from "vitest";
 import { RawClient } from "../differential/client.ts";
 import { Server } from "../support/server.ts";

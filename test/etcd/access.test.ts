@@ -1,4 +1,4 @@
-// Goal: the log works with TLS, client certificates, a user and a password, also after the user's
+// Goal: the log works with TLS, client certificates, a user and a password, even after the user's
 // token has become invalid.
 // Method: a real etcd server that refuses everything else.
 // @module-tag etcd
@@ -89,7 +89,7 @@ test("access: a user who may only use the cluster's keys, and whose token expire
   await a.follow();
   b.followAlways();
   await a.appendMany(1, 20);
-  // A restarted server knows no token.
+  // A restarted server has forgotten all tokens.
   await etcd.kill(0);
   await etcd.restart();
   await a.appendMany(21, 40);

@@ -1,4 +1,4 @@
-// Goal: the log in etcd keeps the promises of every log that nodes share.
+// Goal: the log in etcd meets the guarantees of every shared log.
 // Method: the shared suite against a real etcd cluster of three members.
 // @module-tag etcd
 import { afterAll, beforeAll } from "vitest";

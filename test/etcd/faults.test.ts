@@ -1,5 +1,5 @@
 // Goal: kills, pauses, lost disks, handovers, a lost quorum and late requests never lose, repeat or
-// move an acknowledged write, and nobody reads old data.
+// move an acknowledged write, and no client reads stale data.
 // Method: three nodes and three etcd members as processes, and clients that write and read.
 // STRONGROOM_FAULT_SECONDS sets the duration, STRONGROOM_SEED the order of the faults.
 // @module-tag etcd
@@ -93,7 +93,7 @@ function startClients(history: History): () => Promise<void> {
     for (let n = 0; busy; n++) {
       const name = `${client}-${n}`;
       const answer = nodes.nodes[nodes.leader]?.talk.ask("append", name) ?? Promise.resolve(null);
-      // A late answer counts all the same.
+      // A late answer still counts.
       void answer.then((found) => history.wrote(name, found));
       await Promise.race([answer, pause(1000)]);
       await pause(5);

@@ -1,5 +1,5 @@
 // Goal: every node sees the groups of a cluster, their leaders and their slots. Only the leader of
-// a group can tell which slots it owns.
+// a group can declare which slots it owns.
 // Method: the logs of two groups against a real etcd server, with short periods.
 // @module-tag etcd
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -74,7 +74,7 @@ test("groups: all nodes see the slots and the leader of each group", async () =>
   ];
   for (const groups of [zero, one]) await expect.poll(() => seen(groups), generous).toEqual(both);
 
-  // A node that does not lead has old knowledge.
+  // A node that is not the leader has stale information.
   zero.publish("none", "somebody else");
   await zero.refresh();
   expect(seen(zero)).toEqual(both);

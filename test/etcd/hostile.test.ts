@@ -1,5 +1,5 @@
-// Goal: somebody who can write etcd, but has no KEK, gets no data, forges none, and becomes no
-// member. Once he stops, the cluster works again.
+// Goal: an attacker who can write to etcd but has no KEK cannot read data, forge data or become a
+// member. Once the attack stops, the cluster works again.
 // Method: whole nodes and a real etcd, in which the test edits every kind of key.
 // @module-tag etcd
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
@@ -48,7 +48,7 @@ function clearDocument(like: TestNode, group: number): Buffer {
   return encodeDocument(document, { root: cluster.root, group }, node);
 }
 
-/** Ends the present term, and waits until the node serves in a new one. */
+/** Ends the current term, and waits until the node is serving in a new one. */
 async function forceTakeover(node: TestNode, change: () => Promise<void>): Promise<void> {
   const { session } = replicaOf(node);
   const before = session.session;
@@ -211,7 +211,7 @@ test("hostile etcd: a replaced peer key opens no link, liveness record or group"
   const other = await cluster.open("c", { group: 1 });
   const listed = () => a.node.engine.slots.rows.get("group:1");
   await until(() => listed()?.endsWith(" 5001") === true);
-  // The thief has the old keys of group 1, and everything that was in etcd.
+  // The attacker has the old keys of group 1, and everything that was in etcd.
   const thief = replicaOf(other).node;
   const oldLiveness = (await cluster.get(
     `1/life/${other.node.cluster?.self.incarnation}`,

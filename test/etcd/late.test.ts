@@ -1,5 +1,5 @@
 // Goal: a copy of a transaction that arrives late has no effect. A network or a proxy may deliver
-// one after its sender has given up and gone on.
+// one after its sender has given up and moved on.
 // Method: record every request of several leaders, and send all of them again at different moments.
 // @module-tag etcd
 
@@ -74,7 +74,7 @@ test("late copies: no transaction has an effect when it arrives again", async ()
   while (b.entries.length < 20) await a.append(Buffer.alloc(10, 2));
   const deposed = a.log.deposed();
   const isolated = isolate(logs[0], logs);
-  // The next leader finds an entry behind a gap, and deletes it.
+  // The next leader finds an entry after a gap, and deletes it.
   const stray = new GroupKeys(root).entry(a.entries.length + 2);
   await transact({ success: [{ kind: "put", key: stray, value: Buffer.from([0, 1]) }] });
   await Promise.all([isolated, deposed]);

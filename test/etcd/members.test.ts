@@ -126,7 +126,7 @@ test("members: a member that was cut off does not confirm an old term", async ()
   );
   await pause(50);
   etcd.signal(0, "SIGCONT");
-  // The member may already have received the takeover. Then the node is refused at once.
+  // The member may already have received the takeover. Then the node is refused immediately.
   expect(await Promise.race([asked, pause(500)])).not.toBe("confirmed");
   for (const n of [1, 2]) etcd.signal(n, "SIGCONT");
   expect(await asked).toBe("refused");

@@ -78,7 +78,7 @@ test("etcd lost: running nodes keep unflushed writes, and continue without a res
     expect(node.status().durableIndex).toBe(node.status().appliedIndex);
     expect(await run("incr", "n")).toContain("LOG_LOST");
   }
-  // Two operators at once.
+  // Two operators act concurrently.
   const ends = await Promise.all([0, 1].map((at) => recover(nodes[at], { nodes: 3 })));
   expect(ends.map(({ phase }) => phase)).toContain("done");
   await requireCount(nodes, 40);
@@ -116,7 +116,7 @@ test("etcd restored: a newer node stops an outdated leader; only --from decides"
   expect(await recover(a, { from: "b" })).toMatchObject({ phase: "done", chosen: "b" });
   await until(() => a.alarms.some((text) => text.startsWith("history-forked")));
   expect(await a.run("get", "n")).toBe(bulk("21"));
-  // The node that lost is no obstacle for a rotation.
+  // The losing node does not block a rotation.
   await (await leaderOf(nodes)).node.keys.rotate(fresh(), "storage", 0);
   expect(await recover(nodes[1], { nodes: 2 })).toMatchObject({ phase: "intact" });
   await closeAll(nodes);
@@ -130,7 +130,7 @@ test("etcd restored: no snapshot of another history replaces the newest store", 
   for (const { node } of others) await node.checkpoint();
   const keyringFile = () => cluster.disks.get("b")?.readFile("/data/encryption/keys.json");
   const before = keyringFile();
-  // The log still has the other entry at the node's index, and then it has not.
+  // First the log still has the other entry at the node's index, and later it does not.
   for (const cause of ["the log has another entry there", "no other node has it"]) {
     const b = await cluster.start("b");
     await until(() => b.node.status().writesRefused?.includes(cause) === true);
@@ -270,7 +270,7 @@ test("founding: empty nodes create no database while one disk has the old one", 
   await etcd.interrupt("lose");
   const alarms: string[] = [];
   const deps = { alarm: (event: string, detail: string) => void alarms.push(`${event} ${detail}`) };
-  // The offer of a process that has ended does not count.
+  // An offer from a process that has exited does not count.
   await cluster.operate((recovery) => recovery.offer("dead:1"));
   const starting = [..."de"].map((name) => cluster.open(name, { founders: 3 }, deps));
   starting.push(cluster.open("f", { founders: undefined }, deps));

@@ -1,4 +1,4 @@
-// Goal: a shortage of space in etcd never needs more than the removal of its cause.
+// Goal: when etcd runs out of space, removing the cause is always enough to recover.
 // Method: whole nodes on a real etcd with a small quota, which they or other keys fill.
 // @module-tag etcd
 

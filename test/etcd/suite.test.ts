@@ -1,4 +1,4 @@
-// Goal: the log in etcd keeps the promises of every log.
+// Goal: the log in etcd meets the guarantees of every log.
 // Method: the shared suite against a real etcd server, with short periods.
 // @module-tag etcd
 import { afterAll, beforeAll } from "vitest";

@@ -1,6 +1,6 @@
 /**
  * Clients that run operations and record when each began and ended. Three clients share an object,
- * and use different nodes. They go on to a new object often, because the check of a history takes
+ * and use different nodes. They often move on to a new object, because checking a history takes
  * much longer with each unknown outcome.
  * @module
  */
@@ -14,7 +14,7 @@ const replyMsMax = 8000;
 const objectMs = 4000;
 const pauseMsMax = 20;
 const clientsPerObject = 3;
-/** Longer than a change of the leader takes. */
+/** Longer than a leader change takes. */
 const notedMs = 5000;
 const finalAttemptsMax = 30;
 
@@ -28,7 +28,7 @@ interface Row {
   readonly result: string;
 }
 
-/** After `unknown`, the connection is of no use any more. */
+/** After `unknown`, the connection is no longer usable. */
 type Outcome = "done" | "refused" | "unknown" | { readonly movedTo: string };
 
 export interface ClientsOptions {

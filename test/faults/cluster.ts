@@ -79,7 +79,8 @@ export class FaultCluster {
     const command = async (): Promise<string[]> => {
       await this.off.get(name);
       const argv = await service.command();
-      // The command can take long, because etcd replaces members. Starts at once from here on.
+      // The command can take long, because etcd replaces members. From here on, processes start
+      // immediately.
       while (this.off.has(name)) await this.off.get(name);
       return this.network.on(name, argv);
     };
@@ -149,7 +150,7 @@ export class FaultCluster {
     writeFileSync(this.clockFile(node), String(offsetMs));
   }
 
-  /** @returns false if the process does not run. */
+  /** @returns false if the process is not running. */
   signal(name: string, signal: NodeJS.Signals | 0): boolean {
     const file = readFileSync(join(this.directory, "cluster.json"), "utf8");
     const { processes } = JSON.parse(file) as { processes: { name: string; pid: number }[] };

@@ -1,5 +1,5 @@
 // Goal: faults of machines, disks, clocks and links never make the cluster lose or repeat a write,
-// answer a read with old data, or show plaintext.
+// answer a read with stale data, or expose plaintext.
 // Method: a short run of `npm run test:faults`, and histories with errors that it must find.
 // @module-tag go
 

@@ -64,7 +64,7 @@ export class Faults {
     }
   }
 
-  /** Frequent ones are there several times. */
+  /** Frequent faults are listed several times. */
   private readonly kinds: readonly Fault[] = [
     () => this.kill(all),
     () => this.kill(nodes),
@@ -87,7 +87,7 @@ export class Faults {
     () => this.rotateKey(),
   ];
 
-  /** Milliseconds: often short, sometimes longer than a change of the leader. */
+  /** Milliseconds: often short, sometimes longer than a leader change. */
   private duration(): number {
     return 200 + this.choices.below(this.choices.once(3) ? 8000 : 2500);
   }
@@ -116,7 +116,7 @@ export class Faults {
     client?.close();
   }
 
-  /** An operator changes a key while other faults last. */
+  /** An operator changes a key while other faults are active. */
   private async rotateKey(): Promise<void> {
     const name = this.choices.of(nodes);
     const purpose = this.choices.of(["storage", "log"]);

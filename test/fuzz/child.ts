@@ -1,6 +1,7 @@
 /**
- * The process with the nodes. It takes one order at a time from the fuzzer, which survives if this
- * process crashes or hangs. With the argument "sanitized", the addon must be the instrumented one.
+ * The process with the nodes. It takes one request at a time from the fuzzer, which survives if
+ * this process crashes or hangs. With the argument "sanitized", the addon must be the instrumented
+ * one.
  * @module
  */
 import { readFileSync } from "node:fs";
@@ -20,7 +21,7 @@ let target: Target;
 
 async function follow(order: Order): Promise<void> {
   if (order.kind === "open") {
-    // A finding is sent at once, because the step may never end after it.
+    // A finding is sent immediately, because the step may never finish after it.
     target = new Target({ ...order, onDisk: isSanitized, found: answer });
     await target.open();
   } else if (order.kind === "close") await target.close();

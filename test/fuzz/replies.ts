@@ -31,7 +31,7 @@ export class ReplyChecker {
   /** Bytes of a bulk string that are still to come; -1 outside of one. */
   private bulkBytes = -1;
 
-  /** False inside of a reply. */
+  /** False inside a reply. */
   get isBetweenReplies(): boolean {
     return this.open === 0 && this.line === "";
   }

@@ -12,8 +12,8 @@ import { shrink } from "../differential/restarts/shrink.ts";
 import type { Finding, Order, Round, Step } from "./steps.ts";
 
 /**
- * CPU time of a step. A request that uses its whole budget takes about 20 ms on each node, so work
- * that nobody has paid for shows here. CPU time does not depend on the load of the machine.
+ * CPU time of a step. A request that uses its whole budget takes about 20 ms on each node, so
+ * uncharged work shows up here. CPU time does not depend on the load of the machine.
  */
 const cpuSecondsMax = 8;
 /** The same for a round with very large values, and for the sanitizers. */
@@ -47,7 +47,7 @@ class Child {
   private readonly folder = mkdtempSync(join(tmpdir(), "strongroom-fuzz-"));
   private readonly ended: Promise<unknown>;
   private output = "";
-  /** The first finding. The process is of no use after it. */
+  /** The first finding. The process is unusable after it. */
   private finding: Finding | null = null;
   private wake = (): void => {};
 
@@ -82,7 +82,7 @@ class Child {
     return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
   }
 
-  /** Sends an order, and waits for the answer. Without an order, waits for the start. */
+  /** Sends a request and waits for the answer. Without a request, waits for startup. */
   async follow(order: Order | null, cpuMax: number): Promise<Finding | null> {
     if (this.finding !== null) return this.finding;
     let first = -1;
@@ -144,7 +144,7 @@ export class Runner {
 
   /**
    * Removes steps, and then commands, as long as a finding of the same kind remains.
-   * @param goesOn - Asked before each attempt.
+   * @param goesOn - Checked before each attempt.
    */
   async shorten(failure: Failure, goesOn: () => boolean): Promise<Failure> {
     let best = failure;

@@ -1,5 +1,5 @@
 /**
- * Takes the steps on the SQS ports, and fills in what only the nodes know: handles and an access
+ * Runs the steps on the SQS ports, and fills in what only the nodes know: handles and an access
  * key.
  * @module
  */
@@ -10,7 +10,7 @@ import { bytesOf } from "./generate/values.ts";
 import type { Nodes, NodesOptions } from "./nodes.ts";
 import { type HttpRequest, type NodeNumber, type Step, sqsMarks } from "./steps.ts";
 
-/** A client leaves after this time if its request may wait, or may be incomplete. */
+/** A client disconnects after this time if its request may wait, or may be incomplete. */
 const replyTimeoutMs = 40;
 
 interface Answer {
@@ -23,7 +23,7 @@ export class SqsClient {
   private readonly nodes: Nodes;
   private readonly found: NodesOptions["found"];
   private readonly agent = new Agent({ keepAlive: true });
-  /** Of the last receive that has got messages. */
+  /** From the last receive that returned messages. */
   private receipts: string[] = [];
   private task = "";
   private keyId: string | null = null;

@@ -48,11 +48,11 @@ export type Step =
     }
   /** Bytes for the SQS port, in several packets. */
   | { readonly kind: "http"; readonly node: NodeNumber; readonly pieces: readonly string[] }
-  /** Bytes for the port of clients, in several packets. */
+  /** Bytes for the client port, in several packets. */
   | { readonly kind: "bytes"; readonly node: NodeNumber; readonly pieces: readonly string[] }
   /** `strongroom import` of an RDB file. */
   | { readonly kind: "import"; readonly file: string }
-  /** Bytes for the port of other nodes, after a part of the handshake. */
+  /** Bytes for the peer port, after part of the handshake. */
   | {
       readonly kind: "peer";
       readonly node: NodeNumber;

@@ -1,5 +1,5 @@
 /**
- * Takes the steps of one round, and checks the nodes after each one.
+ * Runs the steps of one round, and checks the nodes after each one.
  * @module
  */
 import { once } from "node:events";
@@ -34,7 +34,7 @@ import {
   sinkPort,
 } from "./steps.ts";
 
-/** A client leaves after so many bytes. Some replies have no end. */
+/** A client disconnects after this many bytes. Some replies never end. */
 const receivedBytesMax = 16 << 20;
 const replyTimeoutMs = 300;
 /** The fuzzer gives this process a temporary folder of its own. */
@@ -160,7 +160,7 @@ export class Target {
     const checker = new ReplyChecker();
     const socket = this.client(node, checker);
     const ended = closed(socket);
-    // A node reads only some input behind a command that waits, and cannot see the end then.
+    // A node reads only some input after a blocked command, and so cannot see the end.
     const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
     const isHidden = mayWait && bytes > blockedBytesMax;
     const timer = isHidden ? setTimeout(() => socket.destroy(), replyTimeoutMs) : undefined;
@@ -192,7 +192,7 @@ export class Target {
     const { port } = this.nodes.all[0].listening;
     const target = { host: "127.0.0.1", port, tls: null, login: [] };
     const report = { list() {}, progress: () => {}, note: () => {}, stopping: false };
-    // Else the import would wait for an earlier one that has failed.
+    // Otherwise the import would wait for an earlier one that has failed.
     await this.ask(0, "del", recordKey);
     const options = { filled: "merge", owner: "fuzz", skips: false, checks: false } as const;
     try {

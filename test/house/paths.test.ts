@@ -1,4 +1,4 @@
-// Goal: documents and comments name only files that exist.
+// Goal: documents and comments refer only to files that exist.
 // Method: each path in backticks that ends in .ts, .c or .sh must be the end of a real path.
 import { posix } from "node:path";
 import { expect, test } from "vitest";

@@ -1,5 +1,5 @@
-// Goal: a project may have any version of a cloud's SDK, and the advice for a missing SDK names
-// the version that the tests use.
+// Goal: a project may have any version of a cloud SDK, and the advice for a missing SDK names the
+// version that the tests use.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,5 +1,5 @@
-// Goal: a node starts from a bundle of today's sources, never from an older one. A new bundle does
-// not disturb a running node, and a crash report names the line of the source.
+// Goal: a node starts from a bundle of the current sources, never from an older one. A new bundle
+// does not disturb a running node, and a crash report shows the source line.
 // Method: change the sources in a copy of the repository.
 import { existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -51,7 +51,7 @@ test("bundle: follows the sources, spares a running node, and names source lines
   expect(JSON.parse(output).crash.at[0]).toContain(`${main}:${at + 1}:`);
   expect(output).not.toContain("secret");
 
-  // Without the bundler, the sources run. The old bundle is not in use any more.
+  // Without the bundler, the sources run. The old bundle is no longer in use.
   writeFileSync(main, `${lines.join("\n")}\n`);
   rmSync(join(tree, "node_modules/rolldown"), { recursive: true });
   const failed = await script("program.sh", "--build");

@@ -1,4 +1,4 @@
-// Goal: a key in AWS KMS passes the tests of every KEK with an emulator that others have written.
+// Goal: a key in AWS KMS passes the tests of every KEK with a third-party emulator.
 // @module-tag moto
 import { afterAll, beforeAll } from "vitest";
 import { isStrongroomError, StrongroomError } from "../../src/base/errors.ts";

@@ -2,7 +2,7 @@
 // is lost, the repeated request returns the same result or completes the change, and all data can
 // be decrypted.
 // Method: run a node as its own process with random writers and an oracle, and kill it at moments
-// that are spread over the usual duration of each change.  STRONGROOM_MUTATOR selects a single
+// that are spread over the usual duration of each change. STRONGROOM_MUTATOR selects a single
 // change.
 
 import { randomBytes } from "node:crypto";

@@ -1,4 +1,4 @@
-// Goal: a rewrite re-encrypts old data while clients write. They hardly notice it at the default
+// Goal: a rewrite re-encrypts old data while clients write. Clients barely notice it at the default
 // rate, it is fast without a limit, and a kill only repeats the current segment.
 // Method: run a node as its own process and control it through the admin port, with connections
 // that write random keys in small pipelines. Only the long run checks the rates.
@@ -165,7 +165,7 @@ test(
     );
     if (large) expect(speed).toBeGreaterThan(50);
 
-    // After a kill, the next start continues the rewrite by itself.
+    // After a kill, the next start resumes the rewrite automatically.
     old = await rotated(client);
     const { rewrite: slow } = await client.startRewrite({
       keyId: old,

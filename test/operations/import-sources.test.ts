@@ -74,7 +74,7 @@ async function write({ client }: Source, seed: number): Promise<void> {
   const choices = new Choices(seed);
   for (const database of ["20", "0"]) {
     await client.call("SELECT", database);
-    // Redis 8.8 passes some approximate trims with ACKED on wrongly.
+    // Redis 8.8 replicates some approximate trims with ACKED incorrectly.
     const commands = choices
       .list(1000, () => randomCommand(choices))
       .filter((words) => !/^(?=.* ~ )(?=.* acked)/is.test(words.join(" ")));
@@ -247,7 +247,7 @@ test("import: a wrong address changes nothing, and stops no other import", async
   await source.run("SET a 1");
   expect(await ends(1, source.url, "--flush", "--to", source.url)).toContain("_TARGET_FOREIGN");
   const first = await following(source.url, "--flush");
-  // Both servers are at the same position, like one that has started again without its data.
+  // Both servers are at the same position, like one that has restarted without its data.
   expect(await ends(1, other.url, "--finish")).toContain("IMPORT_CHANGES_MISSING");
   await source.run("INCR a");
   await expect.poll(() => say(target, "GET a"), { timeout: 60_000 }).toBe("$1\r\n2");

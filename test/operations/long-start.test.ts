@@ -1,6 +1,6 @@
 // Goal: while a node replays a long log, it shows its progress, answers health checks and obeys
 // SIGTERM. It also has no core dumps.
-// Method: the node is killed after scripts that take long, before it has flushed them.
+// Method: the node is killed after slow scripts, before it has flushed them.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";

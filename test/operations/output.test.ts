@@ -1,4 +1,4 @@
-// Goal: a full disk under a node's output neither keeps the node from starting nor ends it.
+// Goal: a full disk under a node's output neither keeps the node from starting nor stops it.
 
 import { expect, test } from "vitest";
 import { pause } from "../../src/platform/testing/wait.ts";

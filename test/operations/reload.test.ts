@@ -1,5 +1,5 @@
 // Goal: an operator can change KEKs, certificates and the log level of a running node without a
-// restart, and nobody else can. SIGHUP never ends a node.
+// restart, and nobody else can. SIGHUP never stops a node.
 // Method: a real node with a configuration file, SIGHUP and the command line.
 
 import { X509Certificate } from "node:crypto";

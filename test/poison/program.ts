@@ -25,7 +25,7 @@ const faults: Readonly<Record<string, (context: CommandContext) => void>> = {
   loop: () => {
     for (;;);
   },
-  // The kernel ends a process that is out of memory in the same way.
+  // The kernel kills an out-of-memory process in the same way.
   oom: () => process.kill(process.pid, "SIGKILL"),
   segfault: () => {
     for (;;) process.kill(process.pid, "SIGSEGV");

@@ -8,7 +8,7 @@ import { sqsAt } from "../support/queues.ts";
 import { Client, type Reply } from "../support/resp.ts";
 import { freePort, root, Server } from "../support/server.ts";
 
-/** The most restarts that each fault may cost one node. */
+/** The maximum number of restarts that each fault may cost one node. */
 export const restartsMax = { exception: 1, overrun: 1, loop: 1, oom: 2, segfault: 2 } as const;
 export type Fault = keyof typeof restartsMax;
 
@@ -39,7 +39,7 @@ export class TestBuild extends Server {
     return this.output.split("starting it again").length - 1;
   }
 
-  /** Sends a command on a new connection until the node gives a reply that is no error. */
+  /** Sends a command on a new connection until the node gives a reply that is not an error. */
   async eventually(...words: string[]): Promise<Reply> {
     for (;;) {
       if (this.process?.alive !== true) throw new Error(this.output);
@@ -69,7 +69,7 @@ async function pipeline(node: TestBuild, commands: string[][]): Promise<boolean>
 interface Request {
   /** The command that the node blames. */
   readonly command: string;
-  /** @returns true if the failing request has got a reply. It writes only the key `lost`. */
+  /** @returns true if the failing request received a reply. It writes only the key `lost`. */
   send(node: TestBuild, fault: Fault): Promise<boolean>;
 }
 

@@ -1,6 +1,6 @@
 // Goal: a request that throws, loops or kills a single node costs at most two restarts and no
 // acknowledged write, without an operator. A client that repeats it is blocked.
-// Method: the test build of the program, below the supervisor of `npm start`.
+// Method: the test build of the program, under the supervisor of `npm start`.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,5 +1,5 @@
 // Goal: the supervisor restarts a node after a crash or a kill, and after nothing else.
-// Method: a shell script stands for the node, and notes its starts and signals in a file.
+// Method: a shell script stands in for the node, and records its starts and signals in a file.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

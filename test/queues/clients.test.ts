@@ -1,4 +1,5 @@
-// Goal: programs that were written for Amazon SQS work with only another endpoint and access key.
+// Goal: programs that were written for Amazon SQS work with nothing but a different endpoint and
+// access key.
 // Method: the real clients against a node that has a password.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +23,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.stop());
 
-/** The clients of AWS find the node through these variables. */
+/** The AWS clients find the node through these variables. */
 const awsEnvironment = (): Record<string, string> => ({
   AWS_ENDPOINT_URL_SQS: `http://127.0.0.1:${port}`,
   AWS_DEFAULT_REGION: "us-east-1",

@@ -1,6 +1,7 @@
-// Goal: a corrupted page of a queue never halts the node, although receives that are in progress
-// change which pages the next one needs. A purge or a deletion removes the corruption.
-// Method: consumers run at the same time on copies of one disk, each with another corrupted page.
+// Goal: a corrupted page of a queue never halts the node, even though receives in flight change
+// which pages the next one needs. A purge or a deletion removes the corruption.
+// Method: consumers run at the same time on copies of one disk, each with a different corrupted
+// page.
 import { expect, test } from "vitest";
 import { rotStore } from "../../src/node/testing/corruption.ts";
 import { corruptPages } from "../../src/node/testing/page-audit.ts";

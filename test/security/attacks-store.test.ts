@@ -67,7 +67,7 @@ async function write(server: Server, ...commands: string[][]): Promise<void> {
   client.close();
 }
 
-/** Sends several GETs at once. Returns for each a value, null, or "refused". */
+/** Sends several GETs together. Returns a value, null or "refused" for each. */
 async function read(server: Server, ...names: string[]): Promise<unknown[]> {
   const client = await server.client();
   const replies = await Promise.all(client.sendAll(names.map((name) => ["GET", name])));

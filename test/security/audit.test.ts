@@ -1,6 +1,6 @@
 // Goal: every security event creates one line in the audit log, with source and result and without
-// user data. Password guessing cannot fill the disk. A start is refused if the file cannot be
-// written.
+// user data. Password guessing cannot fill the disk. The node refuses to start if the file cannot
+// be written.
 
 import { randomBytes } from "node:crypto";
 import {

@@ -1,5 +1,5 @@
-// Goal: after a cycle, somebody with the KEK finds no deleted data on any node, and can confirm no
-// deleted key name, whenever nodes are killed, leaders change and slots move.
+// Goal: after a cycle, an attacker with the KEK finds no deleted data on any node, and can confirm
+// no deleted key name, even if nodes are killed, leaders change and slots migrate.
 // Method: random commands write unique markers and delete some. The independent reader decrypts
 // every record, live or dead. It must find exactly the markers that clients can read.
 // @module-tag python

@@ -1,7 +1,8 @@
-// Goal: after rotate, rewrite and retire, somebody with the KEK finds no deleted data in any file.
-// Method: every element has a unique marker. Commands delete a part of the elements of each type,
-// and the keys rotate before the next flush. The independent reader prints every record, live or
-// dead, and every log entry.
+// Goal: after rotate, rewrite and retire, an attacker with the KEK finds no deleted data in any
+// file.
+// Method: every element has a unique marker. Commands delete some of the elements of each type, and
+// the keys rotate before the next flush. The independent reader prints every record, live or dead,
+// and every log entry.
 // @module-tag python
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

@@ -17,7 +17,7 @@ interface Target {
   readonly store: EtcdStore;
   /** Of the group's keys. */
   readonly prefix: string;
-  /** The present keys of one kind, and all values that the attacker has seen of that kind. */
+  /** The current keys of one kind, and all values that the attacker has seen of that kind. */
   readonly present: readonly Version[];
   readonly seen: readonly Version[];
 }

@@ -1,6 +1,6 @@
 /**
- * The clients of a group. They send each command to any node that believes that it leads, also to a
- * paused or deposed one, and record the result for `history.ts`.
+ * The clients of a group. They send each command to any node that believes that it is the leader,
+ * including a paused or deposed one, and record the result for `history.ts`.
  * @module
  */
 import { StrongroomError } from "../../src/base/errors.ts";

@@ -45,7 +45,7 @@ export class Group {
     return this.machines.filter(({ node }) => node?.cluster?.leads === true);
   }
 
-  /** True if the data of the machine is also in the store of another one that serves. */
+  /** True if the data of the machine is also in the store of another machine that is serving. */
   hasCopyOf(machine: Machine): boolean {
     const isCopy = ({ serves, stored }: Machine): boolean =>
       serves && stored.index > 0 && this.lineage.contains(stored, machine.stored);

@@ -136,7 +136,10 @@ export async function replaceEtcd(cluster: Cluster, store: EtcdStore, closes: bo
   if (etcd.store === store) etcd.barred.clear();
 }
 
-/** Often the nodes are down meanwhile, and return one after the other, maybe an empty one first. */
+/**
+ * Often the nodes are down in the meantime, and return one after the other, maybe an empty one
+ * first.
+ */
 function disaster(data: "lost" | "restored", closes: boolean): Action {
   return async (machine, cluster) => {
     const { world, machines, backups } = cluster;

@@ -1,6 +1,6 @@
 /**
- * The commands of an operator. He gives them at any moment and at any node, also while others run.
- * A command may fail with a coded error, but must not harm the data.
+ * An operator's commands. They are issued at any moment and on any node, even while others are
+ * running. A command may fail with a coded error, but must not harm the data.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../src/base/errors.ts";

@@ -1,5 +1,5 @@
 /**
- * The settings of a run, drawn from its seed. Each run has only some kinds of faults, because one
+ * The settings of a run, derived from its seed. Each run has only some kinds of faults, because one
  * kind often hides the effects of another ("swarm testing", Groce et al., ISSTA 2012).
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * Pushes that fail inside their log entry: they throw, overrun, hang or kill the process, on all
  * nodes or on some. A poison stays active after the faults have ended, so the cluster must get rid
- * of it by itself, except where docs/operations/failed-entries.md needs an operator.
+ * of it on its own, except where docs/operations/failed-entries.md needs an operator.
  * @module
  */
 import { StrongroomError } from "../../src/base/errors.ts";
@@ -86,7 +86,7 @@ export class Poison {
   private restart(machine: Machine, variant: CrashVariant): void {
     const { world } = this.cluster;
     machine.kill(variant);
-    // The machine has another disk object if somebody has started and stopped it meanwhile.
+    // The machine has a different disk object if it was started and stopped in the meantime.
     const { disk } = machine;
     world.after(world.pick([200, 1500, 5000]), () => machine.disk === disk && machine.start());
   }
@@ -226,7 +226,7 @@ export class Poison {
   }
 
   /**
-   * @returns true if the alarm is a halt that the node ends by itself.
+   * @returns true if the alarm is a halt that the node recovers from on its own.
    * @throws Finding if the node has dropped an entry without sufficient reason.
    */
   explains(machine: Machine, event: string, detail: string): boolean {

@@ -20,7 +20,7 @@ export interface Deletion {
   readonly beganMs: number;
   /** Infinity unless it was acknowledged. */
   doneMs: number;
-  /** True if nothing has moved the message since its receive, so that it is gone for good. */
+  /** True if nothing has moved the message since its receive, so that it is permanently gone. */
   readonly isFinal: boolean;
 }
 

@@ -49,7 +49,7 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
       "return this.usedShare >= 0.5 ? 0 : this.pressed ? inFlight.pressed",
     ],
   ],
-  /** The request that ends the alarm of a full etcd names the member. */
+  /** The request that clears etcd's out-of-space alarm identifies the member. */
   "alarm-member": [[`${etcd}client/requests.ts`, ".wide(2, member)", ""]],
   /** A node frees a full etcd even if it cannot delete entries. */
   "rescue-alone": [
@@ -112,7 +112,7 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   ],
 };
 
-/** Call it before the product is loaded. Loading fails if the source has changed. */
+/** Call before the product is loaded. Loading fails if the source has changed. */
 export function removeSafeguard(name: string): void {
   registerHooks({
     load(url, context, next) {

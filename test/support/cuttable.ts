@@ -1,6 +1,7 @@
 /**
- * Connections that a test can cut: requests and answers are then lost, and nobody gets an error
- * before the timeout, as in a network partition. They also record requests, to send them again.
+ * Connections that a test can cut: requests and answers are then lost, and neither side gets an
+ * error before the timeout, as in a network partition. They also record requests, to send them
+ * again.
  * @module
  */
 

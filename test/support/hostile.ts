@@ -24,7 +24,7 @@ export interface NodePlace {
   readonly group?: number;
   /** As `--groups`. */
   readonly count?: number;
-  /** The node finds the keyring document only in so many reads. Default: in all. */
+  /** Number of reads in which the node finds the keyring document. Default: all of them. */
   readonly documentReads?: number;
 }
 

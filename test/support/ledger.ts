@@ -111,7 +111,7 @@ function headerOf(path: string, kind: FileKind): Buffer | null {
   return decodeFileHeader(kind, block, path);
 }
 
-/** Adds all blocks of a directory. No process may write to it meanwhile. */
+/** Adds all blocks of a directory. No process may write to it during the call. */
 export function enter(ledger: Ledger, directory: string): LedgerResult {
   const reading = new Reading(ledger);
   for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {

@@ -159,7 +159,7 @@ async function untilDone(client: AdminClient, keyId: number): Promise<void> {
 type Rewriting = (client: AdminClient, keyId: number, request: string) => Promise<Done>;
 
 /**
- * For a slow rewrite. It may also end for another reason than the request: compaction to free
+ * For a slow rewrite. It may also end for a reason other than the request: compaction to free
  * space.
  */
 const rewriting = (

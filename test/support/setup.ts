@@ -11,8 +11,8 @@ fc.configureGlobal({ seed: runSeed() });
 // Synchronous tests would keep the worker from answering vitest, which then ends the run.
 afterEach(() => new Promise<void>((resolve) => setImmediate(resolve)));
 
-// Nobody closes a node after a simulated crash. Its timer would keep it in memory and at work
-// while the worker runs later files.
+// A node is never closed after a simulated crash. Its timer would keep it in memory and busy while
+// the worker runs later files.
 const { setInterval: repeat } = globalThis;
 const timers: NodeJS.Timeout[] = [];
 globalThis.setInterval = new Proxy(repeat, {

@@ -15,7 +15,9 @@ import { queuesMs, useQueues } from "./queues.ts";
 import { pack, pathOf, serve } from "./stored-log.ts";
 
 const count = 12_000;
-/** So many commands share a database. A command that empties it then hides few others. */
+/**
+ * Number of commands that share a database. A command that empties it then hides only a few others.
+ */
 const perDatabase = count / 16;
 const choices = new Choices(thisBuild.levelMax);
 const scripts = scriptCommands(() => randomCommand(choices));

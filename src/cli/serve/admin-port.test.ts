@@ -1,5 +1,5 @@
-// Goal: the admin token goes to its own node, also while a node starts after one that was killed:
-// another program may have the old address by then.
+// Goal: the admin token goes to its own node, even while a node starts after one that was killed,
+// because another program may have the old address by then.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

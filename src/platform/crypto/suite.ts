@@ -11,7 +11,7 @@ import { nonceBytes, openRow, type Primitives, tagBytes } from "./types.ts";
 const key = Buffer.alloc(32, 7);
 const prefix = Buffer.from("S cluster group");
 
-/** AAD | nonce | text | tag at `at` of a buffer, with `room` bytes behind it. */
+/** AAD | nonce | text | tag at `at` of a buffer, with `room` bytes after it. */
 function layout(text: Uint8Array, aad: Uint8Array, at = 0, room = 0): Buffer {
   const buffer = Buffer.alloc(at + aad.length + nonceBytes + text.length + tagBytes + room, 0xee);
   buffer.set(aad, at);

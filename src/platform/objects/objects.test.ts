@@ -1,4 +1,4 @@
-// Goal: a directory keeps the promises of an object store, and destinations are named safely.
+// Goal: a directory meets the guarantees of an object store, and destinations are named safely.
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,5 @@
-// Goal: a lookup of a name that never ends does not keep the process from ending.
-// Method: it waits behind the only thread of the pool, which opens a pipe without a writer.
+// Goal: a DNS lookup that never finishes does not keep the process from exiting.
+// Method: the lookup is queued behind the pool's only thread, which opens a pipe without a writer.
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -68,7 +68,7 @@ export class MemoryInode {
 
   #isMapped = false;
 
-  /** The present contents, which the caller may change. The file must not grow afterwards. */
+  /** The current contents, which the caller may change. The file must not grow afterwards. */
   map(): Uint8Array {
     this.#isMapped = true;
     return this.#current.view();

@@ -1,6 +1,7 @@
 // Goal: no arguments hide a key from the permission check. Every key that a command reads or
 // changes is among the keys that are checked, and a change needs the permission to write.
-// Method: random commands, also with repeated options, on a keyspace that records the keys.
+// Method: random commands, including ones with repeated options, on a keyspace that records the
+// keys.
 import { expect, test } from "vitest";
 import { randomCommand } from "../../../test/differential/generator.ts";
 import { Choices } from "../../../test/differential/random.ts";

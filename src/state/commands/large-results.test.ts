@@ -1,6 +1,7 @@
 // Goal: commands that sort, store or remove thousands of elements at once give the results of a
-// plain model, also for long members, equal scores and common beginnings.
-// Method: the real keyspace beside sorted arrays. The new keys are read in both of their orders.
+// plain model, even for long members, equal scores and common prefixes.
+// Method: the real keyspace compared with sorted arrays. The new keys are read in both of their
+// orders.
 import { expect, test } from "vitest";
 import { RespWriter } from "../../resp/writer.ts";
 import { randomNumbers } from "../keyspace/pages/testing/fixture.ts";

@@ -1,4 +1,4 @@
-// Goal: a script can do only what its user may do when the entry is applied, also if the user was
+// Goal: a script can do only what its user may do when the entry is applied, even if the user was
 // changed or deleted after the entry was proposed.
 import { expect, test } from "vitest";
 import { userRules } from "../commands/server/user-rules.ts";

@@ -1,5 +1,5 @@
-// Goal: no numbers in the commands for streams can stop the state machine, and so all replicas.
-// The records of idempotent production and of CLAIM go when they are no longer needed.
+// Goal: no numbers in the commands for streams can stop the state machine, and so all replicas. The
+// records of idempotent production and of CLAIM are removed when they are no longer needed.
 import { expect, test } from "vitest";
 import { command, Rig } from "./testing/rig.ts";
 

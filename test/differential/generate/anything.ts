@@ -8,8 +8,8 @@ import { isInRedis } from "../../../src/state/commands/testing/redis-version.ts"
 import type { Words } from "./words.ts";
 
 /**
- * Not these: their results are random or depend on the clock, they take seconds, they wait, or
- * `scripts.ts` generates them. Short lifetimes would end at different moments.
+ * Excluded commands: their results are random or depend on the clock, they take seconds, they wait,
+ * or `scripts.ts` generates them. Short lifetimes would end at different moments.
  */
 const others = new RegExp(
   "^(spop|pfselftest|pfdebug|b[lrz].*|eval.*|fcall.*|script|function|xread.*|xadd|flush.*|" +

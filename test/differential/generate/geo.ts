@@ -8,7 +8,9 @@ import type { Words } from "./words.ts";
 
 type Parts = (string | Buffer)[];
 
-/** Not a key of other sorted sets: Redis leaves the order of members at the same position open. */
+/**
+ * Not a key of other sorted sets: Redis does not specify the order of members at the same position.
+ */
 const key = (w: Words): Buffer =>
   w.choices.once(20) ? w.keyOf("hash") : Buffer.from(w.choices.of(["g1", "{t}g"]));
 const unit = (w: Words): string =>

@@ -1,6 +1,6 @@
 /**
  * Random HyperLogLog commands. Only their own keys get the dense encoding, because LCS of two
- * values of 12 KiB would take long.
+ * values of 12 KiB would take too long.
  * @module
  */
 import type { Maker } from "../generator.ts";

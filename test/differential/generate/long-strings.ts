@@ -17,7 +17,7 @@ const edges = [
 /** Other commands do not use these keys, because LCS would take too long. */
 const key = (w: Words): string => w.choices.of(["{t}long1", "{t}long2", "{t}long3"]);
 
-/** 512 bytes behind an edge, a chunk leaves its leaf. */
+/** 512 bytes past a boundary, a chunk moves out of its leaf. */
 function place({ choices }: Words): number {
   return Math.max(0, choices.of(edges) + choices.of([0, 0, 0, 512, 9000]) + choices.below(9) - 4);
 }

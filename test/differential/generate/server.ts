@@ -1,8 +1,8 @@
 /**
- * Random commands on the connection and the server. Not here, because they close or block the
- * connection, end the server, or change the number of replies: CLIENT KILL, PAUSE and REPLY, QUIT,
- * MONITOR, SYNC, PSYNC, REPLCONF, SHUTDOWN, FAILOVER and REPLICAOF with a host. MIGRATE has a test
- * of its own. Redis drops the error for a wrong password inside a pipeline.
+ * Random commands on the connection and the server. These are excluded because they close or block
+ * the connection, stop the server, or change the number of replies: CLIENT KILL, PAUSE and REPLY,
+ * QUIT, MONITOR, SYNC, PSYNC, REPLCONF, SHUTDOWN, FAILOVER and REPLICAOF with a host. MIGRATE has a
+ * test of its own. Redis drops the error for a wrong password inside a pipeline.
  * @module
  */
 import type { Maker } from "../generator.ts";

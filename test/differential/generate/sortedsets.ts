@@ -1,6 +1,6 @@
 /**
  * Random sorted set commands. ZSCAN reads everything in one page, because the servers divide pages
- * differently. Ranges of members have keys of their own, in which all scores are equal.
+ * differently. Lexicographic ranges use separate keys, in which all scores are equal.
  * @module
  */
 import type { Maker } from "../generator.ts";

@@ -1,6 +1,6 @@
 /**
- * Random SORT and SORT_RO. Redis leaves the order of equal texts open, so ALPHA and BY together are
- * never stored or limited.
+ * Random SORT and SORT_RO. Redis does not specify the order of equal strings, so ALPHA and BY
+ * together are never stored or limited.
  * @module
  */
 import type { Maker } from "../generator.ts";

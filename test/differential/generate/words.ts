@@ -99,16 +99,16 @@ export class Words {
     this.choices = choices;
   }
 
-  /** Usually of a string. */
+  /** Usually a string's key. */
   key(): Buffer {
     if (this.choices.once(10)) return this.keyOf(this.choices.of(collectionTypes));
     return this.stringKey();
   }
-  /** Of a string, or of nothing: for commands that do not know other types. */
+  /** The key of a string, or a missing key, for commands that do not know other types. */
   stringKey(): Buffer {
     return this.choices.once(15) ? binary : Buffer.from(this.choices.of(keys));
   }
-  /** Usually of a value of this type. It never belongs to the keys of strings. */
+  /** Usually the key of a value of this type. It is never one of the string keys. */
   keyOf(type: CollectionType): Buffer {
     const actual = this.choices.once(15) ? this.choices.of(collectionTypes) : type;
     return Buffer.from(this.choices.of(collections[actual]));

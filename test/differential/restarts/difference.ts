@@ -1,5 +1,5 @@
 /**
- * Describes a difference between Redis and Strongroom by the shortest script that shows it.
+ * Describes a difference between Redis and Strongroom with the shortest script that reproduces it.
  * @module
  */
 import { showReply } from "../../../src/state/commands/testing/script.ts";

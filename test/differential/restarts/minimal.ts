@@ -39,7 +39,7 @@ export async function minimalSteps(
     return difference && some.slice(0, difference.at + 1);
   };
   const without = (...names: string[]) => steps.filter((step) => !names.includes(nameOf(step)));
-  // Restarts take long, so they go first if they are not the cause.
+  // Restarts are slow, so they are removed first if they are not the cause.
   const failed =
     (await failing(without("restart", "evict"))) ?? (await failing(without("restart"))) ?? steps;
   let kept = await shrink(failed, failing);

@@ -1,10 +1,10 @@
-// Goal: a node replies as Redis 8.8 does, in RESP2 and RESP3, although it is killed,
-// restarted, and evicts data.
+// Goal: a node replies as Redis 8.8 does, in RESP2 and RESP3, even though it is killed, is
+// restarted and evicts data.
 // Method: send random batches of commands and transactions to both and compare all replies. If one
 // differs, print the shortest script that shows it, for src/state/commands/testdata, or for
 // `scripts.txt` here if it needs a restart, an eviction or a transaction. STRONGROOM_TEST_MINUTES
-// sets the time, or STRONGROOM_TEST_STEPS the number of commands.
-// `npm test` runs a fixed number of rounds.
+// sets the time, or STRONGROOM_TEST_STEPS the number of commands. `npm test` runs a fixed number of
+// rounds.
 // @module-tag redis8
 
 import { readFileSync } from "node:fs";

@@ -4,7 +4,8 @@
  */
 
 /**
- * Removes halves of a list, then smaller parts, at last single items, as long as the rest fails.
+ * Removes halves of a list, then smaller parts, and finally single items, as long as the rest
+ * fails.
  * @param failing - Returns the part of the list that is enough to fail, null if it does not fail.
  */
 export async function shrink<T>(

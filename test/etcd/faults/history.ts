@@ -15,7 +15,7 @@ export class History {
   private newestIndex = 0;
   private newestClockMs = 0;
   private lastWriteMs = performance.now();
-  /** Violations that are seen at once. */
+  /** Violations that are detected immediately. */
   readonly wrong: string[] = [];
   readonly counts = { acknowledged: 0, refused: 0, unknown: 0, period: 0, barrier: 0 };
   longestPauseMs = 0;
@@ -32,7 +32,7 @@ export class History {
     this.lastWriteMs = nowMs;
   }
 
-  /** Call it before a read. The returned function checks its answer. */
+  /** Call before a read. The returned function checks its answer. */
   beginRead(node: number): (answer: ReadAnswer | null) => void {
     const { newestIndex, newestClockMs } = this;
     return (answer) => {

@@ -1,5 +1,5 @@
 /**
- * Messages between the fault test and its node processes. Both sides ask, and both answer.
+ * Messages between the fault test and its node processes. Both sides send requests and responses.
  * @module
  */
 import type { Row } from "./state.ts";
@@ -16,7 +16,9 @@ export interface ReadAnswer {
 
 /** Calls from the test to a node. */
 export interface NodeCalls {
-  /** `refused`: the entry is not in the log and never will be. `unknown`: the outcome is open. */
+  /**
+   * `refused`: the entry is not in the log and never will be. `unknown`: the outcome is not known.
+   */
   append(name: string): { outcome: "acknowledged" | "refused" | "unknown"; index: number };
   read(): ReadAnswer;
   status(): { last: number; durable: number; leads: boolean };
@@ -66,7 +68,7 @@ export class Talk<Own extends Calls, Other extends Calls> {
     this.answers = answers;
   }
 
-  /** Resolves with null if the other side ends without an answer. */
+  /** Resolves with null if the other side exits without answering. */
   ask<Name extends keyof Other & string>(
     name: Name,
     ...[argument]: Other[Name] extends (...args: infer Args) => unknown ? Args : never
@@ -90,7 +92,7 @@ export class Talk<Own extends Calls, Other extends Calls> {
     );
   }
 
-  /** The other side has ended. */
+  /** The other side has exited. */
   lost(): void {
     for (const resolve of this.waiting.values()) resolve(null);
     this.waiting.clear();

@@ -1,6 +1,6 @@
 /**
- * The state of a node in the fault test: the names of all entries, and a chain of digests. A file
- * that lags behind keeps it when the process is killed.
+ * The state of a node in the fault test: the names of all entries, and a chain of digests. A file,
+ * which lags behind, preserves it when the process is killed.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -27,7 +27,7 @@ export class ChainState {
     return this.rows.length;
   }
 
-  /** Replaces everything, also in the file. A torn line at the end is left out. */
+  /** Replaces everything, including the file's contents. A torn last line is ignored. */
   load(text: string): void {
     const lines = text.split("\n").slice(0, -1);
     this.rows = lines.map((line) => {

@@ -1,7 +1,7 @@
 /**
- * Counts the bytes of new Buffers, and of texts that are made from Buffers. V8 has no counter of
- * allocations, and the size of the heap depends on when it was collected. The arena of
- * the cache grows in large steps, so its `allocUnsafeSlow` does not count.
+ * Counts the bytes of new Buffers, and of strings that are created from Buffers. V8 has no counter
+ * of allocations, and the size of the heap depends on when it was collected. The arena of the cache
+ * grows in large steps, so its `allocUnsafeSlow` does not count.
  * @module
  */
 

@@ -42,7 +42,7 @@ const listener = { keyEventClasses: "g$lshztxemnocf", keysChanged: () => {} };
 
 const header = { keyId: 1, session: 1n, seq: 1, previous: noLogDigest };
 const onlyPage = { cursor: 0n, keys: [Buffer.from(shortNames.key)] };
-/** That of `Shelf` would pass over all records in each call. */
+/** The one in `Shelf` would scan all records on each call. */
 const catalog: KeyCatalog = {
   count: () => 1,
   unexpired: () => 1,

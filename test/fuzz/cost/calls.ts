@@ -1,6 +1,6 @@
 /**
- * Makes calls of a command from its grammar. A variant decides the options, the kinds of values and
- * the state of the data. Sizes are chosen separately, so one variant gives many calls.
+ * Generates calls to a command from its grammar. A variant decides the options, the kinds of values
+ * and the state of the data. Sizes are chosen separately, so one variant gives many calls.
  * @module
  */
 import type { CommandSpec } from "../../../src/state/commands/command.ts";

@@ -16,7 +16,7 @@ const many = 1000;
 const clients = 50;
 /** The longest name for which a client can wait has 1 MiB. */
 const longBytes = Buffer.alloc(1_000_000, "1");
-/** The node treats names above this length in other ways. */
+/** The node treats names above this length differently. */
 const mediumBytes = longBytes.subarray(0, 16_000);
 
 /** One point of the sweep. */

@@ -1,5 +1,5 @@
 /**
- * The trials of the libraries of Lua: a loop calls each function with long texts and large tables.
+ * The trials for the Lua libraries: a loop calls each function with long texts and large tables.
  * The interpreter names the functions, so a new one takes part without a change here.
  * @module
  */

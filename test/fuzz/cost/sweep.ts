@@ -1,5 +1,5 @@
 /**
- * Runs the trials of all commands and of the libraries of Lua (docs/fuzzing.md).
+ * Runs the trials of all commands and of the Lua libraries (docs/fuzzing.md).
  * @module
  */
 import { createContext, Script } from "node:vm";
@@ -14,7 +14,7 @@ export const subjects = new Map<string, () => Iterable<Trial>>([
   ["lua", luaTrials],
 ]);
 
-/** Only a script of the module vm can be ended by a timeout. */
+/** Only a script run through the vm module can be stopped by a timeout. */
 const watched = new Script("work()");
 const context = createContext();
 const timeout = 120_000;

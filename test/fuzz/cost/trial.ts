@@ -4,9 +4,14 @@
  */
 import type { Cost } from "./bench.ts";
 
-/** A unit stands for 5 ns, or for 16 copied bytes. Shorter and smaller requests are not judged. */
+/**
+ * A unit stands for 5 ns, or for 16 copied bytes. Shorter and smaller requests are not evaluated.
+ */
 const limits = { budgets: 1.1, nsPerUnit: 100, cpuMs: 30, bytesPerUnit: 40, bytes: 12e6 };
-/** The CPU time of a request includes compilation and garbage collection, so it must repeat. */
+/**
+ * The CPU time of a request includes compilation and garbage collection, so an excess must be
+ * reproducible.
+ */
 const attempts = 3;
 
 export interface Finding {

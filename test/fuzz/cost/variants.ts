@@ -1,7 +1,7 @@
 /**
  * Finds the variants of a command that behave differently. A grammar has thousands of them, and
- * most take the same path. The units that a small call costs stand for its path, as coverage does
- * in other fuzzers: only a variant with a new result is kept, and changed further.
+ * most take the same path. The units that a small call costs serve as a proxy for its path, as
+ * coverage does in other fuzzers: only a variant with a new result is kept, and changed further.
  * @module
  */
 import { Args } from "../../../src/state/commands/args.ts";

@@ -73,7 +73,7 @@ const signatures: Readonly<Record<string, string>> = {
   "math.random": "nn",
 };
 
-/** A string of Lua with these bytes. */
+/** A Lua string with these bytes. */
 function literal(text: string): string {
   const escaped = (byte: string): string => `\\${String(byte.charCodeAt(0)).padStart(3, "0")}`;
   return `'${text.replace(/[^ -~]|['\\]/g, escaped)}'`;

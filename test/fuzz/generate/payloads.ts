@@ -35,7 +35,7 @@ export class Payloads {
   private readonly c: Choices;
   private readonly commands: Commands;
   private readonly scripts: Scripts;
-  /** One part in so many is changed. */
+  /** One in this many parts is mutated. */
   private rarity = 1;
 
   constructor(choices: Choices, commands: Commands, scripts: Scripts) {

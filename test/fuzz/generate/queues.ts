@@ -54,7 +54,7 @@ export class Queues {
     this.c = choices;
   }
 
-  /** Each member is there in one case of `rarity`. */
+  /** Each member is present with a probability of 1 / `rarity`. */
   private some(members: Input, rarity = 3): Input {
     return Object.fromEntries(Object.entries(members).filter(() => this.c.once(rarity)));
   }

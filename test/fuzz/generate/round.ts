@@ -1,5 +1,5 @@
 /**
- * Makes the steps of a round from its seed alone.
+ * Generates the steps of a round from its seed alone.
  * @module
  */
 import { Choices } from "../../differential/random.ts";
@@ -13,7 +13,7 @@ import { Queues } from "./queues.ts";
 export const inputs = ["commands", "server", "lua", "payloads", "resp", "peers", "queues"] as const;
 export type Input = (typeof inputs)[number];
 
-/** One round in so many may create very large values. */
+/** One in this many rounds may create very large values. */
 const largeRarity = 50;
 
 /** Commands that change how a connection gets its replies, or what it may do. */

@@ -6,7 +6,7 @@ import type { Choices } from "../../differential/random.ts";
 
 const powers = [7, 8, 14, 15, 16, 20, 24, 29, 31, 32, 48, 53, 62, 63, 64];
 
-/** A power of two at which some type ends, or a neighbour of it. */
+/** A power of two at the limit of some type, or a number next to it. */
 export function edge(c: Choices): bigint {
   const value = 2n ** BigInt(c.of(powers)) + BigInt(c.below(5) - 2);
   return c.once(3) ? -value : value;

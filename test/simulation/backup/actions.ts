@@ -94,7 +94,7 @@ export async function runCopy(cluster: Cluster): Promise<void> {
   actor.kill();
 }
 
-/** A machine outside the group. Nothing is required of it, except that the group goes on. */
+/** A machine outside the group. Nothing is required of it, except that the group keeps working. */
 class Stray extends Machine {
   protected override alarm(): void {}
   protected override check(): void {}

@@ -56,7 +56,7 @@ async function drill(group: Group, clients: Clients): Promise<void> {
   await requireHealth(group, clients);
 }
 
-/** Stops all nodes while a client counts. @returns the last number that it has got. */
+/** Stops all nodes while a client counts. @returns the last number that it received. */
 async function stopCleanly(group: Group, clients: Clients): Promise<number> {
   const { machines, leaders, cluster } = group;
   const { world } = cluster;
@@ -91,7 +91,7 @@ async function checkRestore({ cluster }: Group, timeline: string, isNewest: bool
   return Number(value?.toString() ?? 0);
 }
 
-/** Call it on a healthy group. All its nodes are stopped afterwards. @throws Finding. */
+/** Call on a healthy group. All its nodes are stopped afterwards. @throws Finding. */
 export async function checkBackups(group: Group, clients: Clients): Promise<void> {
   const { world } = group.cluster;
   const { owners, objects } = group.cluster.destination as Destination;

@@ -49,11 +49,11 @@ export class Database {
     this.lineage = lineage;
   }
 
-  /** Call it between the events of the node that writes the backup. */
+  /** Call between the events of the node that writes the backup. */
   record(replica: Replica): void {
     const { machine, control, databases, state } = replica;
     if (!state.isServing || machine.midEntry) return;
-    // A restored node continues a message move task at once, so it does not stay in such a state.
+    // A restored node resumes a message move task immediately, so it does not stay in such a state.
     if (new Catalog(databases.internal).running("", 1).length > 0) return;
     const point = pointOf(machine.appliedIndex, control.logDigest);
     if (!this.states.has(point.digest))

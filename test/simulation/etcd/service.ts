@@ -1,6 +1,6 @@
 /**
  * The members of the simulated etcd, and the connections to them. All members share one store, so
- * every answer is linearizable. Requests may be executed in another order than they were sent,
+ * every answer is linearizable. Requests may be executed in a different order than they were sent,
  * after the caller has given up, and twice.
  * @module
  */

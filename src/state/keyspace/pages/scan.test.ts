@@ -1,6 +1,7 @@
 // Goal: the guarantee of SCAN. Elements that exist during a whole iteration are returned, each call
 // returns at least COUNT elements, and equal hashes stay together.
-// Method: hashes from a small range, so that many are equal. Other elements come and go meanwhile.
+// Method: hashes from a small range, so that many are equal. Other elements are added and removed
+// during the scan.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { treeKind } from "./kinds.ts";

@@ -1,6 +1,6 @@
 /**
  * For tests: databases over a `Shelf`, and plain Maps that model their contents. The model makes
- * every change to both and compares the results at once.
+ * every change to both and compares the results immediately.
  * @module
  */
 import { expect } from "vitest";

@@ -1,5 +1,5 @@
 // Goal: clients of blocking commands are served in order of arrival, before the next command, and
-// never twice, also after a restart.
+// never twice, even after a restart.
 // Method: apply batches with real commands to a state machine, and read its replies.
 import { expect, test } from "vitest";
 import { ByteWriter } from "../../../base/bytes.ts";
