@@ -94,7 +94,7 @@ const options = new Command("npm run release --")
   .option("--version <version>", "version of the files", checkedVersion, manifest.version)
   .option("--out <folder>", "folder of the files", "release")
   .addOption(listOption("--only <part...>", "parts to build", parts))
-  .addOption(listOption("--arch <arch...>", "processors", cpus))
+  .addOption(listOption("--arch <arch...>", "CPU architectures", cpus))
   .parse()
   .opts<{ version: string; out: string; only: string[]; arch: Arch[] }>();
 

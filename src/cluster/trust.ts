@@ -1,7 +1,8 @@
 /**
  * The peer keys that a node trusts: those of its own group, and those of each other group whose
- * document it has accepted. They authenticate the links between nodes and the lives in the shared
- * storage. This object lasts as long as the process, also while the node replaces its state.
+ * document it has accepted. They authenticate the links between nodes and the liveness records in
+ * the shared storage. This object lasts as long as the process, also while the node replaces its
+ * state.
  *
  * Hazard: an old peer key may have leaked. So a key is dropped as soon as a higher one is known to
  * be active, and no other group is accepted before the node has its list of groups.

@@ -40,7 +40,7 @@ export interface ImportRecord {
   readonly unconfirmed?: readonly string[];
 }
 
-/** The stored JSON has the suspect keys in its field `doubts`. */
+/** The stored JSON has the suspect keys in the field "doubts". */
 export function recordText({ suspectKeys, unconfirmed, ...rest }: ImportRecord): string {
   return JSON.stringify({ ...rest, doubts: suspectKeys, unconfirmed });
 }

@@ -197,7 +197,7 @@ test("keys: a start waits for its unreachable only KEK until it is stopped", asy
   );
 });
 
-test("keys: a mismatch of wraps and configured KEKs is reported at start", async () => {
+test("keys: a mismatch of wrapped keys and configured KEKs is reported at start", async () => {
   const disk = new MemoryDisk();
   const keks = new Providers();
   const first = await start(disk, keks, ["test:a"]);

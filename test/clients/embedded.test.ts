@@ -72,7 +72,7 @@ test("listen: several listeners share the data, and each closes alone", async ()
   await tcp.close();
 });
 
-test("listen: a password and TLS keep strangers out, but not the application", async () => {
+test("listen: a password and TLS keep others out, but not the application", async () => {
   await using db = await open({ temporary: true });
   const mode = await db.execute("CONFIG", "GET", "protected-mode");
   expect([...mode.values()]).toEqual(["yes"]);
@@ -261,6 +261,6 @@ test("backup: a restore gives the state of a time, and verify finds corruption",
     ...["RESTORE_TARGET_NOT_EMPTY", "CONFIG_INVALID"],
   ]);
   const parts = join(source.backup, "0", timeline, "data");
-  for (const name of readdirSync(parts)) writeFileSync(join(parts, name), "damaged");
+  for (const name of readdirSync(parts)) writeFileSync(join(parts, name), "corrupted");
   expect(await verifyBackup({ ...source, full: true })).toMatchObject({ ok: false });
 });

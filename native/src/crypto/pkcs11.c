@@ -263,7 +263,7 @@ static void *run(void *data) {
   work(job);
   if (job->step != STEP_DONE) restart_if_gone(job);
   active--;
-  /* This fails while the environment is shutting down. Nobody waits for the result then. */
+  /* This fails while the environment is shutting down. The result is not needed then. */
   if (napi_call_threadsafe_function(answer, job, napi_tsfn_nonblocking) != napi_ok) job_free(job);
   napi_release_threadsafe_function(answer, napi_tsfn_release);
   return NULL;
@@ -298,7 +298,7 @@ static bool parse(struct job *job) {
   return at == job->request_length && job->fields[FIELD_IV].length <= 256;
 }
 
-/* pkcs11(operation, request, done): calls `done` exactly once, also after an error. */
+/* pkcs11(operation, request, done): calls `done` exactly once, even after an error. */
 napi_value pkcs11_call(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes request;

@@ -22,7 +22,7 @@
 
 /*
  * Prefetch distances for entries and for their memory. Up to AHEAD_BYTES of a record are
- * prefetched; the CPU fetches the rest of a longer one by itself. Larger distances do not help,
+ * prefetched; the CPU fetches the rest of a longer one on its own. Larger distances do not help,
  * because the CPU tracks only about two dozen outstanding cache lines.
  */
 #define LINES_AHEAD 24

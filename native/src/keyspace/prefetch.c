@@ -1,5 +1,5 @@
 /*
- * Prefetches into the CPU cache what look-ups of many keys in the resident set will read: the hash
+ * Prefetches into the CPU cache what lookups of many keys in the resident set will read: the hash
  * table slot, the entry, and the start of its key and value. It changes nothing except that it
  * returns the hashes. src/state/keyspace/resident/bulk-entries.ts does the same without the addon,
  * but waits for more cache misses.

@@ -205,7 +205,7 @@ static bool insert(struct run *run, const struct set *set, uint32_t place) {
   return true;
 }
 
-/* Prefetches what the look-ups will read and where the values will be written. */
+/* Prefetches what the lookups will read and where the values will be written. */
 static void ask_for(struct run *run, struct set *sets, uint32_t count) {
   size_t home;
   for (uint32_t n = 0; n < count; n++) {

@@ -44,7 +44,7 @@ static void after_close(struct sockets *sockets) {
   if (hook != NULL) napi_remove_async_cleanup_hook(hook);
 }
 
-/* Runs when the environment shuts down. No JavaScript may run any more. */
+/* Runs when the environment shuts down. JavaScript must no longer run. */
 static void tear_down(napi_async_cleanup_hook_handle hook, void *data) {
   (void)hook;
   struct state *state = data;

@@ -43,7 +43,7 @@ struct sockets {
   void (*after_close)(struct sockets *);
   enum polling polling;
   uint32_t turns;      /* With events, since `polling` changed. */
-  uint32_t busy_after; /* So many turns begin POLLING_BUSY. */
+  uint32_t busy_after; /* Number of turns after which POLLING_BUSY begins. */
   bool begins;         /* It began in this very turn. */
   uint32_t found; /* Events of this turn that stand in `events` and were not received yet. */
   struct epoll_event events[EVENTS_MAX];

@@ -50,7 +50,7 @@ static void take(const struct sockets *sockets, struct received *into, uint32_t 
   bool writable = (events & EPOLLOUT) != 0;
   bool readable = (events & (EPOLLIN | EPOLLERR | EPOLLHUP)) != 0;
   if (readable && (slot->watch & WATCH_READ) == 0) {
-    /* The connection broke while nobody reads, or reading was stopped after the kernel was queried.
+    /* The connection broke while not being read, or reading stopped after the kernel was queried.
      */
     bool broken = (events & (EPOLLERR | EPOLLHUP)) != 0;
     if (broken || writable) received_row(into, place, writable, broken ? -ECONNRESET : -EAGAIN);

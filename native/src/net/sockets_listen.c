@@ -122,7 +122,7 @@ static size_t name_of(const struct sockaddr_storage *address, char *name) {
 }
 
 /*
- * socketsNames(slot): "ADDRESS:PORT" of the client, a space, and that of this end. Unknown parts
+ * socketsNames(slot): the remote and the local "ADDRESS:PORT", separated by a space. Unknown parts
  * are empty.
  */
 napi_value sockets_names(napi_env env, napi_callback_info info) {

@@ -35,8 +35,8 @@ napi_value map_file(napi_env env, napi_callback_info info) {
 }
 
 /*
- * exitProcess(status): ends all threads at once (_exit(2)). A signal would not do, because the
- * first process of a container ignores even its own SIGKILL.
+ * exitProcess(status): terminates all threads immediately (_exit(2)). A signal would not do,
+ * because the first process of a container ignores even its own SIGKILL.
  */
 napi_value exit_process(napi_env env, napi_callback_info info) {
   struct call call;

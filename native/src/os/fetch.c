@@ -47,7 +47,7 @@ static bool read_range(const struct fetch *job, uint8_t *piece) {
   return true;
 }
 
-/* Waits for the next read, and wakes a thread for the one behind it. NULL: the environment ends. */
+/* Waits for the next read, and wakes a thread for the one after it. Returns NULL at shutdown. */
 static struct fetch *take(struct fetches *pool) {
   pthread_mutex_lock(&pool->lock);
   while (pool->first == NULL && !pool->stopping) pthread_cond_wait(&pool->work, &pool->lock);

@@ -37,7 +37,7 @@ const checksPerNote = 60;
 /** The size of an entry of which nothing is known. */
 const entryBytesGuess = 256;
 
-/** The parts of a session that has claimed. */
+/** The parts of an upload attempt that has started a writer epoch. */
 export interface UploadAttempt {
   readonly chain: Chain;
   readonly shipper: Shipper;

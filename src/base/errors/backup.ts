@@ -8,7 +8,9 @@ export const backupErrors = {
   BACKUP_OBJECT_DAMAGED: {
     retryable: false,
     what: "a backup object was modified, truncated or swapped with another",
-    kept: ("its content was not used, and points in time that do not depend on it can still be " + "restored"),
+    kept:
+      "its content was not used, and points in time that do not depend on it can still be " +
+      "restored",
     todo:
       "restore the object from a copy or from an older version in the bucket, and find out who " +
       "can write to the destination",
@@ -81,7 +83,9 @@ export const backupErrors = {
       "the base backup is waiting for the wrapped copies of a retired key to be purged from the " +
       "store",
     kept: "log entries are still being uploaded",
-    todo: ("repeat `strongroom keys retire`, which completes the purge or reports what " + "is blocking it"),
+    todo:
+      "repeat `strongroom keys retire`, which completes the purge or reports what " +
+      "is blocking it",
   },
   BACKUP_NEEDS_KEK: {
     retryable: false,

@@ -17,7 +17,9 @@ export const controlErrors = {
     retryable: false,
     what: "a wrapped key cannot be unwrapped with the KEK recorded for it",
     kept: "nothing was changed",
-    todo: ("restore encryption/keys.json and the store from the same backup, or start with another " + "KEK"),
+    todo:
+      "restore encryption/keys.json and the store from the same backup, or start with another " +
+      "KEK",
   },
   ENCRYPTION_OFF_OVER_SEALED: {
     retryable: false,
@@ -144,7 +146,9 @@ export const controlErrors = {
     retryable: true,
     what: "the disk is full, so encryption/keys.json cannot be written",
     kept: "nothing was changed, and the current keys stay in use",
-    todo: ("free some disk space; pending operations will then resume, and rejected ones can be " + "retried"),
+    todo:
+      "free some disk space; pending operations will then resume, and rejected ones can be " +
+      "retried",
   },
   SIDECAR_UNREADABLE: {
     retryable: false,

@@ -15,7 +15,9 @@ export const erasureErrors = {
     retryable: true,
     what: "an erasure cannot continue",
     kept: "its progress is saved, and clients are still being served",
-    todo: ("fix the cause; the erasure will then resume automatically (see " + "`strongroom erase status`)"),
+    todo:
+      "fix the cause; the erasure will then resume automatically (see " +
+      "`strongroom erase status`)",
   },
   ERASE_DEADLINE_SHORT: {
     retryable: false,

@@ -188,7 +188,9 @@ export const fileErrors = {
   LOG_REPLACED: {
     retryable: false,
     what: "the log in etcd has diverged from this node's history",
-    kept: ("this node is waiting and keeps its data, which may contain writes that " + "the cluster lacks"),
+    kept:
+      "this node is waiting and keeps its data, which may contain writes that " +
+      "the cluster lacks",
     todo:
       "check --etcd-root; then save those writes with `strongroom cluster detach` on a copy and " +
       "empty the data directory, or make them replace the cluster's history with `strongroom " +

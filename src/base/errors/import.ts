@@ -16,7 +16,9 @@ export const importErrors = {
   IMPORT_INEXACT: {
     retryable: false,
     what: "the lines above list data that cannot be imported exactly as it is in the source",
-    kept: ("the source was not changed, and the target has all other data, unless " + "you passed --check"),
+    kept:
+      "the source was not changed, and the target has all other data, unless " +
+      "you passed --check",
     todo: "check whether these differences matter; pass --skip-unsupported to accept them",
   },
   IMPORT_DATA_UNSUPPORTED: {
@@ -50,7 +52,9 @@ export const importErrors = {
   },
   IMPORT_SLOTS_MOVED: {
     retryable: false,
-    what: ("hash slots are being migrated between the source's masters, so the target " + "could miss keys"),
+    what:
+      "hash slots are being migrated between the source's masters, so the target " +
+      "could miss keys",
     kept: "the source was not changed, and the target keeps what was already imported",
     todo: "wait for the resharding to finish, then restart the import with --flush",
   },
@@ -109,7 +113,9 @@ export const importErrors = {
   },
   IMPORT_TAKEN_OVER: {
     retryable: false,
-    what: ("another `strongroom import` is running against the same target or has finished this " + "import"),
+    what:
+      "another `strongroom import` is running against the same target or has finished this " +
+      "import",
     kept: "this command has stopped, and the target has all its changes",
     todo: "continue with the other command, or find out who started it",
   },

@@ -51,7 +51,9 @@ export const keyErrors = {
     retryable: false,
     what: "the entry cannot be skipped",
     kept: "the applied index was not advanced",
-    todo: ("pass the index of the entry at which the node stopped; `strongroom keys " + "status` shows it"),
+    todo:
+      "pass the index of the entry at which the node stopped; `strongroom keys " +
+      "status` shows it",
   },
   KEY_POLICY_INVALID: {
     retryable: false,
@@ -117,7 +119,9 @@ export const keyErrors = {
   },
   KEK_NEEDED: {
     retryable: false,
-    what: ("a KEK that wraps the active key is unavailable, so it would be unable to open " + "the new key"),
+    what:
+      "a KEK that wraps the active key is unavailable, so it would be unable to open " +
+      "the new key",
     kept: "no new key was created, and the active key stays in use",
     todo:
       "make the KEK available again (`strongroom keys status` shows why it fails), or rotate " +
@@ -201,7 +205,9 @@ export const keyErrors = {
     retryable: false,
     what: "the KMS does not allow these credentials to use the KEK",
     kept: "nothing was decrypted or changed",
-    todo: ("renew the credentials, or grant them permission to encrypt, decrypt and " + "describe this key"),
+    todo:
+      "renew the credentials, or grant them permission to encrypt, decrypt and " +
+      "describe this key",
   },
   KEK_NOT_FOUND: {
     retryable: false,

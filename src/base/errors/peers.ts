@@ -211,7 +211,9 @@ export const peerErrors = {
   },
   DATA_DIR_INCOMPLETE: {
     retryable: false,
-    what: ("this cluster member stopped while it was replacing its data with a copy " + "from another node"),
+    what:
+      "this cluster member stopped while it was replacing its data with a copy " +
+      "from another node",
     kept: "nothing was changed, and the data is on the other nodes",
     todo: "use another node's directory, or start this node and let it finish joining",
   },

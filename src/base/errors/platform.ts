@@ -39,7 +39,9 @@ export const platformErrors = {
   },
   DESTINATION_UNSUITABLE: {
     retryable: false,
-    what: ("the backup destination does not support conditional writes, so objects could be " + "overwritten"),
+    what:
+      "the backup destination does not support conditional writes, so objects could be " +
+      "overwritten",
     kept: "no backup was written there",
     todo: "use a service that supports `If-None-Match: *`, or a file system with hard links",
   },

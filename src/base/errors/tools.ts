@@ -25,7 +25,9 @@ export const toolErrors = {
   },
   CONFIG_UNSAFE: {
     retryable: false,
-    what: ("other users can write to the configuration file, which controls where data " + "keys are sent"),
+    what:
+      "other users can write to the configuration file, which controls where data " +
+      "keys are sent",
     kept: "none of the file's settings were used",
     todo:
       "check the file's contents, make root or the node's user its owner, and remove write " +

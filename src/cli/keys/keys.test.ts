@@ -185,17 +185,17 @@ test("fence, retire, skip: only with --yes", async () => {
   for (const words of [
     ["fence", "1"],
     ["retire", "1"],
-    ["skip", "9", "--reason", "damaged"],
+    ["skip", "9", "--reason", "corrupted"],
   ]) {
     expect(await here("keys", ...words)).toBe(1);
     expect(err.join()).toMatch(/CONFIRMATION_MISSING.*--yes/);
     expect(await here("keys", ...words, "--yes")).toBe(0);
   }
   expect(port.node.calls.map(([name]) => name)).toEqual(["fence", "retire", "skip"]);
-  expect(asked("skip")[0]?.slice(2)).toEqual([9, "damaged"]);
+  expect(asked("skip")[0]?.slice(2)).toEqual([9, "corrupted"]);
   expect(out.at(-1)).toBe("the node is serving again");
   port.node.nodeState = { ...port.node.nodeState, state: "halted" };
-  await here("keys", "skip", "9", "--reason", "damaged", "--yes");
+  await here("keys", "skip", "9", "--reason", "corrupted", "--yes");
   expect(out.at(-1)).toMatch(/still halted: restart it/);
   for (const id of ["0", "1x", "4294967296"])
     expect(await here("keys", "retire", id, "--yes")).toBe(1);

@@ -1,7 +1,7 @@
 // Permanent format of a wrapped key by a local KEK, 60 bytes:
 //
 //   offset  size  field
-//        0    12  nonce       random: a KEK wraps a handful of DEKs in its life, far from the 2^32
+//        0    12  nonce       random: a KEK wraps a handful of DEKs in total, far from the 2^32
 //                             of NIST SP 800-38D, section 8.3
 //       12    32  ciphertext  the DEK
 //       44    16  tag         AES-256-GCM; authenticated beside it: the binding

@@ -123,7 +123,7 @@ export class SourceFollower {
       await this.settleSuspectKeys();
       if (parts.length === 0) {
         reading ??= source.read();
-        // A quiet source must not delay the next look at the doubts.
+        // A quiet source must not delay the next check of the suspect keys.
         const bytes: Buffer | null = target.storesSuspectKeys
           ? await withTimeout(keepAliveScheduler, lookMs, reading, () => null)
           : await reading;

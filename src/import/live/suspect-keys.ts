@@ -72,7 +72,7 @@ function spread(suspectKeys: Set<string>, words: Words, database: number, isWron
 }
 
 /**
- * The doubts after some commands.
+ * The suspect keys after some commands.
  * @param database - Selected before the first command.
  * @param isWrong - True for a command that may have had another effect than in the source.
  */

@@ -30,7 +30,9 @@ export interface CallOptions {
    * to cancel the call. Use it for conditions that can change, such as the owner of a slot.
    */
   readonly check?: () => void;
-  /** Submits a write even while clients are held (`EngineObserver.hold`). For the node's own work. */
+  /**
+   * Submits a write even while clients are held (`EngineObserver.hold`). For the node's own work.
+   */
   readonly ignoresHolds?: boolean;
 }
 

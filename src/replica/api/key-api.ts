@@ -13,7 +13,7 @@ import type { KeyPurpose } from "../../crypto/keystore.ts";
 
 export type { KeyPurpose };
 /** `clear` is key 0: records written before the storage cutover, unencrypted. */
-export type KeyLife = "active" | "decrypt-only" | "fenced" | "retired" | "clear";
+export type KeyViewState = "active" | "decrypt-only" | "fenced" | "retired" | "clear";
 
 /** Identifies an operation permanently: 16 random bytes as 32 hex digits. */
 export type RequestId = string;
@@ -29,7 +29,7 @@ export interface KeyInfo {
   /** 0 means unencrypted. */
   readonly id: number;
   readonly purpose: KeyPurpose;
-  readonly state: KeyLife;
+  readonly state: KeyViewState;
   /** Bytes on disk that are sealed under this key: store records or log entries. */
   readonly bytes: number;
   readonly records: number;
@@ -127,7 +127,7 @@ export interface ProofCount {
 export interface Proof {
   readonly keyId: number;
   readonly purpose: KeyPurpose;
-  readonly state: KeyLife;
+  readonly state: KeyViewState;
   /**
    * True if no remaining data is sealed under the key. For a retired key, no wrapped key may remain
    * either. An active key is never clean, and neither is a key that the backup holds.

@@ -53,7 +53,7 @@ export interface HttpTls {
 export type AdminRequest = IncomingMessage | Http2ServerRequest;
 export type DoorResponse = ServerResponse | Http2ServerResponse;
 /**
- * `stranger`: no valid credential. `visitor`: the same, in a request that needs none.
+ * `unauthenticated`: no valid credential. `visitor`: the same, in a request that needs none.
  * `reader`: the read token, or an ACL user. `operator`: all calls.
  */
 export type Access = "unauthenticated" | "visitor" | "reader" | "operator";

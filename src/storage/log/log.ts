@@ -1,6 +1,6 @@
 /**
- * The replicated log: the total order of all writes of a group. An engine assigns an index to every
- * entry and makes it durable. It does not check who may write: the state machine does.
+ * The write-ahead log: the total order of all writes of a group. An engine assigns an index to
+ * every entry and makes it durable. It does not check who may write: the state machine does.
  *
  * At any time one node leads a group. Only the leader appends, and it serves reads from memory. All
  * other nodes follow. The embedded engine has only one node, which always leads.

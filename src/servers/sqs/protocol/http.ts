@@ -28,7 +28,7 @@ export interface SqsReply {
   readonly body: string | Buffer;
 }
 
-/** The life of a request. It ends when the client has got the reply, or is gone. */
+/** The lifetime of a request, which ends when the client has the reply or disconnects. */
 export class Exchange {
   isClosed = false;
   private readonly listeners: (() => void)[] = [];

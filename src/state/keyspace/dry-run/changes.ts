@@ -5,8 +5,8 @@
  * @module
  */
 import { ValueSize } from "../budget.ts";
+import { PendingRemovals } from "./pending-removals.ts";
 import type { Pending } from "./renamed.ts";
-import { Takings } from "./takings.ts";
 
 const namesMax = 10_000;
 
@@ -31,7 +31,7 @@ export class DryRunChanges {
   readonly rewritten = new Map<string, number>();
   /** The offsets of the chunks that were counted in this request, by the name of their string. */
   private readonly chunks = new Map<string, Set<number>>();
-  readonly takings: Takings;
+  readonly pendingRemovals: PendingRemovals;
   private readonly carried = new Map<string, Carried>();
   private readonly pending: Pending;
   /** Number of the last write that has changed a value. */
@@ -39,7 +39,7 @@ export class DryRunChanges {
 
   constructor(pending: Pending) {
     this.pending = pending;
-    this.takings = new Takings(pending);
+    this.pendingRemovals = new PendingRemovals(pending);
   }
 
   beginRequest(): void {
@@ -56,7 +56,7 @@ export class DryRunChanges {
 
   /** Call when a request is not submitted, because its values will not exist. */
   forgetRequest(): void {
-    this.takings.forgetRequest();
+    this.pendingRemovals.forgetRequest();
     if (this.last !== this.pending.written) return;
     for (const [name, { write }] of this.carried)
       if (write === this.last) this.carried.delete(name);

@@ -295,9 +295,9 @@ export class DryRunSortedSet extends DryRunView<StoredSortedSet> implements Sort
 export class DryRunStream extends DryRunView<StoredStream> implements StreamView {
   loadAhead(load: (taken: number) => number, part = ""): void {
     if (this.view.isResident) return;
-    const { takings } = this.key.changes;
+    const { pendingRemovals } = this.key.changes;
     const name = `${this.key.name} ${part}`;
-    takings.add(name, load(takings.of(name)));
+    pendingRemovals.add(name, load(pendingRemovals.of(name)));
   }
   get(section: number, key: Uint8Array): Buffer | null {
     return this.view.get(section, key);

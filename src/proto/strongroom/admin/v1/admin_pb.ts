@@ -431,7 +431,7 @@ export type LoadSample = Message<"strongroom.admin.v1.LoadSample"> & {
   timeMs: bigint;
 
   /**
-   * Per second: all commands, those that write, and look-ups that found a key or did not.
+   * Per second: all commands, those that write, and lookups that found a key or did not.
    *
    * @generated from field: float commands = 2;
    */
@@ -732,7 +732,7 @@ export type BackupStatus = Message<"strongroom.admin.v1.BackupStatus"> & {
   bases: number;
 
   /**
-   * Bytes that the present base still has to upload.
+   * Bytes that the current base backup still has to upload.
    *
    * @generated from field: uint64 base_bytes_left = 11;
    */
@@ -746,7 +746,7 @@ export type BackupStatus = Message<"strongroom.admin.v1.BackupStatus"> & {
   heldBytes: bigint;
 
   /**
-   * Counters since the start of the node.
+   * Counters since the node started.
    *
    * @generated from field: uint64 uploaded_bytes = 13;
    */
@@ -2841,7 +2841,7 @@ export type EtcdReport = Message<"strongroom.admin.v1.EtcdReport"> & {
   alarms: EtcdAlarm[];
 
   /**
-   * The setting `copies` of the node that answers.
+   * The responding node's `copies` setting.
    *
    * @generated from field: uint32 copies = 4;
    */
@@ -3079,7 +3079,7 @@ export type GetClusterResponse = Message<"strongroom.admin.v1.GetClusterResponse
   members: ClusterMember[];
 
   /**
-   * The settings `etcd` and `etcd-root` of the node that answers.
+   * The responding node's `etcd` and `etcd-root` settings.
    *
    * @generated from field: repeated string etcd_endpoints = 2;
    */
@@ -3091,7 +3091,7 @@ export type GetClusterResponse = Message<"strongroom.admin.v1.GetClusterResponse
   etcdRoot: string;
 
   /**
-   * For `cluster join`, to add a node to this group. It is no secret.
+   * For `cluster join`, to add a node to this group. The token is not confidential.
    *
    * @generated from field: string join_token = 4;
    */
@@ -3165,7 +3165,7 @@ export type ClusterMember = Message<"strongroom.admin.v1.ClusterMember"> & {
 
   /**
    * `serving`, `waiting`, `halted`, `stopping`, `unreachable` if it did not answer within 2
-   * seconds, or `stopped` for a node that does not run and was not removed.
+   * seconds, or `stopped` for a node that is not running and was not removed.
    *
    * @generated from field: string state = 9;
    */
@@ -3268,8 +3268,8 @@ export type RecoverLogRequest = Message<"strongroom.admin.v1.RecoverLogRequest">
   nodes: number;
 
   /**
-   * Id of the node whose data continues the log, even if the log is intact. Empty: the node that
-   * has the writes of all others.
+   * Id of the node whose data continues the log, even if the log is intact. If empty, the node
+   * that has all other nodes' writes.
    *
    * @generated from field: string from = 3;
    */
@@ -3391,7 +3391,7 @@ export type LeaveClusterRequest = Message<"strongroom.admin.v1.LeaveClusterReque
   requestId: string;
 
   /**
-   * Id of the node to remove. Empty: the node that receives the request.
+   * Id of the node to remove. If empty, the node that receives the request.
    *
    * @generated from field: string node_id = 2;
    */
@@ -3432,14 +3432,14 @@ export type FailoverRequest = Message<"strongroom.admin.v1.FailoverRequest"> & {
   requestId: string;
 
   /**
-   * Id of the node that should lead. Empty: any other one.
+   * Id of the node that should lead. If empty, any other node.
    *
    * @generated from field: string node_id = 2;
    */
   nodeId: string;
 
   /**
-   * Return NODE_NOT_LEADER unless the asked node leads.
+   * Return NODE_NOT_LEADER unless the receiving node is the leader.
    *
    * @generated from field: bool only_here = 3;
    */
@@ -3463,7 +3463,7 @@ export type FailoverResponse = Message<"strongroom.admin.v1.FailoverResponse"> &
   applied?: Applied | undefined;
 
   /**
-   * Id of the node that leads now. It is another one if the named node was too slow.
+   * Id of the node that is now the leader. It differs from the requested node if that was too slow.
    *
    * @generated from field: string leader = 2;
    */
@@ -3565,7 +3565,7 @@ export type SlotGroup = Message<"strongroom.admin.v1.SlotGroup"> & {
   slots: string;
 
   /**
-   * Address of the leader for clients, as HOST:PORT. Empty if no node leads the group.
+   * Address of the leader for clients, as HOST:PORT. Empty if the group has no leader.
    *
    * @generated from field: string leader = 3;
    */
@@ -3591,7 +3591,7 @@ export const SlotGroupSchema: GenMessage<SlotGroup> = /*@__PURE__*/
  */
 export type SlotMove = Message<"strongroom.admin.v1.SlotMove"> & {
   /**
-   * Counts the moves from the group.
+   * Counts the slot migrations from the group.
    *
    * @generated from field: uint64 number = 1;
    */
@@ -3733,7 +3733,7 @@ export type MoveSlotsResponse = Message<"strongroom.admin.v1.MoveSlotsResponse">
   applied?: Applied | undefined;
 
   /**
-   * Number of the move, as in `SlotMove`.
+   * Number of the migration, as in `SlotMove`.
    *
    * @generated from field: uint64 number = 2;
    */
@@ -3880,7 +3880,7 @@ export type GetErasuresResponse = Message<"strongroom.admin.v1.GetErasuresRespon
   bytesLeft: bigint;
 
   /**
-   * The part of the key names that the present search has read, from 0 to 1.
+   * The part of the key names that the current search has read, from 0 to 1.
    *
    * @generated from field: double searched = 9;
    */
@@ -4212,7 +4212,7 @@ export const AdminService: GenService<{
   },
   /**
    * Returns the alarms of the whole database, with the state of each group and of etcd. It takes at
-   * most 3 seconds, also if some of them do not answer.
+   * most 3 seconds, even if some of them do not respond.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.GetHealth
    */
@@ -4679,10 +4679,10 @@ export const AdminService: GenService<{
     output: typeof CompareReplicasResponseSchema;
   },
   /**
-   * Removes a node from the cluster, and stops it as SIGTERM does. If it leads, it first finishes
-   * the writes in progress and lets another node lead. The node may also be one that does not run.
-   * Returns CLUSTER_NONE if this node is not a member of a cluster, CLUSTER_NODE_UNKNOWN, and
-   * PEER_UNREACHABLE if the named node runs but does not answer.
+   * Removes a node from the cluster, and stops it as SIGTERM does. If it is the leader, it first
+   * finishes the writes in flight and hands over to another node. A node that is not running can be
+   * removed too. Returns CLUSTER_NONE if this node is not a member of a cluster,
+   * CLUSTER_NODE_UNKNOWN, and PEER_UNREACHABLE if the named node runs but does not answer.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.LeaveCluster
    */
@@ -4734,8 +4734,8 @@ export const AdminService: GenService<{
     output: typeof SampleSlotsResponseSchema;
   },
   /**
-   * Begins to move slots from one group to another. Any node can be asked. Clients can use the
-   * slots meanwhile. `GetSlots` returns the progress and the result.
+   * Starts a slot migration from one group to another. Any node accepts the call. The slots
+   * stay available to clients. `GetSlots` returns the progress and the result.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.MoveSlots
    */
@@ -4745,8 +4745,8 @@ export const AdminService: GenService<{
     output: typeof MoveSlotsResponseSchema;
   },
   /**
-   * Removes a group for good. Returns GROUP_REMOVAL_REFUSED while it has slots, keys or open moves,
-   * and at a node of that group.
+   * Permanently removes a group. Returns GROUP_REMOVAL_REFUSED while it has slots, keys or
+   * unfinished migrations, and on a node of that group.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.RemoveGroup
    */

@@ -221,7 +221,7 @@ export type RunCommandsRequest = Message<"strongroom.admin.v1.RunCommandsRequest
   commands: Command[];
 
   /**
-   * The group for commands without keys. Default: that of this node.
+   * The group for commands without keys. Default: this node's group.
    *
    * @generated from field: optional uint32 group = 3;
    */

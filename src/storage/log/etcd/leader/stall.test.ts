@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { StallWatch } from "./stall.ts";
 
-test("stall: the patience is five periods, then ten, and progress begins it anew", () => {
+test("stall: the deadline is five periods, then ten, and progress restarts it", () => {
   const watch = new StallWatch(1000);
   const due = (index: number, ...times: number[]) => times.map((ms) => watch.isDue(index, ms));
   expect(due(0, 0, 60_000)).toEqual([false, false]);

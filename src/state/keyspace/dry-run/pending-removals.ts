@@ -4,7 +4,7 @@
  */
 import type { Pending } from "./renamed.ts";
 
-export class Takings {
+export class PendingRemovals {
   private readonly pending: Pending;
   /** In the order of the writes. */
   private readonly all: { name: string; count: number; write: number }[] = [];
