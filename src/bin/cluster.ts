@@ -13,8 +13,10 @@ import { ThreadBusySigner } from "../cluster/busy/signer.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { GrpcConnection, type GrpcTls } from "../platform/net/grpc.ts";
 import { systemClock } from "../platform/process/clock.ts";
-import { keepAliveScheduler } from "../platform/process/scheduler.ts";
+import { keepAliveScheduler, systemScheduler } from "../platform/process/scheduler.ts";
+import { durableCall } from "../replica/api/ask-positions.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
+import { Peers } from "../replica/api/peers.ts";
 import { PeerConnections } from "../servers/peers/network.ts";
 import type { EtcdServers } from "../storage/log/etcd/client/channel.ts";
 import { type ClosedLog, closeEtcdLogs } from "../storage/log/etcd/close.ts";
@@ -22,7 +24,7 @@ import { openEtcdGroups } from "../storage/log/etcd/groups.ts";
 import { openEtcdRoot } from "../storage/log/etcd/open.ts";
 
 export interface Cluster extends ClusterParts {
-  readonly peers: PeerConnections;
+  readonly network: PeerConnections;
 }
 
 /** Reads the files, and checks that they belong together. @throws CONFIG_INVALID. */
@@ -67,7 +69,8 @@ export function closeLogs(settings: Settings, group: number | null): Promise<Clo
 /** @throws CONFIG_INVALID, LOG_UNREACHABLE, LOG_ACCESS_DENIED. */
 export async function clusterOf(settings: Settings): Promise<Cluster> {
   const { peerHost, peerAddress, clientAddress, tlsPort } = clusterAddresses(settings);
-  const peers = new PeerConnections({ host: peerHost, port: settings["peer-port"] });
+  const network = new PeerConnections({ host: peerHost, port: settings["peer-port"] });
+  const peers = new Peers({ clock: systemClock, scheduler: systemScheduler }, network);
   const { group, groups: count } = settings;
   const servers = serversOf(settings);
   const prefix = prefixOf(settings);
@@ -83,8 +86,8 @@ export async function clusterOf(settings: Settings): Promise<Cluster> {
       validMs: settings["failure-timeout"],
       storesMin: settings.copies,
     },
-    durable: (member) => peers.to(member).durable(),
+    durable: (member) => peers.atNode(member, durableCall),
     busySigner: new ThreadBusySigner(servers, settings["failure-timeout"]),
   });
-  return { root, groups, peers, peerAddress, clientAddress, tlsPort };
+  return { root, groups, peers, network, peerAddress, clientAddress, tlsPort };
 }

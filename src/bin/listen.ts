@@ -122,7 +122,6 @@ export async function listen(
   });
   const { service, listener } = await openSqs(settings, {
     node,
-    peers,
     audit,
     report,
     tls: tlsFiles(settings),

@@ -8,13 +8,10 @@ import type { StrongroomNode } from "../node/open.ts";
 import { nodeHost } from "../servers/net/host.ts";
 import { SqsListener } from "../servers/net/sqs-listener.ts";
 import type { TlsFiles } from "../servers/net/tls-listener.ts";
-import type { PeerConnections } from "../servers/peers/network.ts";
-import { SqsRelay } from "../servers/peers/sqs.ts";
 import { SqsService } from "../servers/sqs/service/service.ts";
 
 export interface SqsParts {
   readonly node: StrongroomNode;
-  readonly peers: PeerConnections | null;
   readonly audit: Audit;
   readonly report: (error: unknown) => void;
   readonly connectionsMax: number;
@@ -28,13 +25,11 @@ export const hasSqsPort = (settings: Settings): boolean =>
 /** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
 export async function openSqs(
   settings: Settings,
-  { node, peers, audit, report, tls, ...limits }: SqsParts,
+  { node, audit, report, tls, ...limits }: SqsParts,
 ): Promise<{ service: SqsService; listener: SqsListener | null }> {
   const { engine, cluster } = node;
   const host = nodeHost(report);
-  const relay = peers && cluster && new SqsRelay(peers, cluster, host.clock);
-  const service = new SqsService({ engine, host, audit, relay });
-  relay?.serve(service);
+  const service = new SqsService({ engine, host, audit, cluster });
   if (!hasSqsPort(settings)) return { service, listener: null };
   const { "sqs-port": port, "sqs-tls-port": tlsPort } = settings;
   const listener = await SqsListener.open(service, {

@@ -157,7 +157,7 @@ async function openServed(
   const { clusterOf } = await import("./cluster.ts");
   const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);
   const cluster = await clusterOf(settings).finally(() => clearTimeout(waits));
-  peers = cluster.peers;
+  peers = cluster.network;
   return openNode(nodeOptions(settings), { ...deps, cluster });
 }
 

@@ -5,11 +5,13 @@
  * to send it again to another leader.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../base/errors.ts";
-import type { Scheduler } from "../base/ports.ts";
+
+import { isStrongroomError } from "../base/errors.ts";
+import { keyOperations } from "../key-management/operations.ts";
 import type { Applied, KeyOperations } from "../replica/api/key-api.ts";
-import type { ClusterView, PeerNetwork } from "../replica/api/peer-api.ts";
-import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
+import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
+import { errorAtNode } from "../replica/api/peers.ts";
+import type { Replica } from "../replica/replica.ts";
 
 const leaderOperations = [
   "bootstrap",
@@ -33,110 +35,67 @@ const storeOperations = [
   "cancelRewrite",
 ] as const;
 
-/** The operations that a node runs for other nodes. */
-export const sharedOperations = [
-  ...leaderOperations,
-  ...storeOperations,
-  "proof",
-  "probeKeks",
-  "keyring",
-] as const;
-export type SharedOperation = (typeof sharedOperations)[number];
-
-/** A new leader usually takes over within 3 s. */
-const attemptsMax = 50;
-const pauseMs = 100;
-
-export interface ForwardingDeps {
-  /** The operations of this node. They are replaced when the node takes the data of another one. */
-  readonly local: () => KeyOperations;
-  readonly view: ClusterView;
-  readonly peers: PeerNetwork;
-  readonly scheduler: Scheduler;
-  /** Index of the last entry that this node has applied. */
-  readonly appliedIndex: () => number;
-}
-
 type Operation = (...args: unknown[]) => Promise<Applied>;
 
-function errorAt({ nodeId }: Member, error: StrongroomError): StrongroomError {
-  return new StrongroomError(error.code, `node ${nodeId}: ${error.message}`, { cause: error });
+function keyCallOf(name: keyof KeyOperations) {
+  const properties = { idempotent: true, timeoutMs: longCallMsMax };
+  return definePeerCall(`keys.${name}`, properties, (replica: Replica, args: unknown[]) =>
+    (keyOperations(replica)[name] as Operation)(...args),
+  );
 }
 
-export class KeyForwarding {
-  private readonly deps: ForwardingDeps;
+type KeyCall = ReturnType<typeof keyCallOf>;
 
-  constructor(deps: ForwardingDeps) {
-    this.deps = deps;
-  }
+const leaderCalls = new Map(leaderOperations.map((name) => [name, keyCallOf(name)]));
+const storeCalls = new Map(storeOperations.map((name) => [name, keyCallOf(name)]));
 
-  /** The key operations for the admin service of this node. */
-  get operations(): KeyOperations {
-    const { local } = this.deps;
-    const own = Object.keys(local()).map((name) => [
-      name,
-      (...args: unknown[]) => (local()[name as keyof KeyOperations] as Operation)(...args),
-    ]);
-    const led = leaderOperations.map((name) => [
-      name,
-      (...args: unknown[]) => this.byLeader(name, args),
-    ]);
-    const everywhere = storeOperations.map((name) => [
-      name,
-      (...args: unknown[]) => this.byAll(name, args),
-    ]);
-    return Object.fromEntries([...own, ...led, ...everywhere]) as KeyOperations;
-  }
+/** Other nodes cannot run any other key operation. */
+export const keyCalls = [...leaderCalls.values(), ...storeCalls.values()];
 
-  private here(name: SharedOperation, args: readonly unknown[]): Promise<Applied> {
-    return (this.deps.local()[name] as Operation)(...args);
-  }
+/** How long a follower waits until it has applied the leader's change. */
+const applyMsMax = 5000;
+const pollMs = 100;
 
-  private async byLeader(name: SharedOperation, args: readonly unknown[]): Promise<Applied> {
-    const { scheduler, appliedIndex } = this.deps;
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const done = await this.once(name, args);
-        // The operator may look at the result on this node.
-        for (let n = 0; appliedIndex() < done.appliedIndex && n < attemptsMax; n++)
-          await scheduler.delay(pauseMs);
-        return done;
-      } catch (error) {
-        const passing = ["CLUSTER_NO_LEADER", "NODE_NOT_LEADER", "PEER_UNREACHABLE"] as const;
-        if (attempt === attemptsMax || !isStrongroomError(error, ...passing)) throw error;
-        await scheduler.delay(pauseMs);
-      }
-    }
-  }
+async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]): Promise<Applied> {
+  const { peers, scheduler } = present().node;
+  const done = await peers.atLeader(call, args).catch((error) => {
+    // Each node has its own KEK settings, so the operator must learn which node to correct.
+    const isOfKek = isStrongroomError(error) && error.code.startsWith("KEK_");
+    const leader = peers.leads() ? null : present().cluster?.leader;
+    throw isOfKek && leader ? errorAtNode(error, leader.nodeId) : error;
+  });
+  // The operator may look at the result on this node.
+  for (
+    let ms = 0;
+    present().machine.appliedIndex < done.appliedIndex && ms < applyMsMax;
+    ms += pollMs
+  )
+    await scheduler.delay(pollMs);
+  return done;
+}
 
-  private async once(name: SharedOperation, args: readonly unknown[]): Promise<Applied> {
-    const { view, peers } = this.deps;
-    if (view.leads) return this.here(name, args);
-    const { leader, self } = view;
-    if (leader === null || leader.incarnation === self.incarnation)
-      throw new StrongroomError("CLUSTER_NO_LEADER");
-    try {
-      return (await peers.to(leader).keys(name, args)) as Applied;
-    } catch (error) {
-      // Each node has its own KEK settings. The operator must learn which node to correct.
-      const isOfKek = error instanceof StrongroomError && error.code.startsWith("KEK_");
-      throw isOfKek ? errorAt(leader, error) : error;
-    }
-  }
+/** @returns the result of this node. @throws an error that names the node that has failed. */
+async function onEveryNode({ node }: Replica, call: KeyCall, args: unknown[]) {
+  const [result] = await node.peers.atEveryNode(call, args, (error, member) => {
+    if (member === null) throw error;
+    // That node may have finished its rewrite.
+    if (isStrongroomError(error, "REWRITE_NOT_FOUND")) return null;
+    throw errorAtNode(error, member.nodeId);
+  });
+  return result;
+}
 
-  /** @returns the result of this node. @throws an error that names the node that has failed. */
-  private async byAll(name: SharedOperation, args: readonly unknown[]): Promise<Applied> {
-    const { view, peers } = this.deps;
-    const ask = async (member: Member): Promise<void> => {
-      try {
-        await peers.to(member).keys(name, args);
-      } catch (error) {
-        // That node may have finished its rewrite.
-        if (isStrongroomError(error, "REWRITE_NOT_FOUND")) return;
-        throw error instanceof StrongroomError ? errorAt(member, error) : error;
-      }
-    };
-    const [result] = await Promise.all([this.here(name, args), ...liveOthers(view).map(ask)]);
-    return result;
-  }
+/**
+ * Returns the key operations for the admin service of a cluster member.
+ * @param present - Returns the replica, which the node replaces when it installs a snapshot.
+ */
+export function forwardedKeyOperations(present: () => Replica): KeyOperations {
+  const operations: Record<string, (...args: unknown[]) => unknown> = {};
+  for (const name of Object.keys(keyOperations(present())) as (keyof KeyOperations)[])
+    operations[name] = (...args) => (keyOperations(present())[name] as Operation)(...args);
+  for (const [name, call] of leaderCalls)
+    operations[name] = (...args) => onLeader(present, call, args);
+  for (const [name, call] of storeCalls)
+    operations[name] = (...args) => onEveryNode(present(), call, args);
+  return operations as unknown as KeyOperations;
 }

@@ -8,7 +8,8 @@
 import { StrongroomError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
 import type { LeaderReach } from "../replica/api/cluster-role.ts";
-import type { PeerNetwork } from "../replica/api/peer-api.ts";
+import type { Peers } from "../replica/api/peers.ts";
+import { statusCall } from "../replica/status.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 
 /** A failover takes less time, so it does not make the other nodes unready. */
@@ -18,7 +19,7 @@ const pausesMs = { reached: 1000, failed: 200 } as const;
 
 export interface LeaderContactDeps {
   readonly log: ClusterLog;
-  readonly peers: PeerNetwork;
+  readonly peers: Peers;
   readonly clock: Clock;
   /** True while this node leads and accepts writes. */
   readonly serves: () => boolean;
@@ -72,7 +73,7 @@ export class LeaderContact implements LeaderReach {
   private async ask(leader: Member): Promise<void> {
     const { peers, clock } = this.deps;
     this.asked = leader.incarnation;
-    const status = await (async () => peers.to(leader).status())().catch(() => null);
+    const status = await peers.atNode(leader, statusCall).catch(() => null);
     const leads = status?.cluster?.role === "leader";
     if (leads) this.reached();
     if (this.asked !== leader.incarnation) return;

@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { fresh, type TestNode, testClient } from "../node/testing/harness.ts";
+import { interceptCall } from "../node/testing/local-peers.ts";
 import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import type { KeyOperations } from "../replica/api/key-api.ts";
@@ -14,7 +15,7 @@ import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { blpop } from "../state/commands/lists/blpop.ts";
 import { set } from "../state/commands/strings/set.ts";
-import type { Member } from "../storage/log/cluster-log.ts";
+import { registerWriterCall } from "./storage-registration.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 async function started(cluster: TestCluster, ...names: string[]): Promise<TestNode[]> {
@@ -51,17 +52,13 @@ test("membership: a directory that ended during its first registration is still 
   const cluster = new TestCluster();
   cluster.group.truncates = false;
   const nodes = await started(cluster, "a");
-  const peers = cluster.peers.at("b");
   let planned: MemoryDisk | undefined;
-  const to: typeof peers.to = (member) => ({
-    ...peers.to(member),
-    propose(entry) {
-      planned ??= cluster.disks.get("b")?.fork({ kind: "kept" });
-      return peers.to(member).propose(entry);
-    },
+  const peers = interceptCall(cluster.peers.at("b"), registerWriterCall, (send) => {
+    planned ??= cluster.disks.get("b")?.fork({ kind: "kept" });
+    return send();
   });
   const root = cluster.storage.connect(Date.now);
-  const parts = { root, peers: { ...peers, to }, peerAddress: "b", clientAddress: "b:6379" };
+  const parts = { root, peers, peerAddress: "b", clientAddress: "b:6379" };
   // These starts register epochs that the new directory does not know.
   await (await cluster.open("b", {}, { cluster: parts })).node.close();
   await (await cluster.open("b")).node.close();
@@ -105,17 +102,11 @@ test("membership: two ids with one slot collide, and the second node is refused"
 test("membership: a leader that stops or halts does not halt a node that registers", async () => {
   const cluster = new TestCluster();
   const nodes = await started(cluster, "a");
-  const peers = cluster.peers.at("b");
   const errors = ["LOG_CLOSED", "STORE_WRITE_FAILED", "ADMIN_INTERNAL"] as const;
   const failures = errors.map((code) => new StrongroomError(code));
-  const failing = {
-    ...peers,
-    to: (member: Member) => {
-      const next = failures.shift();
-      const propose = () => Promise.reject(next);
-      return next === undefined ? peers.to(member) : { ...peers.to(member), propose };
-    },
-  };
+  const failing = interceptCall(cluster.peers.at("b"), registerWriterCall, (send) =>
+    failures.length === 0 ? send() : Promise.reject(failures.shift()),
+  );
   const root = cluster.storage.connect(Date.now);
   const parts = { root, peers: failing, peerAddress: "b", clientAddress: "b:6379" };
   nodes.push(await cluster.open("b", {}, { cluster: parts }));

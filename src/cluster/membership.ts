@@ -8,9 +8,9 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { withTimeout } from "../base/timeout.ts";
 import type { Encryption } from "../control/guards.ts";
 import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
-import type { PeerNetwork } from "../replica/api/peer-api.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
+import { statusCall } from "../replica/status.ts";
 import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import {
   type ClusterLog,
@@ -24,9 +24,8 @@ import { KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
-import { GroupCalls } from "./slots/group-calls.ts";
+import { type GroupCalls, groupCallsOf, RemoteSide, slotCalls } from "./slots/group-calls.ts";
 import { SlotMigrations } from "./slots/slot-migrations.ts";
-import { RemoteSide } from "./slots/wire.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
 import { finalRefusals, StorageRegistration } from "./storage-registration.ts";
 import type { ClusterTrust } from "./trust.ts";
@@ -47,7 +46,6 @@ const meetingMsMax = 2000;
 
 interface MembershipParts {
   readonly root: ClusterRoot;
-  readonly peers: PeerNetwork;
   readonly trust: ClusterTrust;
 }
 
@@ -62,7 +60,6 @@ export class Membership implements ClusterRole {
   private readonly log: ClusterLog;
   private readonly registration: StorageRegistration;
   private readonly publisher: KeyringPublisher;
-  private readonly peers: PeerNetwork;
   private readonly root: ClusterRoot;
   private readonly trust: ClusterTrust;
   /** True once this node has applied the log, and with it the list of groups. */
@@ -93,13 +90,13 @@ export class Membership implements ClusterRole {
   constructor(
     replica: Replica,
     log: ClusterLog,
-    { root, peers, trust }: MembershipParts,
+    { root, trust }: MembershipParts,
     encryption: Encryption,
     changed: () => void,
   ) {
     this.replica = replica;
     this.log = log;
-    this.peers = peers;
+    const { peers } = replica.node;
     this.root = root;
     this.trust = trust;
     this.enrolled = log.self.incarnation;
@@ -110,14 +107,15 @@ export class Membership implements ClusterRole {
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
     this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });
     this.repair = new EntryRepair(replica, log);
-    this.registration = new StorageRegistration(replica, log, peers);
+    this.registration = new StorageRegistration(replica, log);
     this.publisher = new KeyringPublisher(root, replica.node);
     replica.attachCluster(this);
     this.introductions = new Introductions((group) => this.slotsOf(group), replica.node.clock);
     const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
-    this.groupCalls = new GroupCalls(groups, peers, replica.node.scheduler);
+    this.groupCalls = groupCallsOf(peers, groups, replica.node.scheduler);
     this.slotMigrations = new SlotMigrations(replica, this.groupCalls);
+    peers.serve(this.slotMigrations, slotCalls);
   }
 
   /**
@@ -249,10 +247,7 @@ export class Membership implements ClusterRole {
 
   /** @param applied - An entry that the node must have applied. */
   private async couldWrite(member: Member, applied = 0): Promise<boolean> {
-    const status = await this.peers
-      .to(member)
-      .status()
-      .catch(() => null);
+    const status = await this.replica.node.peers.atNode(member, statusCall).catch(() => null);
     const serves = status?.state === "serving" && status.writesRefused === undefined;
     return serves && status.appliedIndex >= applied;
   }
@@ -342,15 +337,11 @@ export class Membership implements ClusterRole {
     return isDeparture(this.replica.state.haltedBy);
   }
 
-  /** @throws CLUSTER_NONE, and as `GroupCalls.call`. */
+  /** @throws CLUSTER_NONE. */
   slotsOf(group: number): RemoteSide {
-    const { groupCalls, slotMigrations } = this;
-    if (groupCalls === null || slotMigrations === null)
+    if (this.groupCalls === null)
       throw new StrongroomError("CLUSTER_NONE", "there is only one group");
-    const isHere = group === groupCalls.own && this.leads;
-    return new RemoteSide((request) =>
-      isHere ? slotMigrations.answer(request) : groupCalls.call(group, request),
-    );
+    return new RemoteSide(this.groupCalls, group);
   }
 
   /** Sets how the node reopens its replica, which it does as soon as it has to leave the log. */

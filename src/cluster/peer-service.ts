@@ -1,67 +1,47 @@
 /**
- * Answers the calls of the other nodes of the cluster.
+ * Answers the questions of other nodes about this node's data: its position, its digest and its
+ * snapshot. The answers depend on whether the node has joined its group or is still waiting.
  * @module
  */
 import type { LogIndex } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Position } from "../control/positions.ts";
-import {
-  controlOpcodes,
-  decodeRegistration,
-  encodeRegistration,
-} from "../formats/codec/control.ts";
-import { noStamp } from "../formats/codec/stamp.ts";
-import { erasureCall } from "../key-management/erasure/operations.ts";
-import { keyOperations } from "../key-management/operations.ts";
-import type { NodeStatus } from "../replica/api/api.ts";
+import { durableCall, type PositionSource, positionCall } from "../replica/api/ask-positions.ts";
 import type { DigestReport } from "../replica/api/doctor-api.ts";
-import type { HeldFiles, PeerCalls, SnapshotNeed } from "../replica/api/peer-api.ts";
-import type { AdoptionOrder, PositionReport } from "../replica/api/recovery-api.ts";
+import { definePeerCall } from "../replica/api/peer-call.ts";
+import type { HeldFiles, SnapshotNeed, SnapshotSource } from "../replica/api/peer-network.ts";
+import type { PositionReport } from "../replica/api/recovery-api.ts";
 import type { Replica } from "../replica/replica.ts";
-import { ReplicatedUsers } from "../replica/shared/replicated-users.ts";
-import { statusOf } from "../replica/status.ts";
-import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import { RunningDigest } from "./doctor/running-digest.ts";
-import { sharedOperations } from "./key-forwarding.ts";
+import { adoptCall } from "./recovery/recovery.ts";
 import type { Waiting } from "./recovery/waiting.ts";
-import type { SlotMigrations } from "./slots/slot-migrations.ts";
 import { sendSnapshot } from "./snapshot/send.ts";
 import { hasNoEpochs } from "./storage-registration.ts";
 
-export class PeerService implements PeerCalls {
+/**
+ * The digest of the node's data right after an entry that it has not applied yet. The first call
+ * starts the work, which ends a few seconds after the last call. Index 0 only reports progress.
+ */
+export const digestCall = definePeerCall(
+  "digest",
+  { idempotent: true },
+  (service: PeerService, index: number) => service.digest(index),
+);
+
+export const serviceCalls = [positionCall, durableCall, digestCall, adoptCall];
+
+export class PeerService implements PositionSource, SnapshotSource {
   /** Replaced when a snapshot has replaced the state of this node. */
   replica: Replica;
-  /** Null before the node has joined its group, and if there is only one group. */
-  slotMigrations: SlotMigrations | null = null;
   /** Null unless the node is about to enter its group, or waits. */
   waiting: Waiting | null = null;
-  readonly admin: PeerCalls["admin"];
   private readonly secret: Uint8Array;
   private running: RunningDigest | null = null;
 
   /** @param secret - Shared by the members. Snapshots are encrypted under a key derived from it. */
-  constructor(replica: Replica, secret: Uint8Array, admin: PeerCalls["admin"]) {
-    this.admin = admin;
+  constructor(replica: Replica, secret: Uint8Array) {
     this.replica = replica;
     this.secret = secret;
-  }
-
-  /** Registers the storage incarnation of another node. */
-  async propose(request: Uint8Array): Promise<LogIndex> {
-    const { replica } = this;
-    if (replica.state.notLeader !== null) throw replica.state.notLeader;
-    const registration = decodeRegistration(Buffer.from(request));
-    const { control } = replica;
-    if (control.keys.get(registration.dek)?.purpose !== "storage")
-      throw new StrongroomError("CONTROL_KEY_PURPOSE", `key ${registration.dek}`);
-    const stamp = { ...noStamp, timeMs: replica.node.clock.nowMs() };
-    const body = encodeRegistration(registration, stamp);
-    const proposal = { opcode: controlOpcodes.registration, body, opens: false };
-    return (await replica.propose(proposal, null)) as LogIndex;
-  }
-
-  async status(): Promise<NodeStatus> {
-    return statusOf(this.replica);
   }
 
   async position(others: readonly Position[]): Promise<PositionReport> {
@@ -91,11 +71,6 @@ export class PeerService implements PeerCalls {
     return this.running.report(index);
   }
 
-  async adopt(order: AdoptionOrder): Promise<void> {
-    if (this.waiting === null) throw new StrongroomError("RECOVERY_INTERRUPTED");
-    await this.waiting.adopt(order);
-  }
-
   async durable(): Promise<LogIndex> {
     const { flusher, store, storageKeys, machine, state } = this.replica;
     if (state.waitReason !== null) throw state.waitReason;
@@ -106,35 +81,7 @@ export class PeerService implements PeerCalls {
     return store.durable.appliedIndex as LogIndex;
   }
 
-  async slots(request: Buffer): Promise<Buffer> {
-    if (this.slotMigrations === null) throw new StrongroomError("NODE_NOT_LEADER");
-    return this.slotMigrations.answer(request);
-  }
-
-  async changeUsers(changes: readonly RowChange[]): Promise<boolean> {
-    const { state, machine, proposer } = this.replica;
-    if (state.notLeader !== null) throw state.notLeader;
-    return new ReplicatedUsers(machine.databases.users, proposer).change(changes);
-  }
-
-  async leave(): Promise<void> {
-    // Resolves only when the process ends.
-    void this.replica.node.shutdown();
-  }
-
-  async keys(operation: string, args: readonly unknown[]): Promise<unknown> {
-    const erasure = erasureCall(operation);
-    if (erasure !== undefined) return erasure.run(this.replica, ...(args as never[]));
-    const name = sharedOperations.find((one) => one === operation);
-    if (name === undefined) throw new StrongroomError("PEER_REFUSED", `it asks for ${operation}`);
-    const run = keyOperations(this.replica)[name] as (...all: unknown[]) => Promise<unknown>;
-    return run(...args);
-  }
-
-  async *snapshot(
-    { from, position }: SnapshotNeed,
-    held: HeldFiles = new Map(),
-  ): AsyncGenerator<Buffer> {
+  async *snapshot({ from, position }: SnapshotNeed, held: HeldFiles): AsyncGenerator<Buffer> {
     const { replica, secret } = this;
     if (!this.follows || replica.machine.appliedIndex < from - 1 || !replica.contains(position))
       throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);

@@ -3,8 +3,9 @@
 
 import { expect, test } from "vitest";
 import { fresh } from "../node/testing/harness.ts";
+import { interceptCall } from "../node/testing/local-peers.ts";
 import { pause, until } from "../platform/testing/wait.ts";
-import type { Member } from "../storage/log/cluster-log.ts";
+import { registerWriterCall } from "./storage-registration.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 test("registration: a node that stops before it got an entry can start again", async () => {
@@ -45,18 +46,11 @@ test("registration: a key that changes while a node registers does not halt the 
   const cluster = new TestCluster();
   const leader = await cluster.open("a");
   await leaderOf([leader]);
-  const peers = cluster.peers.at("b");
   let rotations = 0;
-  const late = {
-    ...peers,
-    to: (member: Member) => ({
-      ...peers.to(member),
-      propose: async (request: Uint8Array) => {
-        if (rotations++ === 0) await leader.node.keys.rotate(fresh(), "storage", 0);
-        return await cluster.peers.at("b").to(member).propose(request);
-      },
-    }),
-  };
+  const late = interceptCall(cluster.peers.at("b"), registerWriterCall, async (send) => {
+    if (rotations++ === 0) await leader.node.keys.rotate(fresh(), "storage", 0);
+    return send();
+  });
   const root = cluster.storage.connect(Date.now);
   const parts = { root, peers: late, peerAddress: "b", clientAddress: "b:6379" };
   const node = await cluster.open("b", {}, { cluster: parts });

@@ -5,11 +5,17 @@
  * epoch than an old copy, and another salt than a clone. Both are refused, and no other node stops.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { planIncarnation } from "../control/planning.ts";
-import { encodeRegistration } from "../formats/codec/control.ts";
+import {
+  controlOpcodes,
+  decodeRegistration,
+  encodeRegistration,
+} from "../formats/codec/control.ts";
 import type { Registration } from "../formats/codec/registration.ts";
-import type { PeerNetwork } from "../replica/api/peer-api.ts";
+import { noStamp } from "../formats/codec/stamp.ts";
+import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 
@@ -44,12 +50,30 @@ const passing = ["CONTROL_KEY_NOT_ACTIVE", "CONTROL_KEY_UNKNOWN", "CONTROL_KEY_F
 /** A new directory may also not have applied the registrations of the lost one yet. */
 const passingIfNew = [...passing, "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
 
+/**
+ * Asks the leader to propose the registration of another node's store. Applying the same
+ * registration twice changes nothing.
+ * @throws NODE_NOT_LEADER, and the reason for a refusal.
+ */
+export const registerWriterCall = definePeerCall(
+  "register-writer",
+  { idempotent: true },
+  async (replica: Replica, request: Buffer): Promise<void> => {
+    if (replica.state.notLeader !== null) throw replica.state.notLeader;
+    const registration = decodeRegistration(request);
+    if (replica.control.keys.get(registration.dek)?.purpose !== "storage")
+      throw new StrongroomError("CONTROL_KEY_PURPOSE", `key ${registration.dek}`);
+    const stamp = { ...noStamp, timeMs: replica.node.clock.nowMs() };
+    const body = encodeRegistration(registration, stamp);
+    await replica.propose({ opcode: controlOpcodes.registration, body, opens: false }, null);
+  },
+);
+
 export class StorageRegistration {
   /** See `ClusterRole`. */
   knowsOldKey = false;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
-  private readonly peers: PeerNetwork;
   /** Planned, but perhaps not registered yet. An unanswered request is repeated unchanged. */
   private planned: Registration | null = null;
   /** A key that the leader has replaced. Each further request would add a refusal to the log. */
@@ -58,10 +82,9 @@ export class StorageRegistration {
   private isNew: boolean;
   private reported = "";
 
-  constructor(replica: Replica, log: ClusterLog, peers: PeerNetwork) {
+  constructor(replica: Replica, log: ClusterLog) {
     this.replica = replica;
     this.log = log;
-    this.peers = peers;
     const { keys } = replica.node.keeper.document;
     this.isNew = keys.size > 0 && isNewDirectory(replica);
   }
@@ -94,7 +117,11 @@ export class StorageRegistration {
     if (again || this.planned?.dek !== storageKeys.needed) this.planned = await this.plan();
     const { dek, epoch } = this.planned;
     try {
-      await this.peers.to(leader).propose(encodeRegistration(this.planned));
+      await this.replica.node.peers.atNode(
+        leader,
+        registerWriterCall,
+        encodeRegistration(this.planned),
+      );
     } catch (error) {
       const isOld = isStrongroomError(error, ...this.passing);
       if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...finalRefusals)))

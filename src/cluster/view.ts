@@ -3,47 +3,75 @@
  * the node. The log and the state behind it are replaced when the node was left behind.
  * @module
  */
+
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Position } from "../control/positions.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
+import { positionCall } from "../replica/api/ask-positions.ts";
 import type { Comparison, Examination } from "../replica/api/doctor-api.ts";
-import type { ClusterMembership, ClusterParts, PeerCalls } from "../replica/api/peer-api.ts";
+import type { ClusterMembership, ClusterParts } from "../replica/api/peer-api.ts";
+import { definePeerCall } from "../replica/api/peer-call.ts";
+import type { Peers } from "../replica/api/peers.ts";
 import type {
   PositionReport,
   RecoveryProgress,
   RecoveryRequest,
 } from "../replica/api/recovery-api.ts";
+import type { Replica } from "../replica/replica.ts";
+import { ReplicatedUsers } from "../replica/shared/replicated-users.ts";
+import { statusCall } from "../replica/status.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
 import { compareReplicas } from "./doctor/comparison.ts";
 import { examineNodes } from "./doctor/examination.ts";
 import type { Membership } from "./membership.ts";
-import type { PeerService } from "./peer-service.ts";
+import { digestCall, type PeerService } from "./peer-service.ts";
 import { Recovery } from "./recovery/recovery.ts";
 import { removeGroup } from "./remove-group.ts";
 import { differences } from "./slots/environment.ts";
-import type { RemoteSide } from "./slots/wire.ts";
+import type { RemoteSide } from "./slots/group-calls.ts";
+
+/** See `SharedUsers.change`. A repeated change would report a conflict. */
+export const changeUsersCall = definePeerCall(
+  "change-users",
+  { idempotent: false },
+  async (replica: Replica, changes: readonly RowChange[]) => {
+    const { state, machine, proposer } = replica;
+    if (state.notLeader !== null) throw state.notLeader;
+    return new ReplicatedUsers(machine.databases.users, proposer).change(changes);
+  },
+);
+
+/** Stops the node as SIGTERM does. It returns as soon as the node has begun to stop. */
+export const leaveCall = definePeerCall(
+  "leave",
+  { idempotent: true },
+  async ({ node }: Replica) => {
+    void node.shutdown();
+  },
+);
 
 export class MemberView implements ClusterMembership {
   readonly groups: ClusterGroups | null;
-  onAdmin: ClusterMembership["onAdmin"] = () => Promise.reject(new StrongroomError("PEER_BEHIND"));
+  readonly peers: Peers;
   /** Answers the calls of other nodes; null before this node has opened its keys. */
   service: PeerService | null = null;
   private readonly recovery: Recovery;
-  private readonly parts: Pick<ClusterParts, "root" | "peers">;
+  private readonly root: ClusterParts["root"];
   private present: ClusterLog | null = null;
   private membership: Membership | null = null;
   private readonly listeners: (() => void)[] = [];
 
   constructor(parts: Pick<ClusterParts, "root" | "peers" | "groups">) {
-    this.parts = parts;
+    this.root = parts.root;
+    this.peers = parts.peers;
     this.groups = parts.groups ?? null;
     this.recovery = new Recovery({
       recovery: parts.root.recovery,
       present: () => ({ node: this.own.replica.node, log: this.log }),
-      to: (member) => this.to(member),
+      peers: parts.peers,
     });
   }
 
@@ -75,11 +103,6 @@ export class MemberView implements ClusterMembership {
     return this.service;
   }
 
-  private to(member: Member, group?: number): PeerCalls {
-    const isSelf = group === undefined && member.nodeId === this.self.nodeId;
-    return isSelf ? this.own : this.parts.peers.to(member, group);
-  }
-
   get self(): Member {
     return this.log.self;
   }
@@ -108,25 +131,23 @@ export class MemberView implements ClusterMembership {
     this.listeners.push(run);
   }
 
-  async changeUsers(changes: readonly RowChange[]): Promise<boolean> {
-    const { leader } = this;
-    if (leader === null) throw new StrongroomError("CLUSTER_NO_LEADER");
-    return this.parts.peers.to(leader).changeUsers(changes);
+  changeUsers(changes: readonly RowChange[]): Promise<boolean> {
+    return this.peers.atLeader(changeUsersCall, changes, { waitMs: 0 });
   }
 
   statusOf(member: Member, group?: number): Promise<NodeStatus> {
-    return this.parts.peers.to(member, group).status();
+    return this.peers.atNode({ ...member, group }, statusCall);
   }
 
   positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport> {
-    return this.to(member, group).position(others);
+    return this.peers.atNode({ ...member, group }, positionCall, others);
   }
 
   async examine(storageOnly = false): Promise<Examination> {
     const { scheduler } = this.own.replica.node;
     const [storage, nodes] = await Promise.all([
-      this.parts.root.examine(),
-      examineNodes(storageOnly ? [] : this.newest, (member) => this.to(member), scheduler),
+      this.root.examine(),
+      examineNodes(storageOnly ? [] : this.newest, this.peers, scheduler),
     ]);
     return { storage, nodes };
   }
@@ -134,7 +155,7 @@ export class MemberView implements ClusterMembership {
   compare(): Promise<Comparison> {
     return compareReplicas({
       members: this.newest.filter(({ alive, waits }) => alive && waits !== true),
-      digest: (member, index) => this.to(member).digest(index),
+      digest: (member, index) => this.peers.atNode(member, digestCall, index),
       scheduler: this.own.replica.node.scheduler,
     });
   }
@@ -149,26 +170,16 @@ export class MemberView implements ClusterMembership {
     return this.recovery.step(request);
   }
 
-  async administer(group: number, request: Buffer, nodeId?: string): Promise<Buffer> {
-    const found = this.groups?.all.find((one) => one.group === group);
-    if (found === undefined) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
-    const alive = found.members.filter((one) => one.alive);
-    const named = alive.find((one) => one.nodeId === nodeId);
-    const member = nodeId === undefined ? (found.leader ?? alive.at(0)) : named;
-    if (member === undefined) throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
-    return this.parts.peers.to(member, group).admin(request);
-  }
-
   async stopped(): Promise<readonly KnownNode[]> {
     const running = new Set(this.members.map(({ nodeId }) => nodeId));
-    return (await this.parts.root.nodes()).filter(({ nodeId }) => !running.has(nodeId));
+    return (await this.root.nodes()).filter(({ nodeId }) => !running.has(nodeId));
   }
 
   async remove(nodeId: string): Promise<void> {
     const member = this.members.find((one) => one.alive && one.nodeId === nodeId);
     if (nodeId !== this.self.nodeId && member !== undefined)
-      await this.parts.peers.to(member).leave();
-    const { root } = this.parts;
+      await this.peers.atNode(member, leaveCall);
+    const { root } = this;
     if (!(await root.nodes()).some((one) => one.nodeId === nodeId))
       throw new StrongroomError("CLUSTER_NODE_UNKNOWN", nodeId);
     await root.forget(nodeId);

@@ -8,10 +8,12 @@
 import type { KeyId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { type RetryPolicy, retry } from "../base/retry.ts";
-import type { Proof } from "../replica/api/key-api.ts";
-import type { PeerCalls } from "../replica/api/peer-api.ts";
+import { durableCall } from "../replica/api/ask-positions.ts";
+import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
+import { statusCall } from "../replica/status.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
+import { proofOf } from "./proof.ts";
 
 /** Gives the other nodes five seconds to catch up. */
 const memberRetries: RetryPolicy = {
@@ -29,16 +31,24 @@ function others({ cluster }: Replica): Member[] {
   return cluster === null ? [] : liveOthers(cluster);
 }
 
+const statusAt = ({ node }: Replica, member: Member) => node.peers.atNode(member, statusCall);
+
+/** Counts what a node's files still contain under a key. */
+export const proofCall = definePeerCall(
+  "proof",
+  { idempotent: true, timeoutMs: longCallMsMax },
+  (replica: Replica, keyId: number) => proofOf(replica, keyId, "files"),
+);
+
 /** The first other node for which `problem` returns a text; null if there is none. */
 async function firstProblem(
   replica: Replica,
-  problem: (member: PeerCalls) => Promise<string | null>,
+  problem: (member: Member) => Promise<string | null>,
 ): Promise<Problem | null> {
-  const { cluster } = replica.node;
   const ask = async (member: Member): Promise<Problem | null> => {
     const { nodeId } = member;
     try {
-      const text = cluster === null ? null : await problem(cluster.peers.to(member));
+      const text = await problem(member);
       return text === null ? null : { nodeId, text };
     } catch (error) {
       return { nodeId, text: (error as Error).message };
@@ -56,8 +66,8 @@ async function firstProblem(
 export async function requireHeld(replica: Replica, keyId: KeyId): Promise<void> {
   const { keystore, scheduler } = replica.node;
   if (!keystore.has(keyId)) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `key ${keyId}`);
-  const lacks = async (member: PeerCalls): Promise<string | null> => {
-    const { cluster } = await member.status();
+  const lacks = async (member: Member): Promise<string | null> => {
+    const { cluster } = await statusAt(replica, member);
     return cluster?.heldKeys.includes(keyId) === true ? null : `it lacks key ${keyId}`;
   };
   await retry({ scheduler }, memberRetries, async () => {
@@ -72,8 +82,8 @@ function incapable({ nodeId, text }: Problem): StrongroomError {
 
 /** @throws CONTROL_MEMBER_INCAPABLE if another live node cannot encrypt. */
 export async function requireCapableMembers(replica: Replica): Promise<void> {
-  const incapacity = async (member: PeerCalls): Promise<string | null> =>
-    (await member.status()).cluster?.incapable ?? null;
+  const incapacity = async (member: Member): Promise<string | null> =>
+    (await statusAt(replica, member)).cluster?.incapable ?? null;
   const problem = await firstProblem(replica, incapacity);
   if (problem !== null) throw incapable(problem);
 }
@@ -87,8 +97,8 @@ export async function requireKekAtMembers(
   replica: Replica,
   kekIds: readonly string[],
 ): Promise<void> {
-  const lacks = async (member: PeerCalls): Promise<string | null> => {
-    const opened = (await member.status()).cluster?.kekIds ?? [];
+  const lacks = async (member: Member): Promise<string | null> => {
+    const opened = (await statusAt(replica, member)).cluster?.kekIds ?? [];
     const none = `it has none of the KEKs ${kekIds.join(", ")} in its configuration`;
     return kekIds.some((id) => opened.includes(id)) ? null : none;
   };
@@ -108,7 +118,7 @@ export async function requireLevelAtMembers(replica: Replica, level: number): Pr
     if (error.code !== "KEY_NODE_DOWN") throw error;
     refuse(`${error.detail}, does not run`);
   });
-  const ask = async (member: PeerCalls) => lacks((await member.status()).featureLevelMax);
+  const ask = async (member: Member) => lacks((await statusAt(replica, member)).featureLevelMax);
   const problem = await firstProblem(replica, ask);
   if (problem !== null) refuse(`node ${problem.nodeId}: ${problem.text}`);
 }
@@ -128,10 +138,10 @@ export async function requireAllRunning(replica: Replica): Promise<void> {
  * @throws KEY_IN_USE, KEY_NODE_DOWN.
  */
 export async function requireUnusedByMembers(replica: Replica, keyId: number): Promise<void> {
-  const { cluster, scheduler } = replica.node;
+  const { cluster, peers, scheduler } = replica.node;
   if (cluster === null) return;
-  const left = async (member: PeerCalls): Promise<string | null> => {
-    const { clean, counted } = (await member.keys("proof", [keyId, "files"])) as Proof;
+  const left = async (member: Member): Promise<string | null> => {
+    const { clean, counted } = await peers.atNode(member, proofCall, keyId);
     const found = counted.find(({ count }) => count > 0);
     return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
@@ -159,7 +169,7 @@ export async function appliedByMembers(replica: Replica, all: boolean): Promise<
   if (all) await requireAllRunning(replica);
   return Promise.all(
     others(replica).map(async (member) => {
-      const status = cluster.peers.to(member).status();
+      const status = statusAt(replica, member);
       return (await (all ? status : status.catch(() => null)))?.appliedIndex ?? 0;
     }),
   );
@@ -167,6 +177,6 @@ export async function appliedByMembers(replica: Replica, all: boolean): Promise<
 
 /** Makes everything applied durable in the stores of all live nodes. */
 export async function flushMembers(replica: Replica): Promise<void> {
-  const { peers } = replica.node.cluster ?? {};
-  await Promise.all(others(replica).map((member) => peers?.to(member).durable()));
+  const { peers } = replica.node;
+  await Promise.all(others(replica).map((member) => peers.atNode(member, durableCall)));
 }

@@ -4,12 +4,13 @@
  * back a running node that could not follow the log any more.
  * @module
  */
+
 import { requireNoNewerBackup } from "../backup/write/recovery.ts";
 import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { peerKeyIdOf, requirePeerKey } from "../cluster/document.ts";
 import { Membership } from "../cluster/membership.ts";
-import { PeerService } from "../cluster/peer-service.ts";
+import { PeerService, serviceCalls } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
 import { type Entrance, Waiting } from "../cluster/recovery/waiting.ts";
 import { snapshotSecretOf } from "../cluster/snapshot/chunks.ts";
@@ -26,6 +27,7 @@ import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 import { type Close, closeAll } from "./checks.ts";
 import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
+import { replicaCalls } from "./peer-calls.ts";
 
 /** After this many failure timeouts, an earlier process of this node that has ended is silent. */
 const formerLivenessTimeouts = 3;
@@ -80,7 +82,7 @@ export class MemberOpening {
     closers.push(() => cluster.groups?.close());
     this.view = new MemberView(cluster);
     closers.push(() => cluster.root.close());
-    closers.push(() => cluster.peers.close());
+    closers.push(() => cluster.peers.network?.close());
     closers.push(() => this.release());
     this.kept = closers.length;
   }
@@ -171,16 +173,17 @@ export class MemberOpening {
   /** Accepts calls of the other nodes, which the present group answers. */
   private async connect(replica: Replica, waiting: Waiting): Promise<void> {
     const { view } = this;
+    const { node } = replica;
+    node.peers.serve(replica, replicaCalls);
     if (view.service !== null) {
       Object.assign(view.service, { replica, waiting });
       return;
     }
-    const { node } = replica;
-    const secret = snapshotSecretOf(node);
-    const calls = new PeerService(replica, secret, (request) => view.onAdmin(request));
-    calls.waiting = waiting;
-    view.service = calls;
-    await node.cluster?.peers.open({ nodeId: node.identity.id, keys: this.trust, calls });
+    const service = new PeerService(replica, snapshotSecretOf(node));
+    service.waiting = waiting;
+    view.service = service;
+    node.peers.serve(service, serviceCalls);
+    await node.peers.open({ nodeId: node.identity.id, keys: this.trust, snapshots: service }, view);
   }
 
   private async join(replica: Replica): Promise<Membership> {
@@ -196,7 +199,6 @@ export class MemberOpening {
     const membership = new Membership(replica, cluster, parts, encryption, changed);
     this.closers.push(() => membership.stop());
     service.waiting = null;
-    service.slotMigrations = membership.slotMigrations;
     await membership.join();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     await membership.meetGroups();

@@ -42,6 +42,7 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import { holdsData, keyringGroup } from "../replica/api/data-directory.ts";
 import { Observers } from "../replica/api/observers.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
+import { Peers } from "../replica/api/peers.ts";
 import { ProgressFile } from "../replica/apply/progress-file.ts";
 import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
@@ -153,7 +154,7 @@ async function withOpening<T>(
 
 /** The resources of a node: those of the system, unless `deps` replaces them. */
 export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
-  const { clock = systemClock, audit = noAudit } = deps;
+  const { clock = systemClock, scheduler = systemScheduler, audit = noAudit } = deps;
   const alarmCounts = new AlarmCounts(audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
   const observers = new Observers(alarmCounts.alarm);
@@ -167,7 +168,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     disk,
     clock,
     random: deps.random ?? systemRandom,
-    scheduler: deps.scheduler ?? systemScheduler,
+    scheduler,
     primitives: deps.primitives ?? loadPrimitives(),
     settings: new NodeSettings(options, memoryBytes(disk)),
     scripts: openScripts(),
@@ -177,6 +178,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     alarmCounts,
     audit,
     cluster: deps.cluster ?? null,
+    peers: deps.cluster?.peers ?? new Peers({ clock, scheduler }, null),
     stopping: deps.stopping ?? (() => false),
     skipping: { index: options.skipEntry ?? 0 },
     progress: new ProgressFile(),

@@ -5,10 +5,9 @@
  */
 
 import type { BackupSource } from "../backup/read/source.ts";
-import { assert } from "../base/assert.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { type RetryPolicy, retry } from "../base/retry.ts";
-import { KeyForwarding } from "../cluster/key-forwarding.ts";
+import { forwardedKeyOperations } from "../cluster/key-forwarding.ts";
 import type { Membership } from "../cluster/membership.ts";
 import type { BasePlace } from "../formats/backup/content.ts";
 import { erasureOperations } from "../key-management/erasure/operations.ts";
@@ -27,6 +26,7 @@ import type { Replica } from "../replica/replica.ts";
 import { statusOf } from "../replica/status.ts";
 import { type Close, closeAll } from "./checks.ts";
 import type { Joined, MemberOpening } from "./open-member.ts";
+import { replicaCalls } from "./peer-calls.ts";
 import { beginServing, completeLater } from "./reads-first.ts";
 
 /** A node in this process. */
@@ -92,8 +92,6 @@ export class ServingNode implements StrongroomNode {
   private readonly node: NodeContext;
   /** The group whose log holds the keyring. */
   private replica!: Replica;
-  /** The key operations of this node alone. */
-  private ownKeys!: KeyOperations;
   private readonly closers: Close[];
   private readonly member: ServingMember | null;
   private rejoining: Promise<void> = Promise.resolve();
@@ -120,7 +118,9 @@ export class ServingNode implements StrongroomNode {
     this.member = member;
     this.cluster = member?.opening.view ?? null;
     this.use(group);
-    this.keys = member === null ? this.ownKeys : this.forwardedKeys(member);
+    this.keys = member === null ? keyOperations(group) : forwardedKeyOperations(() => this.replica);
+    // A member of a cluster has registered them before it joined.
+    if (member === null) node.peers.serve(group, replicaCalls);
     if (member?.membership === null) {
       this.joined = member.entering.then((next) => this.serve(next.replica, next.membership));
       this.rejoining = this.joined.catch(() => {});
@@ -148,17 +148,7 @@ export class ServingNode implements StrongroomNode {
     const former: GroupEngine | undefined = this.engine;
     this.replica = group;
     this.engine = group.engine;
-    this.ownKeys = keyOperations(group);
     this.engine.serve(former);
-  }
-
-  private forwardedKeys({ opening: { view } }: ServingMember): KeyOperations {
-    const { cluster, scheduler } = this.node;
-    assert(cluster !== null);
-    const { peers } = cluster;
-    const local = (): KeyOperations => this.ownKeys;
-    const appliedIndex = (): number => this.replica.machine.appliedIndex;
-    return new KeyForwarding({ local, view, peers, scheduler, appliedIndex }).operations;
   }
 
   private serve(group: Replica, membership: Membership | null): void {

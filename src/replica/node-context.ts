@@ -21,6 +21,7 @@ import type { ScriptRuntime } from "../state/lua/runtime.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Observers } from "./api/observers.ts";
 import type { ClusterParts, NodeTrust } from "./api/peer-api.ts";
+import type { Peers } from "./api/peers.ts";
 import type { ProgressFile } from "./apply/progress-file.ts";
 import type { AlarmCounts } from "./counters/alarms.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
@@ -55,6 +56,8 @@ export interface NodeSystem {
   readonly audit: Audit;
   /** Null for a node with an embedded log. */
   readonly cluster: ClusterParts | null;
+  /** Calls other nodes, or this one. It exists without a cluster too. */
+  readonly peers: Peers;
   /** The destination of the backup; null if there is none. */
   readonly destination: ObjectStore | null;
   /** True once the node was asked to stop, also during its start. */

@@ -434,6 +434,7 @@ export class Replica implements ReplicaParts {
     this.stateHolder.change({ kind: "stop" });
     this.proposer.refuse(new StrongroomError("NODE_STOPPING"));
     this.sharedSpace.release();
+    this.node.observers.resumeDeferred();
     this.executor.stop();
     await this.space.close();
     await this.proposer.drained();

@@ -15,6 +15,7 @@ import type { GroupBackup } from "./api/backup-api.ts";
 import type { ClusterRole } from "./api/cluster-role.ts";
 import type { SaveStatus } from "./api/engine-api.ts";
 import type { ErasureSummary } from "./api/erasure-api.ts";
+import { definePeerCall } from "./api/peer-call.ts";
 import type { StateView } from "./api/replica-state.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
@@ -106,6 +107,12 @@ export function statusOf(group: StatusSource): NodeStatus {
     ...(group.backup === null ? {} : { backup: group.backup.status() }),
   };
 }
+
+export const statusCall = definePeerCall(
+  "status",
+  { idempotent: true },
+  async (group: StatusSource) => statusOf(group),
+);
 
 /** The reason why the node cannot encrypt its data; null if it can. */
 export function incapacityOf({ node, executor }: Pick<StatusSource, "node" | "executor">) {

@@ -3,6 +3,7 @@
  * have real ports for clients and peers, and share a log in memory.
  * @module
  */
+
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,16 +12,17 @@ import { noAudit } from "../../src/audit/event.ts";
 import { openNode, type StrongroomNode } from "../../src/node/open.ts";
 import { smallOptions } from "../../src/node/testing/harness.ts";
 import { nodePrimitives } from "../../src/platform/crypto/node.ts";
+import { systemClock } from "../../src/platform/process/clock.ts";
 import { systemScheduler } from "../../src/platform/process/scheduler.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
-import type { ClusterView } from "../../src/replica/api/peer-api.ts";
+import type { ClusterMembership } from "../../src/replica/api/peer-api.ts";
+import { Peers } from "../../src/replica/api/peers.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import { nodeHost } from "../../src/servers/net/host.ts";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";
 import { SqsListener } from "../../src/servers/net/sqs-listener.ts";
 import { ClusterConnections } from "../../src/servers/peers/cluster.ts";
 import { PeerConnections } from "../../src/servers/peers/network.ts";
-import { SqsRelay } from "../../src/servers/peers/sqs.ts";
 import { SqsService } from "../../src/servers/sqs/service/service.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
@@ -113,7 +115,12 @@ export class Nodes {
       },
       {
         ...(onDisk ? {} : { disk: this.disks[number] }),
-        cluster: { root: this.storage.connect(Date.now), peers, peerAddress, clientAddress: "a:1" },
+        cluster: {
+          root: this.storage.connect(Date.now),
+          peers: new Peers({ clock: systemClock, scheduler: systemScheduler }, peers),
+          peerAddress,
+          clientAddress: "a:1",
+        },
         shutdown: async () => {},
         alarm: (event, detail, error) => {
           // A busy machine can cause these.
@@ -123,7 +130,7 @@ export class Nodes {
         },
       },
     );
-    const cluster = new ClusterConnections(peers, node.cluster as ClusterView);
+    const cluster = new ClusterConnections(peers, node.cluster as ClusterMembership);
     const report = (error: unknown): void =>
       found({ kind: "logged error", detail: inspect(error) });
     const listening = await serveRedis({ engine: node.engine, cluster, commands, report, port: 0 });
@@ -133,7 +140,7 @@ export class Nodes {
       if (refusal !== null) throw new Error(`${name}: ${refusal}`);
     }
     const replica: Replica = Reflect.get(node, "replica");
-    const queues = await serveQueues(node, peers, report);
+    const queues = await serveQueues(node, report);
     this.all[number] = { node, replica, peers, peerPort, cluster, listening, ...queues };
     this.measure(replica.machine);
   }
@@ -190,13 +197,10 @@ export class Nodes {
 
 async function serveQueues(
   { engine, cluster }: StrongroomNode,
-  peers: PeerConnections,
   report: (error: unknown) => void,
 ): Promise<Pick<FuzzNode, "queues" | "sqs">> {
   const host = nodeHost(report);
-  const relay = new SqsRelay(peers, cluster as ClusterView, host.clock);
-  const queues = new SqsService({ engine, host, audit: noAudit, relay });
-  relay.serve(queues);
+  const queues = new SqsService({ engine, host, audit: noAudit, cluster });
   const sockets = { bind: ["127.0.0.1"], port: 0, region: "us-east-1", connectionsMax: 1000 };
   return { queues, sqs: await SqsListener.open(queues, { ...sockets, isProtected: () => true }) };
 }

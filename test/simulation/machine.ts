@@ -3,6 +3,7 @@
  * `src/bin/cluster.ts` does. After each event of the process, the machine checks its store.
  * @module
  */
+
 import { noAudit } from "../../src/audit/event.ts";
 import { StrongroomError } from "../../src/base/errors.ts";
 import type { PeerService } from "../../src/cluster/peer-service.ts";
@@ -12,11 +13,12 @@ import { smallOptions } from "../../src/node/testing/harness.ts";
 import { loadPrimitives } from "../../src/platform/crypto/primitives.ts";
 import { bootIdPath } from "../../src/platform/process/boot-id.ts";
 import { type CrashVariant, MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
-import type { ClusterParts, ClusterView } from "../../src/replica/api/peer-api.ts";
+import { durableCall } from "../../src/replica/api/ask-positions.ts";
+import type { ClusterParts } from "../../src/replica/api/peer-api.ts";
+import { Peers } from "../../src/replica/api/peers.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import { nodeHost } from "../../src/servers/net/host.ts";
 import { PeerConnections } from "../../src/servers/peers/network.ts";
-import { SqsRelay } from "../../src/servers/peers/sqs.ts";
 import { SqsService } from "../../src/servers/sqs/service/service.ts";
 import { stateHash } from "../../src/state/machine/testing/state-hash.ts";
 import { openEtcdGroups } from "../../src/storage/log/etcd/groups.ts";
@@ -121,14 +123,13 @@ export class Machine {
     const id = this.hasOwnId ? {} : { nodeId: this.name };
     const options = { ...smallOptions, ...plan.node, ...id, founders: machines.length };
     const destination = cluster.destination?.clientOf(process, cluster.destination.original);
-    const peers = new PeerConnections({ host: this.name, port: 1 });
     process.node = await openNode(options, {
       ...ports,
       disk: this.disk,
       ...(destination && { destination }),
       host: this.name,
       build: builds(this.levelMax),
-      cluster: await this.connect(process, peers),
+      cluster: await this.connect(process),
       openKek: kekOf(world),
       alarm: (event, detail) => this.alarm(process, event, detail),
       watchdog: cluster.poison.watchdogOf(this, process),
@@ -140,24 +141,24 @@ export class Machine {
       const bug = (error: unknown): void => {
         if (!process.mayThrow()) world.fail(error);
       };
-      const relay = new SqsRelay(peers, view as ClusterView, ports.clock);
       const host = { ...nodeHost(bug), ...ports };
-      process.sqs = new SqsService({ engine, host, audit: noAudit, relay });
-      relay.serve(process.sqs);
+      process.sqs = new SqsService({ engine, host, audit: noAudit, cluster: view });
     }
     await process.node.joined;
   }
 
-  private async connect(process: NodeProcess, peers: PeerConnections): Promise<ClusterParts> {
+  private async connect(process: NodeProcess): Promise<ClusterParts> {
     const { cluster, number: group } = this.group;
     const { world, etcd, plan } = cluster;
     const ports = {
       ...world.portsOf(process, () => this.skewMs),
       servers: etcd.serversOf(process),
     };
-    const listen = peers.open.bind(peers);
-    peers.open = (local) => {
-      process.service = local.calls as PeerService;
+    const network = new PeerConnections({ host: this.name, port: 1 });
+    const peers = new Peers(ports, network);
+    const listen = network.open.bind(network);
+    network.open = (local) => {
+      process.service = local.snapshots as PeerService;
       return listen(local);
     };
     const count = cluster.groups.length;
@@ -166,7 +167,7 @@ export class Machine {
       ...ports,
       root: `${etcdRoot}/${group}`,
       limits: plan.log,
-      durable: (member) => peers.to(member).durable(),
+      durable: (member) => peers.atNode(member, durableCall),
     });
     this.observeEntries(root);
     return { root, groups, peers, peerAddress: `${this.name}:1`, clientAddress: `${this.name}:2` };

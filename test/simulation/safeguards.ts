@@ -64,11 +64,7 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   "smaller-pages": [[`${etcd}follow.ts`, "if (timeout.failed(error)) timedOut();", ""]],
   /** A node passes a request for a queue on again only if the other node has done nothing. */
   "relay-once": [
-    [
-      "servers/peers/sqs.ts",
-      "await send(link, bytes, exchange)",
-      "await send(link, bytes, exchange).catch(() => null)",
-    ],
+    ["servers/sqs/service/forwarding.ts", "{ idempotent: false }", "{ idempotent: true }"],
   ],
   /** A FIFO queue removes the duplicate of a repeated send. */
   deduplication: [["state/commands/queues/send.ts", "if (first !== null) return first;", ""]],

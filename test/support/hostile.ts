@@ -3,6 +3,7 @@
  * attacker who can read and write all keys of that etcd.
  * @module
  */
+
 import { openTestNode, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemRandom as random } from "../../src/platform/crypto/random.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
@@ -10,6 +11,7 @@ import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../../src/replica/api/api.ts";
+import { Peers } from "../../src/replica/api/peers.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import { PeerConnections } from "../../src/servers/peers/network.ts";
 import { EtcdChannel, type EtcdServers } from "../../src/storage/log/etcd/client/channel.ts";
@@ -50,7 +52,7 @@ export class AttackedCluster {
     const cluster = {
       groups: await openEtcdGroups({ ...ports, root: this.root, group, count }),
       root: openEtcdRoot({ ...ports, random, root: `${this.root}/${group}` }),
-      peers: new PeerConnections({ host: "127.0.0.1", port }),
+      peers: new Peers(ports, new PeerConnections({ host: "127.0.0.1", port })),
       peerAddress: `127.0.0.1:${port}`,
       clientAddress: `${name}:6379`,
     };

@@ -3,8 +3,10 @@
  * of the cluster does not mix timelines of different clusters.
  * @module
  */
+
 import type { TimelineName } from "../../formats/backup/names.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
+import { statusCall } from "../../replica/status.ts";
 
 /** The pause between two rounds. It doubles while nothing changes. */
 const pauseMs = { first: 500, max: 60_000 } as const;
@@ -49,7 +51,7 @@ export class OtherGroups {
       const note = (timeline = ""): void => {
         if (/^[0-9a-f]{32}$/.test(timeline)) this.timelines.set(group, timeline);
       };
-      const status = peers.to(leader, group).status();
+      const status = peers.atNode({ ...leader, group }, statusCall);
       // The next round asks again.
       status.then(({ backup }) => note(backup?.timeline)).catch(() => {});
     }

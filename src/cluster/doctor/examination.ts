@@ -8,10 +8,12 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { withTimeout } from "../../base/timeout.ts";
-import { askPositions } from "../../replica/api/ask-positions.ts";
+import { keyOperations } from "../../key-management/operations.ts";
+import { askPositions, positionCall } from "../../replica/api/ask-positions.ts";
 import type { ExaminedNode } from "../../replica/api/doctor-api.ts";
-import type { KeyringInfo } from "../../replica/api/key-api.ts";
-import type { PeerCalls } from "../../replica/api/peer-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
+import type { Peers } from "../../replica/api/peers.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
 /** A KEK service may take seconds to fail. */
@@ -27,24 +29,35 @@ export function inTime<T>(
   return withTimeout(scheduler, msMax, () => ask(), unreachable).catch((error: Error) => error);
 }
 
+/** Checks every KEK of a node, and returns its keyring with the results. */
+export const probeKeyringCall = definePeerCall(
+  "probe-keyring",
+  { idempotent: true },
+  async (replica: Replica) => {
+    const keys = keyOperations(replica);
+    await keys.probeKeks();
+    return keys.keyring();
+  },
+);
+
 /** Leaves out the nodes that do not answer. */
 export async function examineNodes(
   members: readonly Member[],
-  to: (member: Member) => PeerCalls,
+  peers: Peers,
   scheduler: Scheduler,
 ): Promise<ExaminedNode[]> {
-  const first = await askPositions(members, (member) => to(member).position([]), scheduler);
+  const first = await askPositions(peers, members);
   const found = first.flatMap(({ member, report }) => (report === null ? [] : { member, report }));
   const positions = found.map(({ report }) => report.position);
   const examine = async ({ member, report }: (typeof found)[number]): Promise<ExaminedNode> => {
-    const ask = <T>(call: (calls: PeerCalls) => Promise<T>): Promise<T | Error> =>
-      inTime(() => call(to(member)), scheduler, keksMsMax);
-    const compared = await ask((calls) => calls.position(positions));
+    const compare = () => peers.atNode(member, positionCall, positions);
+    const compared = await inTime(compare, scheduler, keksMsMax);
     const lacks = (n: number): boolean => !(compared instanceof Error || compared.contains[n]);
-    const keyring = await ask(async (calls) => {
-      await calls.keys("probeKeks", []);
-      return (await calls.keys("keyring", [])) as KeyringInfo;
-    });
+    const keyring = await inTime(
+      () => peers.atNode(member, probeKeyringCall),
+      scheduler,
+      keksMsMax,
+    );
     return {
       nodeId: member.nodeId,
       index: report.position.index,

@@ -5,31 +5,48 @@
  * asking. Until the last step, nothing is deleted. docs/decisions/0104-recovery.md.
  * @module
  */
+
 import type { LogIndex } from "../../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import { type Position, positionAt } from "../../control/positions.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import { askPositions, type PositionAnswer } from "../../replica/api/ask-positions.ts";
-import type { PeerCalls } from "../../replica/api/peer-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
+import type { Peers } from "../../replica/api/peers.ts";
 import type {
+  AdoptionOrder,
   PositionReport,
   RecoveryNode,
   RecoveryProgress,
   RecoveryRequest,
 } from "../../replica/api/recovery-api.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
+import { statusCall } from "../../replica/status.ts";
 import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
 import type { LogRecovery } from "../../storage/log/cluster-recovery.ts";
 import { claimedGeneration, lineageOf } from "./log-match.ts";
+import type { Waiting } from "./waiting.ts";
 
 export interface RecoveryDeps {
   readonly recovery: LogRecovery;
   /** The node and its membership, which are replaced whenever it opens its group again. */
   readonly present: () => { readonly node: NodeContext; readonly log: ClusterLog };
-  /** The calls to any node of the group, also to this one. */
-  readonly to: (member: Member) => PeerCalls;
+  readonly peers: Peers;
 }
+
+/**
+ * Tells a waiting node to continue the closed log with its data.
+ * @throws RECOVERY_INTERRUPTED if the closure or the node's position has changed meanwhile.
+ */
+export const adoptCall = definePeerCall(
+  "adopt",
+  { idempotent: false },
+  async ({ waiting }: { readonly waiting: Waiting | null }, order: AdoptionOrder) => {
+    if (waiting === null) throw new StrongroomError("RECOVERY_INTERRUPTED");
+    await waiting.adopt(order);
+  },
+);
 
 /** No renewal is valid for more than 30 s, and clocks may differ in speed by a tenth. */
 const readWindowsMs = 33_000;
@@ -107,11 +124,6 @@ export class Recovery {
     return Math.max(0, Math.ceil(endMs - clock.monotonicMs()));
   }
 
-  private ask(members: readonly Member[], others: Position[] = []): Promise<PositionAnswer[]> {
-    const { to, present } = this.deps;
-    return askPositions(members, (one) => to(one).position(others), present().node.scheduler);
-  }
-
   /** Takes the steps that follow the closing. @param logGeneration - See `claimedGeneration`. */
   private async choose(
     request: RecoveryRequest,
@@ -122,7 +134,7 @@ export class Recovery {
     const leftMs = this.leftMs(closure);
     const { log } = this.deps.present();
     await log.refresh();
-    const all = await this.ask(runningNodes(log));
+    const all = await askPositions(this.deps.peers, runningNodes(log));
     const nodes = all.map((answer) => describe(answer, closure));
     const progress = { ...nothing, leftMs, nodes, logLast: log.last };
     if (leftMs > 0) return { ...progress, phase: "closed" };
@@ -147,7 +159,7 @@ export class Recovery {
     try {
       const { ignoresBackup = false } = request;
       const order = { closure, position: report.position, generation, ignoresBackup };
-      await this.deps.to(member).adopt(order);
+      await this.deps.peers.atNode(member, adoptCall, order);
       return starting;
     } catch (error) {
       if (isStrongroomError(error, "RECOVERY_BACKUP_AHEAD", "RECOVERY_BACKUP_UNCHECKED"))
@@ -166,7 +178,7 @@ export class Recovery {
   ): Promise<"fork" | "later-entries" | "positions" | null> {
     if (end === null) return "positions";
     const others = [...answers.map((one) => one.report.position), end];
-    const [{ report: again }] = await this.ask([member], others);
+    const [{ report: again }] = await askPositions(this.deps.peers, [member], others);
     if (again?.position.index !== report.position.index) return "positions";
     const lacking = again.contains.indexOf(false);
     if (lacking === -1) return null;
@@ -175,7 +187,7 @@ export class Recovery {
 
   private async starting({ member, progress, atMs }: NonNullable<Job["ordered"]>) {
     const { node } = this.deps.present();
-    const status = await (async () => this.deps.to(member).status())().catch(() => null);
+    const status = await this.deps.peers.atNode(member, statusCall).catch(() => null);
     const serves = status?.state === "serving" && typeof status.cluster?.leader === "string";
     const isOver = serves || node.clock.monotonicMs() - atMs > startMsMax;
     return isOver ? { ...progress, phase: "done" as const } : progress;

@@ -193,10 +193,9 @@ export class Waiting {
     const prefersCopy = copyFrom === 1 || (copyFrom > 1 && otherLeader(log).length > 0);
     if (logMatch === "continues" && !prefersCopy) return "follow";
     const { position } = replica;
-    const { scheduler } = replica.node;
+    const { peers } = replica.node;
     const indexMin = Math.max(log.first - 1, copyFrom);
-    const ask = (member: Member) => this.parts.peers.to(member).position([position]);
-    const answers = (await askPositions(liveOthers(log), ask, scheduler)).flatMap(
+    const answers = (await askPositions(peers, liveOthers(log), [position])).flatMap(
       ({ member, report }) => {
         const isCurrent = report?.follows === true && report.position.index >= indexMin;
         return isCurrent ? [{ member, contains: report.contains[0] }] : [];
@@ -210,7 +209,7 @@ export class Waiting {
   }
 
   /**
-   * `PeerCalls.adopt`. The node opens its group again when it finds the log open.
+   * Handles `adoptCall`. The node opens its group again when it finds the log open.
    * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*.
    */
   adopt({ closure, position, generation, ignoresBackup }: AdoptionOrder): Promise<void> {

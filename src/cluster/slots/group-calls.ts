@@ -1,61 +1,162 @@
 /**
- * Calls the leaders of the groups of a cluster.
+ * The peer calls of a slot migration, and the `GroupSide` that sends them to the leader of a group.
+ * Hazard: the receiver writes the rows and keys of a request to its log, so it checks their types.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
-import { difference } from "../../base/slots.ts";
-import type { PeerNetwork } from "../../replica/api/peer-api.ts";
-import type { OutgoingMove } from "../../state/keyspace/slots/state.ts";
+import { difference, formatSlots, parseSlots } from "../../base/slots.ts";
+import { definePeerCall, type PeerCall } from "../../replica/api/peer-call.ts";
+import type { Peers } from "../../replica/api/peers.ts";
+import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
+import { type OutgoingMove, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
+import type { RowChange } from "../../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
-import type { Member } from "../../storage/log/cluster-log.ts";
+import type { GroupSide } from "./group-side.ts";
 
-const pollMs = 5;
+/** The group of the node that runs a call. */
+export interface LocalGroup {
+  readonly own: GroupSide;
+  /** Starts a migration of this group's slots. @returns its number. */
+  begin(target: number, slots: SlotTable): Promise<number>;
+  /** See `environmentOf`. */
+  environment(): Promise<string[]>;
+}
 
-export class GroupCalls implements GroupCalls {
-  private readonly groups: ClusterGroups;
-  private readonly peers: PeerNetwork;
-  private readonly scheduler: Scheduler;
+function requireValid(isValid: boolean): void {
+  if (!isValid) throw new StrongroomError("FORMAT_RANGE", "a request from another group");
+}
 
-  constructor(groups: ClusterGroups, peers: PeerNetwork, scheduler: Scheduler) {
+const isRowChange = ({ name, from, to }: RowChange): boolean =>
+  [name, from, to].every((text) => typeof text === "string");
+
+const isMovedKey = ({ key, expireAt, payload }: MovedKey): boolean =>
+  Buffer.isBuffer(key) && typeof expireAt === "number" && Buffer.isBuffer(payload);
+
+const reads = { idempotent: true };
+/** A repeated change would find the rows changed, and report a conflict. */
+const writes = { idempotent: false };
+
+const stateCall = definePeerCall("slots.state", reads, async ({ own }: LocalGroup) => [
+  ...(await own.state()).rows,
+]);
+
+const timeCall = definePeerCall("slots.time", reads, ({ own }: LocalGroup) => own.nowMs());
+
+const environmentCall = definePeerCall("slots.environment", reads, (group: LocalGroup) =>
+  group.environment(),
+);
+
+const beginCall = definePeerCall(
+  "slots.begin",
+  writes,
+  (group: LocalGroup, { target, slots }: { target: number; slots: string }) => {
+    requireValid(Number.isInteger(target) && typeof slots === "string");
+    return group.begin(target, parseSlots(slots));
+  },
+);
+
+const changeCall = definePeerCall(
+  "slots.change",
+  writes,
+  ({ own }: LocalGroup, changes: readonly RowChange[]) => {
+    requireValid(changes.every(isRowChange));
+    return own.change(changes);
+  },
+);
+
+const writeCall = definePeerCall(
+  "slots.write",
+  writes,
+  ({ own }: LocalGroup, { row, keys }: { row: RowChange; keys: readonly MovedKey[] }) => {
+    requireValid(isRowChange(row) && keys.every(isMovedKey));
+    return own.write(row, keys);
+  },
+);
+
+export const slotCalls = [stateCall, timeCall, environmentCall, beginCall, changeCall, writeCall];
+
+/** The way to the leaders of all groups. */
+export interface GroupCalls {
+  /** The number of this node's group. */
+  readonly own: number;
+  /** @throws SLOTS_GROUP_UNKNOWN, and as `Peers.atGroup`. */
+  call<Request, Result>(
+    group: number,
+    call: PeerCall<LocalGroup, Request, Result>,
+    request: Request,
+  ): Promise<Result>;
+  /** Resolves when this node knows that the target of the migration owns the slots. */
+  isKnown(move: OutgoingMove): Promise<void>;
+}
+
+const ownerPollMs = 5;
+
+export function groupCallsOf(
+  peers: Peers,
+  groups: ClusterGroups,
+  scheduler: Scheduler,
+): GroupCalls {
+  const find = (group: number) => groups.all.find((one) => one.group === group);
+  return {
+    own: groups.own,
+    async call(group, call, request) {
+      const isHere = peers.leads(group);
+      if (!isHere && find(group) === undefined)
+        throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
+      try {
+        // A migration may be holding its clients, so it must not wait for a leader.
+        return await peers.atGroup(group, call, request, { waitMs: 0 });
+      } catch (error) {
+        // Another node may be the leader by now.
+        if (isStrongroomError(error, "CLUSTER_NO_LEADER")) void groups.refresh();
+        else if (!isHere) await groups.refresh();
+        throw error;
+      }
+    },
+    async isKnown({ target, slots }) {
+      for (;;) {
+        const found = find(target);
+        if (found !== undefined && !difference(slots, found.slots).includes(1)) return;
+        await groups.refresh();
+        await scheduler.delay(ownerPollMs);
+      }
+    },
+  };
+}
+
+/** Any group, reached through its leader. */
+export class RemoteSide implements GroupSide {
+  private readonly groups: GroupCalls;
+  private readonly group: number;
+
+  constructor(groups: GroupCalls, group: number) {
     this.groups = groups;
-    this.peers = peers;
-    this.scheduler = scheduler;
+    this.group = group;
   }
 
-  get own(): number {
-    return this.groups.own;
+  async state(): Promise<SlotState> {
+    return new SlotState(new Map(await this.groups.call(this.group, stateCall, null)));
   }
 
-  /** @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, and the error of the leader. */
-  async call(group: number, request: Buffer): Promise<Buffer> {
-    const leader = this.leaderOf(group);
-    const calls = this.peers.to(leader, group === this.own ? undefined : group);
-    try {
-      return await calls.slots(request);
-    } catch (error) {
-      // Another node may lead by now.
-      await this.groups.refresh();
-      throw error;
-    }
+  nowMs(): Promise<number> {
+    return this.groups.call(this.group, timeCall, null);
   }
 
-  private leaderOf(group: number): Member {
-    const found = this.groups.all.find((one) => one.group === group);
-    if (found === undefined) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
-    if (found.leader === null) {
-      void this.groups.refresh();
-      throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
-    }
-    return found.leader;
+  environment(): Promise<string[]> {
+    return this.groups.call(this.group, environmentCall, null);
   }
 
-  async isKnown({ target, slots }: OutgoingMove): Promise<void> {
-    for (;;) {
-      const found = this.groups.all.find(({ group }) => group === target);
-      if (found !== undefined && !difference(slots, found.slots).includes(1)) return;
-      await this.groups.refresh();
-      await this.scheduler.delay(pollMs);
-    }
+  begin(target: number, slots: SlotTable): Promise<number> {
+    return this.groups.call(this.group, beginCall, { target, slots: formatSlots(slots) });
+  }
+
+  change(changes: readonly RowChange[]): Promise<boolean> {
+    return this.groups.call(this.group, changeCall, changes);
+  }
+
+  write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
+    return this.groups.call(this.group, writeCall, { row, keys });
   }
 }

@@ -17,9 +17,11 @@ import { CommandError } from "../../state/keyspace/errors.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
 import { type Fate, push } from "../testing/clients.ts";
 import { closeAll, leaderOf, TestCluster } from "../testing/nodes.ts";
+import type { GroupCalls } from "./group-calls.ts";
 import { SlotMigrations } from "./slot-migrations.ts";
 
 const lists = Array.from({ length: 12 }, (_, n) => `list${n}`);
+const { signal } = new AbortController();
 
 interface Member extends TestNode {
   readonly moves: SlotMigrations;
@@ -34,9 +36,9 @@ class Group {
   /** Resolves when this group knows the new owner of moved slots. */
   known = Promise.resolve();
   private readonly number: number;
-  private readonly call: (group: number, request: Buffer) => Promise<Buffer>;
+  private readonly call: GroupCalls["call"];
 
-  constructor(number: number, call: (group: number, request: Buffer) => Promise<Buffer>) {
+  constructor(number: number, call: GroupCalls["call"]) {
     this.number = number;
     this.call = call;
   }
@@ -106,13 +108,15 @@ async function carryOut(leader: Member | undefined, to: number, slots: SlotTable
 for (const seed of sized([1], [1, 2]))
   test(`slots: moves lose and double no write, seed ${seed}`, async () => {
     const random = chooser(seed);
-    const call = async (number: number, request: Buffer): Promise<Buffer> => {
+    const call: GroupCalls["call"] = async (number, { run }, request) => {
       const { leader } = groups[number];
       const luck = random();
       if (leader === undefined || luck < 0.01) throw new StrongroomError("PEER_UNREACHABLE");
-      const sent = Buffer.from(request);
-      const reply = await leader.moves.answer(request);
-      const again = (): void => void groups[number].leader?.moves.answer(sent).catch(() => {});
+      const reply = await run(leader.moves, request, signal);
+      const again = async (): Promise<void> => {
+        const next = groups[number].leader;
+        if (next !== undefined) await run(next.moves, request, signal).catch(() => {});
+      };
       if (luck > 0.9) setTimeout(again, random() * 300);
       if (luck > 0.98) throw new StrongroomError("PEER_UNREACHABLE", "the reply was lost");
       return reply;
@@ -185,7 +189,9 @@ for (const seed of sized([1], [1, 2]))
 
 test("slots: the source deletes no key before it has redirected its blocked clients", async () => {
   const target = new Group(1, () => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
-  const source = new Group(0, (_, request) => (target.leader as Member).moves.answer(request));
+  const source = new Group(0, (_, { run }, request) =>
+    run((target.leader as Member).moves, request, signal),
+  );
   for (const [group, to] of [[source, allSlots] as const, [target, "none"] as const]) {
     await group.start();
     const { node } = await leaderOf(group.members);

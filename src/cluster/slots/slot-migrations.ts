@@ -5,38 +5,23 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
-import {
-  leftoverRow,
-  type OutgoingMove,
-  SlotState,
-  type SlotTable,
-} from "../../state/keyspace/slots/state.ts";
+import { leftoverRow, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
 import { type CopiesDeps, SlotCopies } from "./copies.ts";
 import { environmentOf } from "./environment.ts";
+import { type GroupCalls, type LocalGroup, RemoteSide } from "./group-calls.ts";
 import { OwnSide } from "./group-side.ts";
 import { beginMove, finishMove, type MoveDeps, runMove } from "./move.ts";
-import { answer, RemoteSide } from "./wire.ts";
 
 /** Pause between two parts of a deletion, in which clients are served. */
 const pauseMs = 1;
 
-/** The other groups. */
-export interface GroupCalls {
-  /** Number of this group. */
-  readonly own: number;
-  /** Sends a request to the leader of a group, whose `SlotMigrations` answers it. */
-  call(group: number, request: Buffer): Promise<Buffer>;
-  /** Resolves when this node knows that the target of the move owns the slots. */
-  isKnown(move: OutgoingMove): Promise<void>;
-}
-
-export class SlotMigrations {
+export class SlotMigrations implements LocalGroup {
   /** Resolves at the end of the present move. */
   running: Promise<void> = Promise.resolve();
   /** The copies of the migration in progress; null if there is none. */
   copies: SlotCopies | null = null;
   private readonly replica: Replica;
-  private readonly own: OwnSide;
+  readonly own: OwnSide;
   private readonly deps: MoveDeps;
   private readonly source: CopiesDeps;
   private isMoving = false;
@@ -55,7 +40,7 @@ export class SlotMigrations {
     this.deps = {
       source: groups.own,
       own: this.own,
-      group: (number) => new RemoteSide((request) => groups.call(number, request)),
+      group: (number) => new RemoteSide(groups, number),
       watch: (slots) => {
         const copies = new SlotCopies(this.source, slots);
         changeObservers.add(copies);
@@ -82,10 +67,8 @@ export class SlotMigrations {
     return this.isMoving || state.sources.some(receives);
   }
 
-  /** Answers the leader of another group, or a node that wants to move slots of this one. */
-  answer(request: Buffer): Promise<Buffer> {
-    const begin = (target: number, slots: SlotTable) => this.begin(target, slots);
-    return answer(this.own, begin, request, () => environmentOf(this.replica));
+  environment(): Promise<string[]> {
+    return environmentOf(this.replica);
   }
 
   /**

@@ -10,8 +10,10 @@ import { chooser } from "../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
+import { encodeMessage } from "../../replica/api/peer-message.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { closeAll } from "../testing/nodes.ts";
+import type { GroupCalls } from "./group-calls.ts";
 import { SlotMigrations } from "./slot-migrations.ts";
 
 const size = 5000;
@@ -33,10 +35,11 @@ function openNode(clockOffsetMs = 0): Promise<TestNode> {
 async function move(source: TestNode, target: TestNode, meanwhile: () => Promise<unknown>) {
   let held = false;
   let bytesMax = 0;
-  const call = async (_: number, request: Buffer): Promise<Buffer> => {
-    bytesMax = Math.max(bytesMax, request.length);
-    const reply = await to.answer(request);
-    await to.answer(request);
+  const { signal } = new AbortController();
+  const call: GroupCalls["call"] = async (_, step, request) => {
+    bytesMax = Math.max(bytesMax, encodeMessage({ request }).length);
+    const reply = await step.run(to, request, signal);
+    await step.run(to, request, signal);
     if (!held) await meanwhile();
     return reply;
   };

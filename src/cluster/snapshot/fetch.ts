@@ -55,12 +55,12 @@ export async function fetchSnapshot(
 
 /** After a lost connection, it keeps the complete files and asks for the rest. */
 async function fetchFrom(
-  { cluster, scheduler, stopping }: NodeSystem,
+  { peers: { network }, scheduler, stopping }: NodeSystem,
   log: ClusterLog,
   member: Member,
   receiver: Receiver,
 ): Promise<number> {
-  assert(cluster !== null);
+  assert(network !== null);
   const held = new Map<string, string>();
   const policy: RetryPolicy = {
     backoff: (count) => pauseMs * count,
@@ -71,7 +71,7 @@ async function fetchFrom(
   return retry({ scheduler }, policy, (progressed) => {
     const before = new Map(held);
     const need = { from: log.first, position: receiver.position };
-    const stream = cluster.peers.to(member).snapshot(need, before);
+    const stream = network.snapshot(member, need, before);
     return receiveSnapshot(receiver, whileRunning(stream, stopping), held).finally(() => {
       if (held.size > before.size) progressed();
     });

@@ -7,7 +7,7 @@
 import { ByteWriter } from "../../base/bytes.ts";
 import type { Disk, DiskFile } from "../../base/ports.ts";
 import { folders } from "../../replica/api/data-directory.ts";
-import type { HeldFiles } from "../../replica/api/peer-api.ts";
+import type { HeldFiles } from "../../replica/api/peer-network.ts";
 import type { Replica } from "../../replica/replica.ts";
 import {
   chunkTextBytes,

@@ -5,13 +5,12 @@
 
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Position } from "../../control/positions.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
-import type { HeldFiles, SnapshotNeed } from "../../replica/api/peer-api.ts";
-import type { LocalMember, Member } from "../../storage/log/cluster-log.ts";
+import type { PeerNetwork } from "../../replica/api/peer-network.ts";
+import type { LocalMember } from "../../storage/log/cluster-log.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
 import { encodeHeader, SnapshotChunks } from "./chunks.ts";
 
@@ -82,25 +81,22 @@ test("snapshot: a transfer continues after lost connections while the sender wri
   const leader = await leaderOf(nodes);
   await fill(leader);
   await truncate(nodes, cluster);
-  const whole = cluster.peers.at("c");
+  const peers = cluster.peers.at("c");
+  const network = peers.network as PeerNetwork;
+  const { snapshot: whole } = network;
   let losses = 0;
-  /** No connection lasts for the whole store. */
-  const to = (member: Member) => ({
-    ...whole.to(member),
-    position: (others: readonly Position[]) => whole.to(member).position(others),
-    propose: (request: Uint8Array) => whole.to(member).propose(request),
-    async *snapshot(need: SnapshotNeed, held?: HeldFiles) {
-      await leader.run("incr", "n");
-      let bytes = 0;
-      for await (const chunk of whole.to(member).snapshot(need, held)) {
-        if (bytes > 300_000) throw new StrongroomError("PEER_UNREACHABLE", `loss ${++losses}`);
-        bytes += chunk.length;
-        yield chunk;
-      }
-    },
-  });
+  // No connection lasts for the whole store.
+  network.snapshot = async function* (member, need, held) {
+    await leader.run("incr", "n");
+    let bytes = 0;
+    for await (const chunk of whole(member, need, held)) {
+      if (bytes > 300_000) throw new StrongroomError("PEER_UNREACHABLE", `loss ${++losses}`);
+      bytes += chunk.length;
+      yield chunk;
+    }
+  };
   const root = cluster.storage.connect(Date.now);
-  const parts = { root, peers: { ...whole, to }, peerAddress: "c", clientAddress: "c:6379" };
+  const parts = { root, peers, peerAddress: "c", clientAddress: "c:6379" };
   nodes.push(await cluster.open("c", {}, { cluster: parts }));
   expect(losses).toBeGreaterThan(0);
   await inStep(nodes);

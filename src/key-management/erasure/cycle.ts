@@ -156,7 +156,7 @@ const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
   const index = machine.appliedIndex;
   let last = { sum: -1, atMs: 0 };
   for (let polls = 1; ; polls++) {
-    const left = await atEveryNode(replica, rewriteCall, index, { keys, commitTs });
+    const left = await atEveryNode(replica, rewriteCall, { index, keys, commitTs });
     const now = { sum: left.reduce((all, one) => all + one), atMs: node.clock.monotonicMs() };
     erasures.bytesLeft = Math.max(...left);
     if (now.sum === 0) return {};
@@ -184,7 +184,8 @@ const retireKeys: Step = async (replica, cycle, progressed) => {
   // An earlier leader may have stopped before it removed the entries with wrapped keys.
   await purgeLog(clearing(replica));
   await replica.clusterRole.shareKeyring();
-  const nodes = await atEveryNode(replica, countCall, machine.appliedIndex, { keys, commitTs });
+  const index = machine.appliedIndex;
+  const nodes = await atEveryNode(replica, countCall, { index, keys, commitTs });
   const rewraps = [...control.history.events.values()].filter(
     ({ kind, keyId }) => kind === "rewrap" && keys.includes(keyId),
   );

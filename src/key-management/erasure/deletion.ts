@@ -6,14 +6,16 @@
  * away until it has finished (`cluster/slots/move.ts`).
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Applied } from "../../replica/api/key-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ErasureOrder, ErasureRow, Marks } from "../../replica/shared/erasure-rows.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import { reused } from "../requests.ts";
 import { type MarkedOrder, markedOrderOf } from "./backups.ts";
-import { allGroups, atOtherGroups, defineCall, requireLeader } from "./peers.ts";
+import { allGroups, atOtherGroups, erasureStep, requireLeader } from "./peers.ts";
 import { requireEncryption } from "./schedule.ts";
 import { beginSearch, continueSearch, searchedMax } from "./search.ts";
 import { servedSlots, uncoveredSlots } from "./slots.ts";
@@ -35,7 +37,7 @@ export async function record(replica: Replica, { order, marks }: MarkedOrder): P
 }
 
 /** Asks a group whether it can erase. @returns its slots. */
-export const readyCall = defineCall("ready", async (replica: Replica) => {
+export const readyCall = definePeerCall("erasure.ready", erasureStep, async (replica: Replica) => {
   requireLeader(replica);
   requireEncryption(replica);
   return servedSlots(replica);
@@ -44,7 +46,7 @@ export const readyCall = defineCall("ready", async (replica: Replica) => {
 /** @throws ERASE_REFUSED unless all groups are ready, and every slot is in one of them. */
 async function requireAllSlots(replica: Replica): Promise<void> {
   for (let attempt = 1; ; attempt++) {
-    const others = await atOtherGroups(replica, readyCall).catch((error) => {
+    const others = await atOtherGroups(replica, readyCall, null).catch((error) => {
       const isOfGroup = isStrongroomError(error, "ERASE_BLOCKED");
       throw isOfGroup ? new StrongroomError("ERASE_REFUSED", error.detail) : error;
     });
@@ -57,21 +59,28 @@ async function requireAllSlots(replica: Replica): Promise<void> {
 }
 
 /** Records an erasure of another group. @returns true if this group has deleted its keys. */
-export const shareCall = defineCall("share", async (replica: Replica, marked: MarkedOrder) => {
-  await record(replica, marked);
-  return (replica.erasures.get("erasure", marked.order.id)?.state ?? "deleting") !== "deleting";
-});
+export const shareCall = definePeerCall(
+  "erasure.share",
+  erasureStep,
+  async (replica: Replica, marked: MarkedOrder) => {
+    await record(replica, marked);
+    return (replica.erasures.get("erasure", marked.order.id)?.state ?? "deleting") !== "deleting";
+  },
+);
+
+interface EraseRequest {
+  readonly asked: Omit<ErasureOrder, "requestedMs" | "groups">;
+  readonly marks: Marks | null;
+}
 
 /** The request of an operator. The leader then shares it with the other groups. */
-export const eraseCall = defineCall(
-  "erase",
-  async (
-    replica: Replica,
-    asked: Omit<ErasureOrder, "requestedMs" | "groups">,
-    marks: Marks | null,
-  ): Promise<Applied> => {
+export const eraseCall = definePeerCall(
+  "erasure.erase",
+  erasureStep,
+  async (replica: Replica, { asked, marks }: EraseRequest): Promise<Applied> => {
     const { erasures, node, machine } = replica;
-    await readyCall.run(replica);
+    requireLeader(replica);
+    requireEncryption(replica);
     const known = erasures.get("erasure", asked.id);
     if (known !== null) {
       if (known.prefixes !== asked.prefixes || known.now !== asked.now)

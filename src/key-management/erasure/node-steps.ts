@@ -4,14 +4,16 @@
  * node has taken the store of another one.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
 import { flushDeletions } from "../../replica/flush/deletions.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { CycleRow, NodeCounts } from "../../replica/shared/erasure-rows.ts";
 import { keyOperations } from "../operations.ts";
 import { proofOf } from "../proof.ts";
 import { purgeRetiredKeys } from "../retirement.ts";
-import { defineCall, requireServing } from "./peers.ts";
+import { erasureStep, requireServing } from "./peers.ts";
 import { rewriteBytesPerSecond } from "./schedule.ts";
 
 const behindMsMax = 5000;
@@ -31,12 +33,16 @@ async function reach(replica: Replica, index: number): Promise<void> {
 }
 
 /** Brings all deletions up to an entry into the store. */
-export const flushCall = defineCall("flush", async (replica: Replica, index: number) => {
-  await reach(replica, index);
-  await flushDeletions(replica);
-  requireServing(replica);
-  return true;
-});
+export const flushCall = definePeerCall(
+  "erasure.flush",
+  erasureStep,
+  async (replica: Replica, index: number) => {
+    await reach(replica, index);
+    await flushDeletions(replica);
+    requireServing(replica);
+    return true;
+  },
+);
 
 /** Starts the rewrite of a key, unless it runs. @returns its remaining bytes; 0 only at its end. */
 async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
@@ -58,15 +64,19 @@ async function rewriteKey(replica: Replica, keyId: number): Promise<number> {
   return Math.max(bytesLeft, 1);
 }
 
-type OldData = Pick<CycleRow, "keys" | "commitTs">;
+interface OldData extends Pick<CycleRow, "keys" | "commitTs"> {
+  /** The node first applies the log up to this entry. */
+  readonly index: number;
+}
 
 /**
  * Copies the live records of old keys to the new one, and then removes the old tombstones.
  * @returns the bytes that are left; 0 only at the end.
  */
-export const rewriteCall = defineCall(
-  "rewrite",
-  async (replica: Replica, index: number, { keys, commitTs }: OldData) => {
+export const rewriteCall = definePeerCall(
+  "erasure.rewrite",
+  erasureStep,
+  async (replica: Replica, { index, keys, commitTs }: OldData) => {
     const { control, store } = replica;
     await reach(replica, index);
     let bytesLeft = 0;
@@ -82,9 +92,10 @@ export const rewriteCall = defineCall(
 );
 
 /** Counts what the files still have of the retired keys. @throws ERASE_BLOCKED unless nothing. */
-export const countCall = defineCall(
-  "count",
-  async (replica: Replica, index: number, { keys, commitTs }: OldData): Promise<NodeCounts> => {
+export const countCall = definePeerCall(
+  "erasure.count",
+  erasureStep,
+  async (replica: Replica, { index, keys, commitTs }: OldData): Promise<NodeCounts> => {
     const { store, node, machine } = replica;
     await reach(replica, index);
     await purgeRetiredKeys(replica);

@@ -3,6 +3,7 @@
  * that was asked: it is turned into a mark at once.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type {
   ErasureInfo,
@@ -10,6 +11,7 @@ import type {
   ErasureState,
   ErasureStatus,
 } from "../../replica/api/erasure-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
 import { requestBytesOf } from "../requests.ts";
@@ -18,7 +20,7 @@ import { lastCertificate, signerOf, usedPublicKeys } from "./certify.ts";
 import { eraseCall, readyCall, shareCall } from "./deletion.ts";
 import { marksOf } from "./marks.ts";
 import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
-import { atLeader, type Call, defineCall, ownGroup, requireLeader } from "./peers.ts";
+import { erasureStep, ownGroup, requireLeader } from "./peers.ts";
 import { requireEncryption } from "./schedule.ts";
 import { searchedShare } from "./search.ts";
 import { summaryOf } from "./summary.ts";
@@ -53,8 +55,9 @@ function infoOf(replica: Replica, row: ErasureRow): ErasureInfo {
   return { id, state, requestedMs, prefixes, keys, cycle, expectedMs, problem };
 }
 
-const statusCall = defineCall(
-  "status",
+const statusCall = definePeerCall(
+  "erasure.status",
+  erasureStep,
   async (replica: Replica, id: string): Promise<ErasureStatus> => {
     const { erasures } = replica;
     requireLeader(replica);
@@ -75,28 +78,36 @@ const statusCall = defineCall(
   },
 );
 
-const statementCall = defineCall("statement", async (replica: Replica, id: string) => {
-  const { erasures } = replica;
-  requireLeader(replica);
-  const row = erasures.get("erasure", id);
-  const found =
-    id === "latest" ? lastCertificate(replica) : erasures.get("certificate", row?.cycle ?? id);
-  if (found !== null) return found.text;
-  if (row !== null)
-    throw new StrongroomError("ERASE_NOT_CERTIFIED", `it is ${stateOf(replica, row)}`);
-  const isBegun =
-    erasures.get("ended", id) !== null || String(erasures.get("cycle")?.number) === id;
-  if (id === "latest" || isBegun) throw new StrongroomError("ERASE_NOT_CERTIFIED");
-  throw new StrongroomError("ERASE_UNKNOWN");
-});
+const statementCall = definePeerCall(
+  "erasure.statement",
+  erasureStep,
+  async (replica: Replica, id: string) => {
+    const { erasures } = replica;
+    requireLeader(replica);
+    const row = erasures.get("erasure", id);
+    const found =
+      id === "latest" ? lastCertificate(replica) : erasures.get("certificate", row?.cycle ?? id);
+    if (found !== null) return found.text;
+    if (row !== null)
+      throw new StrongroomError("ERASE_NOT_CERTIFIED", `it is ${stateOf(replica, row)}`);
+    const isBegun =
+      erasures.get("ended", id) !== null || String(erasures.get("cycle")?.number) === id;
+    if (id === "latest" || isBegun) throw new StrongroomError("ERASE_NOT_CERTIFIED");
+    throw new StrongroomError("ERASE_UNKNOWN");
+  },
+);
 
-const calls = [
-  ...[eraseCall, statusCall, statementCall, remindCall],
-  ...[readyCall, shareCall, flushCall, rewriteCall, countCall],
-] as readonly Call<never[], unknown>[];
-
-/** The call with this name, for `PeerCalls.keys`; undefined if it is none of an erasure. */
-export const erasureCall = (name: string) => calls.find((call) => call.name === name);
+export const erasureCalls = [
+  eraseCall,
+  statusCall,
+  statementCall,
+  remindCall,
+  readyCall,
+  shareCall,
+  flushCall,
+  rewriteCall,
+  countCall,
+];
 
 /** @param present - The group of the node. A member of a cluster may replace it. */
 export function erasureOperations(present: () => Replica): ErasureOperations {
@@ -114,9 +125,9 @@ export function erasureOperations(present: () => Replica): ErasureOperations {
       const secret = () => keystore.macKey(replica.control.active("index")?.id ?? 0, "erasure");
       const marks = prefixes.length === 0 ? null : marksOf(primitives, secret(), prefixes);
       const asked = { id, prefixes: prefixes.length, urgent: urgent || now, now };
-      return atLeader(present, eraseCall, asked, marks);
+      return replica.node.peers.atLeader(eraseCall, { asked, marks });
     },
-    status: (id) => atLeader(present, statusCall, id),
-    statement: (id) => atLeader(present, statementCall, id),
+    status: (id) => present().node.peers.atLeader(statusCall, id),
+    statement: (id) => present().node.peers.atLeader(statementCall, id),
   };
 }

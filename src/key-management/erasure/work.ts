@@ -3,14 +3,16 @@
  * watches the deadline, because the leader may lack the setting, or there may be no leader.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { listedErasures, OldBackups } from "./backups.ts";
 import { certify } from "./certify.ts";
 import { beginCycle, continueCycle } from "./cycle.ts";
 import { confirmDeletions, deleteKeys } from "./deletion.ts";
-import { atLeader, defineCall, requireLeader } from "./peers.ts";
+import { erasureStep, requireLeader } from "./peers.ts";
 import { isCycleDue, nextCycleMs } from "./schedule.ts";
 import { summaryOf } from "./summary.ts";
 import { changeRows } from "./writes.ts";
@@ -27,14 +29,18 @@ const repeatMs = 600_000;
 const remindMs = 2000;
 
 /** Asks the leader to begin the cycle after this one. */
-export const remindCall = defineCall("remind", async (replica: Replica, last: number) => {
-  const { erasures } = replica;
-  requireLeader(replica);
-  const cycle = erasures.get("cycle");
-  if ((cycle?.number ?? 0) !== last) return false;
-  const unchanged = erasures.step("cycle", "", cycle, cycle);
-  return changeRows(replica, unchanged, erasures.step("due", "", null, true));
-});
+export const remindCall = definePeerCall(
+  "erasure.remind",
+  erasureStep,
+  async (replica: Replica, last: number) => {
+    const { erasures } = replica;
+    requireLeader(replica);
+    const cycle = erasures.get("cycle");
+    if ((cycle?.number ?? 0) !== last) return false;
+    const unchanged = erasures.step("cycle", "", cycle, cycle);
+    return changeRows(replica, unchanged, erasures.step("due", "", null, true));
+  },
+);
 
 type Kind = keyof Replica["erasures"]["problems"];
 
@@ -153,7 +159,7 @@ export class ErasureWork {
     const { erasures, node } = replica;
     const isKnown = erasures.get("due") !== null;
     if (isKnown || nextCycleMs(replica) + remindMs > node.clock.nowMs()) return null;
-    return () => atLeader(() => replica, remindCall, erasures.get("cycle")?.number ?? 0);
+    return () => node.peers.atLeader(remindCall, erasures.get("cycle")?.number ?? 0);
   }
 
   private reportDelay({ late, cycle, step }: ErasureSummary): void {

@@ -1,13 +1,33 @@
 /**
- * Asks several nodes for their positions at once.
+ * Asks other nodes how far they have come in the log. `cluster/peer-service.ts` answers.
  * @module
  */
-
-import type { Scheduler } from "../../base/ports.ts";
-import { withTimeout } from "../../base/timeout.ts";
+import type { LogIndex } from "../../base/brand.ts";
+import type { Position } from "../../control/positions.ts";
 import { type ClusterLog, type Member, otherLeader } from "../../storage/log/cluster-log.ts";
-import type { ClusterParts } from "./peer-api.ts";
+import { definePeerCall } from "./peer-call.ts";
+import type { Peers } from "./peers.ts";
 import type { PositionReport } from "./recovery-api.ts";
+
+export interface PositionSource {
+  /** The node's position, and which of the `others` it contains. It answers even while it waits. */
+  position(others: readonly Position[]): Promise<PositionReport>;
+  /**
+   * The index up to which the node's store is durable, after a flush that this call may start.
+   * @throws the reason why the node waits.
+   */
+  durable(): Promise<LogIndex>;
+}
+
+export const positionCall = definePeerCall(
+  "position",
+  { idempotent: true },
+  (node: PositionSource, others: readonly Position[]) => node.position(others),
+);
+
+export const durableCall = definePeerCall("durable", { idempotent: true }, (node: PositionSource) =>
+  node.durable(),
+);
 
 export interface PositionAnswer {
   readonly member: Member;
@@ -15,24 +35,24 @@ export interface PositionAnswer {
   readonly report: PositionReport | null;
 }
 
-const answerMsMax = 3000;
+const timeoutMs = 3000;
 
+/** Asks several nodes concurrently. */
 export function askPositions(
+  peers: Peers,
   members: readonly Member[],
-  ask: (member: Member) => Promise<PositionReport>,
-  scheduler: Scheduler,
+  others: readonly Position[] = [],
 ): Promise<PositionAnswer[]> {
-  return Promise.all(
-    members.map(async (member) => {
-      const asking = withTimeout(scheduler, answerMsMax, () => ask(member));
-      return { member, report: (await asking.catch(() => null)) ?? null };
-    }),
-  );
+  const ask = async (member: Member): Promise<PositionAnswer> => {
+    const report = peers.atNode(member, positionCall, others, { timeoutMs });
+    return { member, report: await report.catch(() => null) };
+  };
+  return Promise.all(members.map(ask));
 }
 
 interface ClusterNode {
   readonly cluster: ClusterLog | null;
-  readonly node: { readonly cluster: ClusterParts | null; readonly scheduler: Scheduler };
+  readonly node: { readonly peers: Peers };
 }
 
 /** True if another node leads and confirms that it has applied the entry. */
@@ -40,9 +60,7 @@ export async function leaderHasApplied(
   { cluster, node }: ClusterNode,
   index: number,
 ): Promise<boolean> {
-  const peers = node.cluster?.peers;
-  if (cluster === null || peers === undefined) return false;
-  const ask = (member: Member) => peers.to(member).position([]);
-  const answers = await askPositions(otherLeader(cluster), ask, node.scheduler);
+  if (cluster === null) return false;
+  const answers = await askPositions(node.peers, otherLeader(cluster));
   return answers.some(({ report }) => report?.follows === true && report.position.index >= index);
 }

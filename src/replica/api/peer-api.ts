@@ -1,11 +1,8 @@
 /**
- * The connections between the nodes of a cluster, as a node sees them. `src/servers/peers`
- * implements them over the network, and `testing/local-peers.ts` in one process. A call fails with
- * the StrongroomError that the other node threw, with the same code and detail, or with
- * PEER_UNREACHABLE.
+ * The cluster as the layers above the replica see it, and the parts that make a node a member.
  * @module
  */
-import type { LogIndex } from "../../base/brand.ts";
+
 import type { StrongroomError } from "../../base/errors.ts";
 import type { Position } from "../../control/positions.ts";
 import type { SlotState, SlotTable } from "../../state/keyspace/slots/state.ts";
@@ -19,99 +16,10 @@ import type {
   Member,
 } from "../../storage/log/cluster-log.ts";
 import type { NodeStatus } from "./api.ts";
-import type { Comparison, DigestReport, Examination } from "./doctor-api.ts";
-import type {
-  AdoptionOrder,
-  PositionReport,
-  RecoveryProgress,
-  RecoveryRequest,
-} from "./recovery-api.ts";
-
-/** Complete files from an interrupted snapshot: their digests as hex digits, by name. */
-export type HeldFiles = ReadonlyMap<string, string>;
-
-/** The state that a node needs from another one. */
-export interface SnapshotNeed {
-  /** The first entry of the log. */
-  readonly from: LogIndex;
-  /** The position of the store that the snapshot replaces. */
-  readonly position: Position;
-}
-
-/** The calls that a node answers for other nodes of its cluster. */
-export interface PeerCalls {
-  /**
-   * Asks the leader to propose a control entry for the caller.
-   * @param request - Opaque for the network. At most 64 KiB.
-   * @returns the index at which the entry was applied.
-   * @throws NODE_NOT_LEADER if the node does not lead (any more); and the reason of a refusal.
-   */
-  propose(request: Uint8Array): Promise<LogIndex>;
-  status(): Promise<NodeStatus>;
-  /** The node's position, and which of the `others` it contains. Also while the node waits. */
-  position(others: readonly Position[]): Promise<PositionReport>;
-  /**
-   * The digest of the node's data right after an entry that it has not passed. The first call
-   * begins the work, which ends some seconds after the last one.
-   * @param index - 0 asks only for the progress.
-   */
-  digest(index: number): Promise<DigestReport>;
-  /**
-   * Lets a waiting node continue the closed log with its data.
-   * @throws RECOVERY_INTERRUPTED if the closure or the node's position is another one by now.
-   */
-  adopt(order: AdoptionOrder): Promise<void>;
-  /**
-   * The index up to which the node's store is durable, after a flush that this call may start.
-   * @throws the reason why the node waits.
-   */
-  durable(): Promise<LogIndex>;
-  /**
-   * Streams the whole state of the node at one index, in encrypted chunks.
-   * The node reads on only when the caller takes the next chunk. To end early, the caller
-   * calls `return`. Each chunk has at most 1 MiB + 64 bytes.
-   * @param held - The node leaves out the content of these files if its own are equal.
-   * @throws PEER_BEHIND unless the state contains the caller's position, and the entry before
-   *   `from`.
-   */
-  snapshot(need: SnapshotNeed, held?: HeldFiles): AsyncIterable<Buffer>;
-  /**
-   * Asks the leader of another group for a step of a slot migration (`cluster/slots/wire.ts`).
-   * @throws NODE_NOT_LEADER.
-   */
-  slots(request: Buffer): Promise<Buffer>;
-  /** Runs a call of the admin service for a node of another group (`admin/groups.ts`). */
-  admin(request: Buffer): Promise<Buffer>;
-  /** Asks the leader to write rows of ACL users. See `SharedUsers.change`. */
-  changeUsers(changes: readonly RowChange[]): Promise<boolean>;
-  /** Stops the node, as SIGTERM does. Resolves once it has begun to stop. */
-  leave(): Promise<void>;
-  /**
-   * Runs one of `KeyOperations`, whose arguments and result fit into JSON. `key-forwarding.ts`
-   * lists the possible ones. Takes up to 10 minutes.
-   */
-  keys(operation: string, args: readonly unknown[]): Promise<unknown>;
-}
-
-/** The peer keys of one group. Their bytes are valid only until the next change. */
-export interface GroupKeys {
-  /** Id of the key for new connections. */
-  readonly active: number;
-  /** 32 bytes by key id: the active key, and later ones that a rotation has added. */
-  readonly secrets: ReadonlyMap<number, Buffer>;
-}
-
-export interface PeerKeys {
-  /**
-   * @param group - Default: that of this node.
-   * @returns null if this node has accepted no keyring document of the group.
-   */
-  keysOf(group?: number): GroupKeys | null;
-  /** Reads the keyring document of a group again soon, because its keys may have changed. */
-  reread(group?: number): void;
-  /** Calls `run` after keys may have changed. Connections under dropped keys must end then. */
-  onChange(run: () => void): void;
-}
+import type { Comparison, Examination } from "./doctor-api.ts";
+import type { PeerKeys } from "./peer-network.ts";
+import type { Peers } from "./peers.ts";
+import type { PositionReport, RecoveryProgress, RecoveryRequest } from "./recovery-api.ts";
 
 /** Knows which records of the shared storage this node can trust (`cluster/trust.ts`). */
 export interface NodeTrust extends PeerKeys {
@@ -121,28 +29,6 @@ export interface NodeTrust extends PeerKeys {
   readonly livenessKeys: LivenessKeys;
   /** Raises an alarm about a record of the shared storage. May be called often. */
   report(problem: StrongroomError): void;
-}
-
-/** This node, for the connections. */
-export interface LocalPeer {
-  /** Others connect to this id, and are refused if the address belongs to another node by now. */
-  readonly nodeId: string;
-  /** Both sides of a connection must prove that they know a key of the called node's group. */
-  readonly keys: PeerKeys;
-  /** Answers the calls of other nodes. */
-  readonly calls: PeerCalls;
-}
-
-export interface PeerNetwork {
-  /** Begins to accept calls. The node calls it once, as soon as it has unwrapped its keys. */
-  open(local: LocalPeer): Promise<void>;
-  /**
-   * The calls to another node. Connects at the first call, and again after a lost connection.
-   * @param group - Default: that of this node.
-   */
-  to(member: Member, group?: number): PeerCalls;
-  /** Ends all calls, in both directions. */
-  close(): Promise<void>;
 }
 
 /** The cluster as the servers for clients see it: they relay, and they report roles. */
@@ -164,15 +50,16 @@ export interface ClusterView
    * must then run all commands, also those of READONLY clients.
    */
   readonly mayReadLocally: boolean;
-  /** `PeerCalls.changeUsers` of the leader. @throws CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
+  /** `SharedUsers.change` on the leader. @throws CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
   changeUsers(changes: readonly RowChange[]): Promise<boolean>;
 }
 
 /** The cluster as the admin service sees it. */
 export interface ClusterMembership extends ClusterView {
+  readonly peers: Peers;
   /** @param group - That of the node; default: this one. @throws PEER_UNREACHABLE. */
   statusOf(member: Member, group?: number): Promise<NodeStatus>;
-  /** As `PeerCalls.position`, for any node, also this one. @throws PEER_UNREACHABLE. */
+  /** `positionCall` for any node, including this one. @throws PEER_UNREACHABLE. */
   positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport>;
   /** Asks etcd, and the nodes of this group. Takes a few seconds if some do not answer. */
   examine(storageOnly?: boolean): Promise<Examination>;
@@ -186,13 +73,6 @@ export interface ClusterMembership extends ClusterView {
   recover(request: RecoveryRequest): Promise<RecoveryProgress>;
   /** The first step of a stop: a leader completes the backup, and lets another node lead. */
   stepAside(): Promise<void>;
-  /**
-   * Sends a call of the admin service to a node of another group, whose `onAdmin` answers it.
-   * @param nodeId - Default: the leader. With it, the group may be that of this node.
-   * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the error of that node.
-   */
-  administer(group: number, request: Buffer, nodeId?: string): Promise<Buffer>;
-  onAdmin: (request: Buffer) => Promise<Buffer>;
   /** The nodes that do not run, but may still have data on their disks. */
   stopped(): Promise<readonly KnownNode[]>;
   /**
@@ -229,7 +109,7 @@ export interface SlotCalls {
 /** A node gets these to be a member of a cluster. It closes them, also if its start fails. */
 export interface ClusterParts {
   readonly root: ClusterRoot;
-  readonly peers: PeerNetwork;
+  readonly peers: Peers;
   /** Absent: the cluster has only this group. */
   readonly groups?: ClusterGroups;
   /** `HOST:PORT` at which other nodes, and clients, reach this one. */

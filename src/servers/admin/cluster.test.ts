@@ -1,6 +1,8 @@
 // Goal: one node describes the whole cluster, also if some nodes do not answer, and can stop them.
+
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
+import { LocalPeers } from "../../node/testing/local-peers.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { type AdminClient, connectAdmin, findNode } from "./client.ts";
@@ -35,8 +37,7 @@ const cluster: ClusterMembership = {
   stepAside: async () => {},
   compareGroups: async () => [],
   removeGroup: async () => {},
-  administer: async (_, request) => request,
-  onAdmin: async (request) => request,
+  peers: new LocalPeers().at("a"),
   slotsOf: () => {
     throw new StrongroomError("CLUSTER_NONE");
   },

@@ -1,19 +1,20 @@
-// A call for another group:   length u8 | name of the method | request, as protobuf
-// Its reply is the response, as protobuf.
 /**
  * Passes calls on to other groups of the cluster, so an operator needs only one node. This node
  * checks the credentials and writes the audit log. The other node trusts it, because the connection
  * between them proves that it has a KEK of that group.
  * @module
  */
+
 import { create, type DescMethod, fromBinary, type Message, toBinary } from "@bufbuild/protobuf";
 import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
-import { ByteReader, ByteWriter } from "../../base/bytes.ts";
+import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { AdminService, type GetStatusResponse } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { QueueSchema } from "../../proto/strongroom/admin/v1/queues_pb.ts";
 import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
+import { definePeerCall, longCallMsMax } from "../../replica/api/peer-call.ts";
+import type { PeerAddress } from "../../replica/api/peer-network.ts";
 import { toPlain } from "./convert.ts";
 import { errorFromWire, wireError } from "./errors.ts";
 import { groupHeader } from "./find.ts";
@@ -29,6 +30,47 @@ const unaryMethods = AdminService.methods.filter(
 
 const handlerOf = (service: Service, { localName }: DescMethod): Unary =>
   service[localName as keyof Service] as unknown as Unary;
+
+/** One peer call per method. Its request and its result are protobuf messages. */
+const adminCalls = new Map(unaryMethods.map((method) => [method.name, adminCallOf(method)]));
+
+function adminCallOf(method: DescMethod) {
+  const properties = { idempotent: false, timeoutMs: longCallMsMax };
+  return definePeerCall(
+    `admin.${method.name}`,
+    properties,
+    async (own: Service, bytes: Uint8Array) => {
+      const request = fromBinary(method.input, bytes);
+      try {
+        return toBinary(
+          method.output,
+          create(method.output, await handlerOf(own, method)(request)),
+        );
+      } catch (error) {
+        throw errorFromWire(wireError(error));
+      }
+    },
+  );
+}
+
+/**
+ * Finds a live node of a group.
+ * @param nodeId - Default: the leader, or any node if there is none.
+ * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER.
+ */
+export function nodeOfGroup(
+  { groups }: ClusterMembership,
+  group: number,
+  nodeId?: string,
+): PeerAddress {
+  const found = groups?.all.find((one) => one.group === group);
+  if (found === undefined) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
+  const alive = found.members.filter((one) => one.alive);
+  const named = alive.find((one) => one.nodeId === nodeId);
+  const member = nodeId === undefined ? (found.leader ?? alive.at(0)) : named;
+  if (member === undefined) throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
+  return { ...member, group };
+}
 
 export class OtherGroups {
   private readonly cluster: ClusterMembership | null;
@@ -48,7 +90,7 @@ export class OtherGroups {
 
   /** Answers the other groups with `own`. @returns a service that also reaches them. */
   route(own: Service): Service {
-    if (this.cluster !== null) this.cluster.onAdmin = (request) => answer(own, request);
+    this.cluster?.peers.serve(own, [...adminCalls.values()]);
     const routed = unaryMethods.map((method) => [
       method.localName,
       async (request: Message, context: HandlerContext): Promise<Message> => {
@@ -75,27 +117,15 @@ export class OtherGroups {
   /** Calls a method at the leader of a group. */
   async call(group: number, method: DescMethod, request: Message): Promise<Message> {
     if (this.cluster === null) throw new StrongroomError("CLUSTER_NONE");
-    const writer = new ByteWriter().u8(method.name.length).bytes(Buffer.from(method.name));
-    const bytes = writer.bytes(toBinary(method.input, request)).finish();
+    const call = adminCalls.get(method.name);
+    assert(call !== undefined, "the method is not forwarded");
+    const node = nodeOfGroup(this.cluster, group);
     try {
-      return fromBinary(method.output, await this.cluster.administer(group, bytes));
+      const reply = await this.cluster.peers.atNode(node, call, toBinary(method.input, request));
+      return fromBinary(method.output, reply);
     } catch (cause) {
       if (!("requestId" in request) || !isStrongroomError(cause, "PEER_UNREACHABLE")) throw cause;
       throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `no reply of group ${group}`, { cause });
     }
-  }
-}
-
-async function answer(own: Service, bytes: Buffer): Promise<Buffer> {
-  const reader = new ByteReader(bytes);
-  const name = reader.bytes(reader.u8()).toString();
-  const method = unaryMethods.find((one) => one.name === name);
-  if (method === undefined) throw new StrongroomError("ADMIN_REQUEST_INVALID", "no such method");
-  const request = fromBinary(method.input, bytes.subarray(1 + name.length));
-  try {
-    const response = create(method.output, await handlerOf(own, method)(request));
-    return Buffer.from(toBinary(method.output, response));
-  } catch (error) {
-    throw errorFromWire(wireError(error));
   }
 }

@@ -94,7 +94,7 @@ test("statistics: every counter exists from the start", async () => {
     engine: node.engine,
     host: nodeHost(() => {}),
     audit: noAudit,
-    relay: null,
+    cluster: null,
   });
   const sqs = { ...queues.counters, connections: 0 };
   const { text } = await metricsPage(node, () => ({ ...commandMetrics(redis), sqs }))();

@@ -3,8 +3,9 @@
  * @module
  */
 
-import { StrongroomError } from "../../base/errors.ts";
-import type { ClusterView } from "../../replica/api/peer-api.ts";
+import type { ClusterMembership, ClusterView } from "../../replica/api/peer-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
+import type { Peers } from "../../replica/api/peers.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import type {
   ClusterAccess,
@@ -20,47 +21,55 @@ import { Progress } from "./progress.ts";
 import { Publisher, publishService } from "./publish.ts";
 import { relayService } from "./relay/incoming.ts";
 import { OutgoingRelay, type RelayNetwork } from "./relay/outgoing.ts";
-import { answering, call, indexBytes, readIndex } from "./request.ts";
 import { serviceNumbers } from "./services.ts";
 import { SubscriptionReport, subscriptionsService } from "./subscriptions.ts";
+
+const appliedCall = definePeerCall(
+  "applied",
+  { idempotent: true },
+  async ({ engine }: RedisServer) => engine.status().appliedIndex,
+);
+
+/** Asks the leader to hand over to the incarnation in the request. */
+const resignCall = definePeerCall(
+  "resign",
+  { idempotent: false },
+  (view: ClusterView, successor: string) => view.resign(String(successor)),
+);
 
 export class ClusterConnections implements ClusterAccess, RelayNetwork {
   readonly view: ClusterView;
   noLeaderMs = Number.NEGATIVE_INFINITY;
-  private readonly peers: PeerConnections;
+  private readonly network: PeerConnections;
+  private readonly peers: Peers;
   private readonly relays = new Set<OutgoingRelay>();
   /** By incarnation. */
   private readonly publishers = new Map<string, Publisher>();
   private readonly progress: Progress;
   private report: SubscriptionReport | null = null;
 
-  constructor(peers: PeerConnections, view: ClusterView) {
-    this.peers = peers;
+  constructor(network: PeerConnections, view: ClusterMembership) {
+    this.network = network;
+    this.peers = view.peers;
     this.view = view;
-    peers.busyNode = () => (view.leader?.isBusy ? view.leader.nodeId : null);
+    network.busyNode = () => (view.leader?.isBusy ? view.leader.nodeId : null);
     view.onChange(() => this.update());
     view.groups?.onChange(() => this.update());
     this.progress = new Progress(
       () => this.others,
-      async (member) =>
-        readIndex(await call(await this.connect(member), serviceNumbers.applied, Buffer.alloc(0))),
+      (member) => view.peers.atNode(member, appliedCall),
     );
   }
 
   /** Offers the services of this server to the other nodes. */
   serve(server: RedisServer): void {
-    this.peers.serve(serviceNumbers.relay, relayService(server));
-    this.peers.serve(serviceNumbers.publish, publishService(server.pubsub));
-    this.peers.serve(serviceNumbers.subscriptions, subscriptionsService(server.pubsub));
+    this.network.serve(serviceNumbers.relay, relayService(server));
+    this.network.serve(serviceNumbers.publish, publishService(server.pubsub));
+    this.network.serve(serviceNumbers.subscriptions, subscriptionsService(server.pubsub));
     this.report = new SubscriptionReport(server.pubsub, (leader) => this.connect(leader));
     this.update();
-    const applied = async () => indexBytes(server.engine.status().appliedIndex);
-    this.peers.serve(serviceNumbers.applied, answering(applied));
-    const resign = async (successor: Buffer) => {
-      await this.view.resign(successor.toString());
-      return Buffer.alloc(0);
-    };
-    this.peers.serve(serviceNumbers.resign, answering(resign));
+    this.peers.serve(server, [appliedCall]);
+    this.peers.serve(this.view, [resignCall]);
   }
 
   private update(): void {
@@ -93,7 +102,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   }
 
   connect(member: Member): Promise<PeerLink> {
-    return this.peers.linkTo(undefined, member);
+    return this.network.linkTo(member);
   }
 
   ended(relay: OutgoingRelay): void {
@@ -108,7 +117,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
 
   publishBeyond(channel: string, message: Buffer): void {
     for (const { group, member } of this.beyond)
-      this.publisher(member, () => this.peers.linkTo(group, member)).send(
+      this.publisher(member, () => this.network.linkTo({ ...member, group })).send(
         "channels",
         channel,
         message,
@@ -132,11 +141,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   async handOver(): Promise<void> {
     const { view } = this;
     if (view.leads) await view.resign();
-    else if (view.leader === null) throw new StrongroomError("CLUSTER_NO_LEADER");
-    else {
-      const successor = Buffer.from(view.self.incarnation);
-      await call(await this.connect(view.leader), serviceNumbers.resign, successor);
-    }
+    else await this.peers.atLeader(resignCall, view.self.incarnation, { waitMs: 0 });
   }
 
   close(): void {

@@ -6,7 +6,7 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 
-const version = 1;
+const version = 2;
 
 export interface Greeting {
   readonly version: number;

@@ -11,13 +11,13 @@ import { afterEach, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
-import type { GroupKeys, PeerCalls, PeerKeys } from "../../replica/api/peer-api.ts";
+import type { GroupKeys, LocalPeer, PeerKeys } from "../../replica/api/peer-network.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
-import { aheadBytesMax } from "./calls.ts";
 import { decodeError } from "./errors.ts";
 import { frameTypes } from "./frames.ts";
 import { checkGreeting } from "./greeting.ts";
 import { PeerConnections } from "./network.ts";
+import { aheadBytesMax } from "./snapshot-stream.ts";
 import { windowBytes } from "./stream.ts";
 import { PeerTls } from "./tls.ts";
 
@@ -29,25 +29,21 @@ afterEach(async () => {
   for (const each of opened.splice(0)) await each.close();
 });
 
-const calls: PeerCalls = {
-  propose: async (request) => {
+type Answers = Pick<LocalPeer, "answer" | "snapshots">;
+
+const calls: Answers = {
+  answer: async (request) => {
     if (request.length === 0) throw new StrongroomError("NODE_STOPPING", "a detail");
-    return request.length as LogIndex;
+    return request;
   },
-  status: async () => ({ nodeId: "b" }) as never,
-  position: async (others) => ({ position: others[0] }) as never,
-  digest: () => Promise.reject(new StrongroomError("PEER_BEHIND")),
-  adopt: async () => {},
-  durable: async () => 7 as LogIndex,
-  slots: async (request) => request,
-  admin: async (request) => request,
-  changeUsers: async (changes) => changes.length > 0,
-  leave: async () => {},
-  keys: async (operation, args) => ({ operation, args }),
-  async *snapshot({ from }) {
-    for (let n = 0; n < from; n++) yield Buffer.alloc(100_000, n);
-  },
+  snapshots: { async *snapshot() {} },
 };
+
+/** Makes one call, and returns the reply as text. */
+async function ask(from: PeerConnections, to: Member, request = "ping"): Promise<string> {
+  const sent = (await from.connect(to))(Buffer.from(request));
+  return String(await sent.reply.finally(sent.close));
+}
 
 function member(nodeId: string, port: number): Member {
   const address = `${host}:${port}`;
@@ -81,7 +77,7 @@ async function node(nodeId: string, port: number, sharedKey = key, answers = cal
   const network = new PeerConnections({ host, port });
   opened.push(network);
   const keys = new TestKeys(sharedKey);
-  await network.open({ nodeId, keys, calls: answers });
+  await network.open({ nodeId, keys, ...answers });
   return Object.assign(network, { keys });
 }
 
@@ -91,15 +87,15 @@ test("a rotation ends the connections under the old key, and only those", async 
   const thief = await node("t", 22212);
   const next = Buffer.alloc(32, 8);
   const to = member("b", 22211);
-  const stolen = await thief.linkTo(undefined, to);
+  const stolen = await thief.linkTo(to);
   b.keys.set(1, { 1: key, 2: next });
   a.keys.set(2, { 2: next });
-  const kept = await a.linkTo(undefined, to);
-  expect(await thief.to(to).durable()).toBe(7);
+  const kept = await a.linkTo(to);
+  expect(await ask(thief, to)).toBe("ping");
   b.keys.set(2, { 2: next });
   await until(() => stolen.lost);
-  await expect(thief.to(to).durable()).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
-  expect(await a.to(to).durable()).toBe(7);
+  await expect(ask(thief, to)).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
+  expect(await ask(a, to)).toBe("ping");
   expect(kept.lost).toBe(false);
   a.keys.set(3, { 3: Buffer.alloc(32, 9) });
   expect(kept.lost).toBe(true);
@@ -118,28 +114,44 @@ test("a TLS session under an old key cannot be resumed", async () => {
 test("calls return replies, and errors with their code and detail", async () => {
   const a = await node("a", 22210);
   await node("b", 22211);
-  const b = a.to(member("b", 22211));
-  expect(await b.propose(Buffer.alloc(1000))).toBe(1000);
-  expect(await b.status()).toEqual({ nodeId: "b" });
-  expect(await b.durable()).toBe(7);
-  expect(await b.keys("rotate", ["id", 1])).toEqual({ operation: "rotate", args: ["id", 1] });
+  const b = member("b", 22211);
+  expect(await ask(a, b, "x".repeat(100_000))).toHaveLength(100_000);
   const refused = { code: "NODE_STOPPING", message: "[NODE_STOPPING] a detail" };
-  await expect(b.propose(Buffer.alloc(0))).rejects.toMatchObject(refused);
+  await expect(ask(a, b, "")).rejects.toMatchObject(refused);
+});
+
+test("the called node learns when the caller closes a call, but not before", async () => {
+  const signals: AbortSignal[] = [];
+  const answer: Answers["answer"] = async (request, signal) => {
+    signals.push(signal);
+    return request;
+  };
+  const a = await node("a", 22210);
+  await node("b", 22211, key, { ...calls, answer });
+  const b = member("b", 22211);
+  const sent = (await a.connect(b))(Buffer.from("first"));
+  await sent.reply;
+  await ask(a, b);
+  expect(signals[0].aborted).toBe(false);
+  sent.close();
+  await until(() => signals[0].aborted);
 });
 
 test("a snapshot is sent only as fast as the receiver reads", async () => {
   let made = 0;
-  const counting: PeerCalls = {
+  const counting: Answers = {
     ...calls,
-    async *snapshot() {
-      for (; made < 100; made++) yield Buffer.alloc(100_000, made);
+    snapshots: {
+      async *snapshot() {
+        for (; made < 100; made++) yield Buffer.alloc(100_000, made);
+      },
     },
   };
   const a = await node("a", 22210);
   await node("b", 22211, key, counting);
   let received = 0;
   const need = { from: 100 as LogIndex, position: { index: 0, session: "" } };
-  for await (const chunk of a.to(member("b", 22211)).snapshot(need)) {
+  for await (const chunk of a.snapshot(member("b", 22211), need, new Map())) {
     if (received === 0) await pause(100);
     expect(chunk.equals(Buffer.alloc(100_000, received++))).toBe(true);
     expect((made - received) * 100_000).toBeLessThan(aheadBytesMax + 2 * windowBytes);
@@ -165,16 +177,16 @@ test("a connection whose handshake ends after the close does not delay the close
 test("a node with another key is refused", async () => {
   const a = await node("a", 22210);
   await node("b", 22211, Buffer.alloc(32, 8));
-  const b = a.to(member("b", 22211));
-  await expect(b.status()).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
+  const b = member("b", 22211);
+  await expect(ask(a, b)).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
 });
 
 test("a connection for another node is refused, also one that returns to its sender", async () => {
   const a = await node("a", 22210);
   await node("c", 22211);
-  await expect(a.to(member("b", 22211)).status()).rejects.toMatchObject({ code: "PEER_REFUSED" });
-  await expect(a.to(member("b", 22210)).status()).rejects.toMatchObject({ code: "PEER_REFUSED" });
-  await expect(a.to(member("a", 22210)).status()).rejects.toMatchObject({ code: "PEER_REFUSED" });
+  await expect(ask(a, member("b", 22211))).rejects.toMatchObject({ code: "PEER_REFUSED" });
+  await expect(ask(a, member("b", 22210))).rejects.toMatchObject({ code: "PEER_REFUSED" });
+  await expect(ask(a, member("a", 22210))).rejects.toMatchObject({ code: "PEER_REFUSED" });
 });
 
 test("a client without the key gets no session, with any version of TLS", async () => {
@@ -233,14 +245,14 @@ async function recorder(port: number, target: number) {
 
 test("a recorded connection shows no content, and sending it again has no effect", async () => {
   let proposals = 0;
-  const counting: PeerCalls = {
+  const counting: Answers = {
     ...calls,
-    propose: async () => ++proposals as LogIndex,
+    answer: async () => Buffer.of(++proposals),
   };
   const a = await node("a", 22210);
   await node("b", 22211, key, counting);
   const { recorded } = await recorder(22212, 22211);
-  await a.to(member("b", 22212)).propose(Buffer.from("a secret request"));
+  await ask(a, member("b", 22212), "a secret request");
   expect(proposals).toBe(1);
   const bytes = Buffer.concat(recorded);
   expect(bytes.includes("a secret request")).toBe(false);
@@ -261,11 +273,11 @@ test.each([
   const b = await node("b", 22211);
   const events = { message: () => {}, closed: () => {} };
   b.serve(100, (request) => JSON.parse(request.toString()) && events);
-  const link = await a.linkTo(undefined, member("b", 22211));
+  const link = await a.linkTo(member("b", 22211));
   link.open(100, Buffer.from("{}"), events);
   link.send(type, stream, Buffer.from(payload));
   await until(() => link.lost);
-  expect(await a.to(member("b", 22211)).durable()).toBe(7);
+  expect(await ask(a, member("b", 22211))).toBe("ping");
 });
 
 test("a greeting or an error with other types is refused", () => {
@@ -275,27 +287,30 @@ test("a greeting or an error with other types is refused", () => {
 });
 
 test("a lost connection ends its calls, and the next call opens another one", async () => {
-  const waiting: PeerCalls = { ...calls, durable: () => new Promise(() => {}) };
+  const waiting: Answers = {
+    ...calls,
+    answer: async (request) => (String(request) === "wait" ? new Promise(() => {}) : request),
+  };
   const a = await node("a", 22210);
   await node("b", 22211, key, waiting);
   const { cut } = await recorder(22212, 22211);
-  const b = a.to(member("b", 22212));
-  await b.status();
-  const pending = b.durable();
+  const b = member("b", 22212);
+  await ask(a, b);
+  const pending = ask(a, b, "wait");
   setTimeout(cut, 20);
   await expect(pending).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
-  expect(await b.status()).toEqual({ nodeId: "b" });
+  expect(await ask(a, b)).toBe("ping");
 });
 
 test("a connection that is being closed takes no new calls with it", async () => {
   const a = await node("a", 22210);
   await node("b", 22211);
-  const connected = () => a.linkTo(undefined, member("b", 22211));
+  const connected = () => a.linkTo(member("b", 22211));
   const link = await connected();
   link.end(new StrongroomError("PEER_UNREACHABLE"));
   const closed = new Promise((resolve) => {
-    link.open(2, Buffer.alloc(0), { message: () => {}, closed: resolve });
+    link.open(1, Buffer.alloc(0), { message: () => {}, closed: resolve });
   });
   expect(await closed).toMatchObject({ code: "PEER_UNREACHABLE" });
-  expect(await a.to(member("b", 22211)).status()).toEqual({ nodeId: "b" });
+  expect(await ask(a, member("b", 22211))).toBe("ping");
 });

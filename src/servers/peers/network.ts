@@ -7,13 +7,20 @@
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import type { LocalPeer, PeerCalls, PeerNetwork } from "../../replica/api/peer-api.ts";
-import type { Member } from "../../storage/log/cluster-log.ts";
-import { callServices, RemoteCalls } from "./calls.ts";
+import type {
+  HeldFiles,
+  LocalPeer,
+  PeerAddress,
+  PeerNetwork,
+  SentRequest,
+  SnapshotNeed,
+} from "../../replica/api/peer-network.ts";
+import { callService, sendRequest } from "./call-stream.ts";
 import { checkGreeting } from "./greeting.ts";
 import { type LinkServer, PeerLink } from "./link.ts";
 import { RemoteNode } from "./remote.ts";
-import type { Service } from "./services.ts";
+import { type Service, serviceNumbers } from "./services.ts";
+import { receiveChunks, snapshotService } from "./snapshot-stream.ts";
 import type { PeerStream, StreamEvents } from "./stream.ts";
 import { PeerTls, serverOptions } from "./tls.ts";
 
@@ -58,11 +65,12 @@ export class PeerConnections implements PeerNetwork {
 
   /** @throws SERVER_LISTEN_FAILED. */
   async open(peer: LocalPeer): Promise<void> {
-    const { nodeId, keys, calls } = peer;
+    const { nodeId, keys } = peer;
     const { host, port } = this.options;
     this.local = peer;
     keys.onChange(() => this.dropOldLinks());
-    for (const [number, service] of callServices(calls)) this.serve(number, service);
+    this.serve(serviceNumbers.call, callService(peer));
+    this.serve(serviceNumbers.snapshot, snapshotService(peer.snapshots));
     const options = serverOptions((socket, identity) => {
       const tls = this.ownKey(identity);
       if (tls !== null) this.handshakes.set(socket, identity);
@@ -132,16 +140,17 @@ export class PeerConnections implements PeerNetwork {
     return { message: () => {}, closed: () => {} };
   }
 
-  to(member: Member, group?: number): PeerCalls {
-    return new RemoteCalls(() => this.linkTo(group, member));
+  async connect(to: PeerAddress): Promise<(request: Buffer) => SentRequest> {
+    const link = await this.linkTo(to);
+    return (request) => sendRequest(link, request);
   }
 
-  /**
-   * Connects to another node, unless there is a connection.
-   * @param group - Undefined: that of this node.
-   * @throws PEER_UNREACHABLE.
-   */
-  async linkTo(group: number | undefined, { nodeId, peerAddress }: Member): Promise<PeerLink> {
+  async *snapshot(from: PeerAddress, need: SnapshotNeed, held: HeldFiles): AsyncGenerator<Buffer> {
+    yield* receiveChunks(await this.linkTo(from), need, held);
+  }
+
+  /** Connects to another node, unless there is already a connection. @throws PEER_UNREACHABLE. */
+  async linkTo({ group, nodeId, peerAddress }: PeerAddress): Promise<PeerLink> {
     const tls = this.activeKey(group);
     if (tls === null || this.local === null) throw noKeys();
     const name = `${group} ${nodeId} ${peerAddress}`;

@@ -2,14 +2,16 @@
  * Follows which entries the other nodes have applied, for WAIT, INFO and metrics.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+import { exponentialBackoff } from "../../base/retry.ts";
+import { withTimeout } from "../../base/timeout.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
 const pollMs = 1000;
 /** WAIT counts the replies so far after this time, because a node may be silent. */
 const replyMsMax = 100;
-/** WAIT asks again after these times in ms. The last one repeats. */
-const againMs = [1, 2, 5, 10, 20, 50];
+/** The delay before WAIT asks again. */
+const pollBackoff = exponentialBackoff(1, 50);
 
 export class Progress {
   private readonly others: () => readonly Member[];
@@ -57,17 +59,12 @@ export class Progress {
   /** See `ClusterAccess.applied`. */
   async wait(index: number, count: number, ms: number, gone: () => boolean): Promise<number> {
     const endMs = ms === 0 ? Number.POSITIVE_INFINITY : performance.now() + ms;
-    for (let turn = 0; ; turn++) {
-      const late = new AbortController();
+    for (let polls = 1; ; polls++) {
       const limit = Math.min(endMs - performance.now(), replyMsMax);
-      await Promise.race([
-        this.refresh(index),
-        delay(Math.max(limit, 0), null, { signal: late.signal }).catch(() => {}),
-      ]);
-      late.abort();
+      await withTimeout(keepAliveScheduler, Math.max(limit, 0), this.refresh(index));
       const reached = this.others().filter((member) => this.of(member) >= index).length;
       if (reached >= count || performance.now() >= endMs || gone()) return reached;
-      await delay(againMs[Math.min(turn, againMs.length - 1)]);
+      await keepAliveScheduler.delay(pollBackoff(polls));
     }
   }
 

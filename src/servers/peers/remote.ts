@@ -2,8 +2,11 @@
  * The connection to one other node. It is opened at the first request, and again after a loss.
  * @module
  */
+
 import { connect, type TLSSocket } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/timeout.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { frameTypes } from "./frames.ts";
 import { encodeGreeting } from "./greeting.ts";
 import { PeerLink } from "./link.ts";
@@ -64,18 +67,19 @@ export class RemoteNode {
 
 /** Waits for the end of the handshake. */
 async function secured(socket: TLSSocket, address: string): Promise<void> {
-  const timer = setTimeout(() => socket.destroy(new Error("timeout")), handshakeMsMax);
+  const handshake = new Promise<void>((resolve, reject) => {
+    socket.once("secureConnect", resolve);
+    socket.once("error", reject);
+    socket.once("close", () => reject(new Error("closed")));
+  });
   try {
-    await new Promise<void>((resolve, reject) => {
-      socket.once("secureConnect", resolve);
-      socket.once("error", reject);
-      socket.once("close", () => reject(new Error("closed")));
+    await withTimeout(keepAliveScheduler, handshakeMsMax, handshake, () => {
+      socket.destroy();
+      throw new Error("timeout");
     });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const detail = `${address}: ${code ?? message}`;
     throw new StrongroomError("PEER_UNREACHABLE", detail, { cause: error });
-  } finally {
-    clearTimeout(timer);
   }
 }

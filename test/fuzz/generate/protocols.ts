@@ -2,7 +2,7 @@
  * Broken input for the two ports of a node: RESP of clients, and the frames of other nodes.
  * @module
  */
-import { sharedOperations } from "../../../src/cluster/key-forwarding.ts";
+import { keyCalls } from "../../../src/cluster/key-forwarding.ts";
 import { frameTypes } from "../../../src/servers/peers/frames.ts";
 import { encodeAnswered, toFollower } from "../../../src/servers/peers/relay/messages.ts";
 import { serviceNumbers } from "../../../src/servers/peers/services.ts";
@@ -84,11 +84,36 @@ export class Protocols {
     return JSON.stringify(value, (_, part) => (c.once(rarity) ? this.anything() : part));
   }
 
+  /** The request of a peer call. Each `bytes` in it stands for two bytes behind the JSON text. */
+  private peerCall(): string {
+    const { c } = this;
+    const bytes = { $: 2 };
+    const args = c.list(c.below(4), () => this.anything());
+    const headers = { "x-amz-target": "AmazonSQS.ListQueues" };
+    const to = c.of(["on nopass ~* +@all", "", "(", "+foo", "on #0 \u0100"]);
+    const row = { name: c.of(["bob", "", "a b"]), from: "", to };
+    const [name, request] = c.of<[string, unknown]>([
+      [c.of(keyCalls).name, args],
+      [`sqs.${c.of(["list", "accessKeys"])}`, args],
+      [c.of(["status", "durable", "applied", "probe-keyring", "constructor"]), null],
+      [c.of(["digest", "proof"]), Number(edge(c))],
+      ["register-writer", bytes],
+      ["position", [position]],
+      ["adopt", { closure: "x", position, generation: 1 }],
+      ["change-users", [row]],
+      [
+        "sqs.request",
+        { method: "POST", url: "/", headers, from: "a", port: 1, isOpen: true, body: bytes },
+      ],
+      ["slots.write", { row, keys: [{ key: bytes, expireAt: 0, payload: bytes }] }],
+    ]);
+    const text = Buffer.from(this.json({ name, toLeader: c.once(2), request })).toString("latin1");
+    return bigEndian(text.length, 4) + text + "{}".repeat(text.split('"$"').length - 1);
+  }
+
   /** A request for a service, and the messages that follow it. */
   private call(service: number): string[] {
     const { c } = this;
-    const parts = (...texts: string[]): string =>
-      bigEndian(texts.length, 4) + texts.map((text) => bigEndian(text.length, 4) + text).join("");
     const message = (): string =>
       c.once(4) ? `\x01${this.json(session)}` : `\0${this.brokenRequest()}`;
     switch (service) {
@@ -98,29 +123,8 @@ export class Protocols {
         return ["", `${byte(c.below(3))}${bigEndian(c.once(2) ? 1 : edge(c), 4)}cx`];
       case serviceNumbers.snapshot:
         return [this.json([1, [["a", "b"]]])];
-      case serviceNumbers.keys: {
-        const args = c.list(c.below(4), () => this.anything());
-        return [this.json({ operation: c.of(sharedOperations), args })];
-      }
-      case serviceNumbers.position:
-        return [this.json([position])];
-      case serviceNumbers.digest:
-        return [this.json(Number(edge(c)))];
-      case serviceNumbers.adopt:
-        return [this.json({ closure: "x", position, generation: 1 })];
-      case serviceNumbers.users: {
-        const to = c.of(["on nopass ~* +@all", "", "(", "+foo", "on #0 \u0100"]);
-        return [this.json([{ name: c.of(["bob", "", "a b"]), from: "", to }])];
-      }
-      case serviceNumbers.queues: {
-        const headers = { "x-amz-target": "AmazonSQS.ListQueues" };
-        const request = { method: "POST", url: "/", headers, from: "a", port: 1, isOpen: true };
-        const name = c.of(["list", "accessKeys", "constructor"]);
-        const head = this.json(c.once(2) ? { request } : { name, args: [this.anything()] });
-        return [`${bigEndian(head.length, 4)}${head}{}`];
-      }
-      case serviceNumbers.slots:
-        return [parts(c.of(["state", "change", "begin", "time", "write"]), integer(c), "0-5")];
+      case serviceNumbers.call:
+        return [this.peerCall()];
       default:
         return [randomBytes(c, c.of([0, 1, 8, 40, 100]))];
     }
@@ -136,7 +140,12 @@ export class Protocols {
   private stream(): string {
     const { c } = this;
     const id = c.below(4);
-    const service = c.once(3) ? serviceNumbers.relay : c.of([...Object.values(serviceNumbers), 0]);
+    const service = c.of([
+      serviceNumbers.relay,
+      serviceNumbers.call,
+      serviceNumbers.call,
+      c.of([...Object.values(serviceNumbers), 0]),
+    ]);
     const [request, ...messages] = this.call(service);
     const error = this.json({ code: c.of(["PEER_REFUSED", "constructor"]), detail: "x" });
     const other = c.of([
@@ -153,7 +162,7 @@ export class Protocols {
     const { c } = this;
     const streams = c.list(1 + c.below(3), () => this.stream()).join("");
     if (!c.once(6)) return { kind: "peer", node, after: "greeting", bytes: streams };
-    const greeting = this.json({ version: 1, from: "x", to: `node-${node}` });
+    const greeting = this.json({ version: 2, from: "x", to: `node-${node}` });
     const bytes = this.frame(frameTypes.greeting, 0, greeting) + streams;
     return { kind: "peer", node, after: c.once(4) ? "nothing" : "tls", bytes };
   }

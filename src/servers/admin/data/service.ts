@@ -1,22 +1,21 @@
-// A call for another node:   0 u8 | length u32 | `Envelope`, as JSON | request, as protobuf
-// Its reply is the response, as protobuf. Calls of groups.ts never begin with 0.
 /**
  * The data service of data.proto. The node that gets a call checks the credentials and writes the
  * audit log. The node that answers it applies the ACL rules of its own group.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+
 import { create, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import type { Audit, AuditDetail } from "../../../audit/event.ts";
 import type { AuditPage } from "../../../audit/pages.ts";
-import { ByteReader, ByteWriter } from "../../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import { DataService } from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
+import { definePeerCall } from "../../../replica/api/peer-call.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
 import { callerKey } from "../auditing.ts";
 import { wireError } from "../errors.ts";
+import { nodeOfGroup } from "../groups.ts";
 import { endClient, listClients, listUsers, slowLog } from "./activity.ts";
 import { type Actor, actorOf, admit } from "./actor.ts";
 import { runBatch, type Share } from "./batch.ts";
@@ -46,6 +45,19 @@ const alone: Share = { groups: 1, msMax: 10_000 };
 /** The other node's own time limit ends first. */
 const slackMs = 1000;
 
+/** Runs a method of the data service. `request` and the result are protobuf messages. */
+const dataCall = definePeerCall(
+  "admin.data",
+  { idempotent: false },
+  async (
+    nodes: Nodes,
+    { envelope, request }: { envelope: Envelope; request: Uint8Array },
+  ): Promise<Uint8Array> => {
+    const { input, output } = DataService.method[envelope.name];
+    return toBinary(output, await nodes.answer(envelope, fromBinary(input, request)));
+  },
+);
+
 class Nodes {
   private readonly deps: DataDeps;
   private readonly cluster: ClusterMembership | null;
@@ -54,9 +66,7 @@ class Nodes {
   constructor(deps: DataDeps, cluster: ClusterMembership | null) {
     this.deps = deps;
     this.cluster = cluster;
-    if (cluster === null) return;
-    const others = cluster.onAdmin;
-    cluster.onAdmin = (bytes) => (bytes[0] === 0 ? this.receive(bytes) : others(bytes));
+    cluster?.peers.serve(this, [dataCall]);
   }
 
   get server(): RedisServer {
@@ -88,34 +98,21 @@ class Nodes {
   ): Promise<Response<N>> {
     if (this.cluster === null) throw new StrongroomError("CLUSTER_NONE");
     const { input, output } = DataService.method[envelope.name];
-    const head = Buffer.from(JSON.stringify(envelope));
-    const writer = new ByteWriter().u8(0).u32(head.length).bytes(head);
-    const bytes = writer.bytes(toBinary(input, request as never)).finish();
-    const timer = new AbortController();
-    const reply = await Promise.race([
-      this.cluster.administer(group, bytes, nodeId),
-      delay(envelope.msMax + slackMs, null, { signal: timer.signal }),
-    ])
-      .catch((error) =>
-        isStrongroomError(error, "PEER_UNREACHABLE") ? null : Promise.reject(error),
-      )
-      .finally(() => timer.abort());
-    if (reply !== null) return fromBinary(output, reply) as Response<N>;
-    const mayChange = envelope.name === "runCommands" || envelope.name === "endClient";
-    const code = mayChange ? "DATA_OUTCOME_UNKNOWN" : "DATA_UNAVAILABLE";
-    throw new StrongroomError(code, `group ${group}`);
+    const node = nodeOfGroup(this.cluster, group, nodeId);
+    const message = { envelope, request: toBinary(input, request as never) };
+    const options = { timeoutMs: envelope.msMax + slackMs };
+    try {
+      const reply = await this.cluster.peers.atNode(node, dataCall, message, options);
+      return fromBinary(output, reply) as Response<N>;
+    } catch (error) {
+      if (!isStrongroomError(error, "PEER_UNREACHABLE")) throw error;
+      const mayChange = envelope.name === "runCommands" || envelope.name === "endClient";
+      const code = mayChange ? "DATA_OUTCOME_UNKNOWN" : "DATA_UNAVAILABLE";
+      throw new StrongroomError(code, `group ${group}`);
+    }
   }
 
-  private async receive(bytes: Buffer): Promise<Buffer> {
-    const reader = new ByteReader(bytes.subarray(1));
-    const head = reader.bytes(reader.u32());
-    const envelope = JSON.parse(head.toString()) as Envelope;
-    const { input, output } = DataService.method[envelope.name];
-    const request = fromBinary(input, bytes.subarray(5 + head.length));
-    return Buffer.from(toBinary(output, await this.answer(envelope, request)));
-  }
-
-  private async answer<N extends Name>(envelope: Envelope<N>, request: Request<N>) {
+  async answer<N extends Name>(envelope: Envelope<N>, request: Request<N>) {
     const { server } = this;
     const { actor, name } = envelope;
     const own: { [M in Name]: (request: Request<M>) => object } = {
@@ -144,7 +141,6 @@ class Nodes {
   }
 }
 
-/** Call it after `adminHandlers`, with which it shares the calls of other nodes. */
 export function dataHandlers(
   deps: DataDeps,
   cluster: ClusterMembership | null,

@@ -2,8 +2,11 @@
  * A client of this node whose commands the leader runs.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
+
 import { StrongroomError } from "../../../base/errors.ts";
+import { retry } from "../../../base/retry.ts";
+import { withTimeout } from "../../../base/timeout.ts";
+import { keepAliveScheduler, systemScheduler } from "../../../platform/process/scheduler.ts";
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import type { Relay, RelayEvents, RelayedSession } from "../../redis/cluster-api.ts";
@@ -28,6 +31,7 @@ const retryMsMax = 50;
 const connectMsMax = 200;
 /** After a search in vain, others end at once for this long. */
 const knownMs = 1000;
+const noLeader = new StrongroomError("CLUSTER_NO_LEADER");
 
 /** The parts that all relayed clients share. */
 export interface RelayNetwork {
@@ -65,18 +69,16 @@ export class OutgoingRelay implements Relay, StreamEvents {
   }
 
   /** Opens a stream to the leader, as soon as there is one. */
-  private async search(): Promise<void> {
-    const { view } = this.network;
-    while (!this.ended && this.stream === null) {
-      const { leader, self } = view;
-      const isOther = leader !== null && leader.incarnation !== self.incarnation;
+  private search(): Promise<void> {
+    const policy = { backoff: () => this.retryMs, retryIf: () => true };
+    return retry({ scheduler: keepAliveScheduler }, policy, async () => {
+      const { view } = this.network;
+      if (this.ended || this.stream !== null) return;
       if (view.leads && !view.isStalled)
-        this.end(new StrongroomError("PEER_UNREACHABLE", "this node leads now"));
+        this.end(new StrongroomError("PEER_UNREACHABLE", "this node is now the leader"));
       else if (this.attempts++ > 0 && performance.now() > this.endMs) this.fail();
-      // A node with data of another history must not hide that from its clients.
-      else if (isOther && self.waits !== true && (await this.open(leader))) return;
-      else await delay(this.retryMs);
-    }
+      else await this.open();
+    });
   }
 
   private get retryMs(): number {
@@ -85,20 +87,21 @@ export class OutgoingRelay implements Relay, StreamEvents {
 
   private fail(): void {
     this.network.noLeaderMs = performance.now();
-    this.end(new StrongroomError("CLUSTER_NO_LEADER"));
+    this.end(noLeader);
   }
 
-  private async open(leader: Member): Promise<boolean> {
-    const link = await Promise.race([
-      this.network.connect(leader).catch(() => null),
-      // A machine that is down does not answer. Another node may lead in the meantime.
-      delay(connectMsMax, null, { ref: false }),
-    ]);
-    if (link === null || this.ended) return false;
+  /** @throws if there is no other leader, or if it cannot be reached. */
+  private async open(): Promise<void> {
+    const { leader, self } = this.network.view;
+    // A node whose data belongs to another history must not hide that from its clients.
+    if (leader === null || leader.incarnation === self.incarnation || self.waits) throw noLeader;
+    // A machine that is down does not answer, and another node may take over in the meantime.
+    const link = await withTimeout(systemScheduler, connectMsMax, this.network.connect(leader));
+    if (link === undefined) throw noLeader;
+    if (this.ended) return;
     this.target = leader.incarnation;
     const request = Buffer.from(JSON.stringify(this.session));
     this.stream = link.open(serviceNumbers.relay, request, this);
-    return true;
   }
 
   /** Called when the leader may have changed. */

@@ -129,7 +129,8 @@ export class RelayPair {
 
   /** Delivers some frames, and runs the jobs of both nodes. */
   async deliver(count = Number.POSITIVE_INFINITY): Promise<void> {
-    for (let n = 0; n < 5; n++) await Promise.resolve();
+    // A new relay opens its stream after a chain of promises.
+    for (let n = 0; n < 20; n++) await Promise.resolve();
     for (let n = 0; n < count && this.frames.length > 0; n++) {
       this.frames.shift()?.();
       this.leader.host.settle();

@@ -4,9 +4,11 @@
  * port need it. docs/decisions/0118-queues.md.
  * @module
  */
+
 import type { Audit } from "../../../audit/event.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { CommandEngine } from "../../../replica/api/engine-api.ts";
+import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import type { QueueCounters, QueueOperations } from "../../../replica/api/queue-api.ts";
 import { queueActions, queueCommandName } from "../../../state/acl/queue-actions.ts";
 import { actions } from "../actions/index.ts";
@@ -20,28 +22,18 @@ import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
 import { authenticate, unauthenticatedError } from "./authenticate.ts";
 import { asSqsError } from "./failures.ts";
+import { forwardedOperations, forwardRequest, queueCalls, queueGroup } from "./forwarding.ts";
 import { queueOperations } from "./operations.ts";
 
 /** The contents of the messages in replies that one user has not read yet. */
 const replyBytesMax = 20 << 20;
 
-export type OperationName = keyof QueueOperations;
-
-/** The way to the leader of group 0. Its calls return null if this node has become that leader. */
-export interface QueueRelay {
-  readonly isHome: boolean;
-  /** @throws CLUSTER_NO_LEADER, QUEUE_OUTCOME_UNKNOWN. */
-  request(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null>;
-  /** @throws the same, and the errors of the operation. */
-  operate(name: OperationName, args: readonly unknown[]): Promise<{ result: unknown } | null>;
-}
-
 export interface SqsOptions {
   readonly engine: CommandEngine;
   readonly host: SqsHost;
   readonly audit: Audit;
-  /** Null: the node is no member of a cluster. */
-  readonly relay: QueueRelay | null;
+  /** Null if the node is not a member of a cluster. */
+  readonly cluster: Pick<ClusterMembership, "peers" | "onChange"> | null;
 }
 
 export class SqsService {
@@ -59,7 +51,7 @@ export class SqsService {
   private isClosed = false;
 
   constructor(options: SqsOptions) {
-    const { host, relay } = options;
+    const { host, cluster } = options;
     let current = options.engine;
     const engine = (): CommandEngine => current;
     const requireOpen = (): void => {
@@ -71,15 +63,11 @@ export class SqsService {
     this.options = options;
     this.parts = { engine, requireOpen, polling, host, ids: new Ids(host.random), limiter, counts };
     this.own = queueOperations(this.parts);
-    const routed = Object.entries(this.own).map(([name, run]) => [
-      name,
-      async (...args: unknown[]) => {
-        const far =
-          relay?.isHome === false ? await relay.operate(name as OperationName, args) : null;
-        return far === null ? run(...args) : far.result;
-      },
-    ]);
-    this.operations = Object.fromEntries(routed);
+    this.operations = cluster === null ? this.own : forwardedOperations(cluster.peers);
+    cluster?.peers.serve(this, queueCalls);
+    cluster?.onChange(() => {
+      if (!cluster.peers.leads(queueGroup)) this.endWaits();
+    });
     this.detach = current.attach({
       replaced: (next) => {
         current = next;
@@ -125,11 +113,10 @@ export class SqsService {
 
   /** Answers a request at any node. Never throws. */
   answer(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
-    const { relay } = this.options;
-    if (relay === null || relay.isHome) return this.answerHere(request, exchange);
-    return relay.request(request, exchange).then(
-      (reply) => reply ?? this.answerHere(request, exchange),
-      (error) => this.refuse(request.headers, error),
+    const peers = this.options.cluster?.peers;
+    if (peers === undefined || peers.leads(queueGroup)) return this.answerHere(request, exchange);
+    return forwardRequest(peers, request, exchange).catch((error) =>
+      this.refuse(request.headers, error),
     );
   }
 

@@ -64,7 +64,7 @@ export class TestQueues {
     this.test = test;
     const host = { ...nodeHost((error) => this.bugs.push(error)), clock: this.clock };
     const audit = { note: (event: AuditEvent) => void this.audited.push(event) };
-    this.service = new SqsService({ engine: this.test.node.engine, host, audit, relay: null });
+    this.service = new SqsService({ engine: this.test.node.engine, host, audit, cluster: null });
     return this;
   }
 

@@ -1,0 +1,79 @@
+/**
+ * Forwards SQS requests and queue operations to the leader of group 0. Hazard: a request that is
+ * sent twice could add a message twice, so only reads are declared idempotent.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
+import { definePeerCall } from "../../../replica/api/peer-call.ts";
+import type { Peers } from "../../../replica/api/peers.ts";
+import type { QueueOperations } from "../../../replica/api/queue-api.ts";
+import { Exchange, type SqsReply, type SqsRequest } from "../protocol/http.ts";
+
+/** The group that owns all queues. */
+export const queueGroup = 0;
+
+/** The SQS service of the node that runs a call. */
+interface LocalQueues {
+  readonly own: QueueOperations;
+  answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply>;
+}
+
+/** The exchange lasts until the client has read the reply or has disconnected. */
+const requestCall = definePeerCall(
+  "sqs.request",
+  { idempotent: false },
+  async (queues: LocalQueues, request: SqsRequest, signal): Promise<SqsReply> => {
+    const exchange = new Exchange();
+    signal.addEventListener("abort", exchange.close);
+    const reply = await queues.answerHere(request, exchange);
+    return { ...reply, body: Buffer.from(reply.body) };
+  },
+);
+
+type Operation = (...args: unknown[]) => Promise<unknown>;
+
+const isIdempotent: Record<keyof QueueOperations, boolean> = {
+  list: true,
+  peek: true,
+  send: false,
+  purge: false,
+  redrive: false,
+  createAccessKey: false,
+  accessKeys: true,
+  hasAccessKey: true,
+  deleteAccessKey: false,
+};
+
+const operationCalls = Object.entries(isIdempotent).map(([name, idempotent]) => ({
+  name,
+  call: definePeerCall(`sqs.${name}`, { idempotent }, ({ own }: LocalQueues, args: unknown[]) =>
+    (own[name as keyof QueueOperations] as Operation)(...args),
+  ),
+}));
+
+export const queueCalls = [requestCall, ...operationCalls.map(({ call }) => call)];
+
+const outcomeUnknown = new StrongroomError("QUEUE_OUTCOME_UNKNOWN");
+
+function explainFailure(error: unknown): never {
+  if (isStrongroomError(error, "PEER_UNREACHABLE")) throw outcomeUnknown;
+  if (!isStrongroomError(error, "CLUSTER_NO_LEADER")) throw error;
+  throw new StrongroomError("CLUSTER_NO_LEADER", `group ${queueGroup}, which owns the queues`);
+}
+
+/** @throws CLUSTER_NO_LEADER, QUEUE_OUTCOME_UNKNOWN. */
+export function forwardRequest(peers: Peers, request: SqsRequest, exchange: Exchange) {
+  const client = new AbortController();
+  exchange.onClose(() => client.abort(outcomeUnknown));
+  const options = { signal: client.signal, keepOpen: true };
+  return peers.atGroup(queueGroup, requestCall, request, options).catch(explainFailure);
+}
+
+/** Returns operations that run on the leader. They also throw the errors of `forwardRequest`. */
+export function forwardedOperations(peers: Peers): QueueOperations {
+  const forwarded = operationCalls.map(({ name, call }) => [
+    name,
+    (...args: unknown[]) => peers.atGroup(queueGroup, call, args).catch(explainFailure),
+  ]);
+  return Object.fromEntries(forwarded);
+}
