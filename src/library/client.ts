@@ -213,7 +213,7 @@ export class LibraryClient implements Client {
     const specs = all.flatMap((each) => ("entry" in each ? [] : [each.spec]));
     const writes = specs.some(isWrite);
     // The size estimate for a copy must take the earlier writes into account.
-    const copies = specs.some(({ changes }) => changes === "copies");
+    const copies = specs.some(({ cost }) => cost.changes === "copies");
     return this.enqueue((call) => {
       if ((writes && engine.busy) || ((!writes || copies) && !this.idle)) return false;
       const queued = all.map((each) => this.queued(user, db, each));

@@ -252,7 +252,7 @@ export class GroupEngine implements Engine {
     const parsed = spec.parse(args);
     if (spec.runsScripts) this.beginScripts(user);
     const isReading =
-      spec.readsNothing?.(parsed) !== true &&
+      spec.preload.readsNothing?.(parsed) !== true &&
       this.proposes &&
       !this.loader.skips(spec, parsed, args);
     if (isReading && !this.load(spec, parsed, db, args, wait)) return;

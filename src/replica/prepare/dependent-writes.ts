@@ -81,7 +81,7 @@ export class DependentWrites {
     const servesWaiters = movingNames.has(spec.name) && (isAwaited || this.pendingWaits.length > 0);
     const isIndependent =
       independentGroups.has(spec.group ?? "") || independentNames.has(spec.name);
-    const isAppending = spec.appends?.(parsed) === true;
+    const isAppending = spec.preload.appends?.(parsed) === true;
     // A change of one key decides what a command does with the others.
     const followsOtherKeys = this.keys > 1 && (this.commands > 1 || this.pending.writes > 0);
     const isUnforeseen =

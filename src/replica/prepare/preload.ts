@@ -1,15 +1,31 @@
 /**
- * Loads the records that a write needs before it is proposed. Once a write is in the log it must be
- * applied, and an unreadable record would then halt the node, because every replica must give the
- * same reply. Here the write only fails for one client, and nothing has changed. Hazard: one
- * corrupted record and one ordinary write could stop the whole node.
+ * Prepares a write before it is proposed. Once a write is in the log, every replica must apply it
+ * and give the same reply, so an unreadable record would halt the node. Here the write only fails
+ * for one client, and nothing has changed yet.
+ * Hazard: one corrupted record and one ordinary write could stop the whole node.
  *
- * A collection with pages loads those that the write will need: the write runs once without
- * changing anything. If that dry run may be inexact, all pages are checked (dependent-writes.ts).
- * The same run estimates the work and the changes of the whole request, and refuses a request that
- * a limit could stop halfway. It is not necessary for a collection of moderate size whose pages are
- * all in memory, nor for a transaction that uses few bytes. While all records are in memory, a long
- * run on collections of moderate size ends early, and their sizes give the estimate.
+ * The parts of this folder, in the order in which a write meets them:
+ * - `admission.ts` and `shared-space.ts` refuse it if the node does not lead, or has no room.
+ * - `plan.ts` decides whether it is proposed at once, after loading its keys, or after a dry run.
+ * - This file loads the keys and performs the dry run, which executes the command without changing
+ *   anything. The dry run loads the pages of large collections, and measures work and changes.
+ * - `dry-run-commands.ts` does the same for the commands that a script calls.
+ * - `served-waiters.ts` finds the blocked clients that the write may serve, whose keys count too.
+ * - `dependent-writes.ts` detects that a dry run may be inexact because of the writes in flight,
+ *   and `page-check.ts` then checks all pages of the collection.
+ * - `cold-reads.ts` parks the client while a record is read from the disk. The write then starts
+ *   again from the beginning.
+ *
+ * Lifetimes: the engine has one of each part. Preparation is synchronous, so `WritePreloader`
+ * reuses its state: `begin` resets it for a request, and `loadKeys` for a command. What must
+ * outlast the request is kept until the write is applied: the estimate and the marks of its batch,
+ * and the notes of `DependentWrites`, `ServedWaiters` and the dry-run keyspace.
+ *
+ * Invariants:
+ * - Preparation changes no replicated state, and a refused request leaves no notes behind.
+ * - A request that a limit could stop halfway is refused here.
+ * - A write that relies on resident pages without reading them marks its batch with `keeps`.
+ * docs/decisions/0080-load-before-propose.md.
  * @module
  */
 
@@ -55,23 +71,25 @@ import { commandErrorOf } from "./admission.ts";
 import { DependentWrites } from "./dependent-writes.ts";
 import { DryRunCommands, type LoadKeys } from "./dry-run-commands.ts";
 import { PageCheck } from "./page-check.ts";
+import {
+  canSkip,
+  collectionBytesMax,
+  directWideBytesMax,
+  isLight,
+  isWide,
+  mayBeLight,
+  planWrite,
+  resultPerByteMax,
+  unitsPerArgumentMax,
+  unitsPerByteMax,
+  type WriteMemory,
+  type WritePlan,
+  type WriteSizes,
+} from "./plan.ts";
 import { ServedWaiters } from "./served-waiters.ts";
 
 /** A write is applied within this time. The decision must stay valid as long. */
 const applyMsMax = 60_000;
-/** A write to a larger collection always gets a dry run, because it may change too much. */
-const directBytesMax = 64 << 20;
-/** The same for a write that may pass or copy the whole collection. */
-const directRangeBytesMax = 1 << 20;
-/** A write with more arguments may change too many pages to go without an estimate. */
-const shortArgumentsMax = 64;
-/**
- * The most units that a write without a dry run can spend: for a byte of its keys, and besides.
- */
-const unitsPerByteMax = 16;
-const unitsPerArgumentMax = 65_536;
-/** The most bytes that it changes for a byte of its keys: a set can become a sorted set. */
-const resultPerByteMax = 2;
 /** While all records are in memory, a dry run may end after so many units: a few milliseconds. */
 const briefUnitsMax = 500_000;
 /** A request keeps so many bytes of its records in memory, however full that is. */
@@ -114,25 +132,29 @@ export class WritePreloader implements KeyPreload {
   private readonly scripts: DryRunCommands;
   private readonly whole: WholeCollections;
   private readonly dependent: DependentWrites;
-  /** Entry of a collection that the current write uses, and whose pages may be on disk. Or 0. */
-  private paged = 0;
   limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits };
   /** Work of the dry runs since the engine has reset it. */
   turnUnits = 0;
   /** Counts the dry run of the current request. */
   private readonly budget = new Budget();
-  /** Bytes of the values and pages under the keys that the current request has named. */
-  private namedBytes = 0;
   /** True if the current write may pass or copy whole values. */
   private isWide = false;
-  /** True if the current write must have a dry run even if it uses no pages. */
-  private needsDryRun = false;
-  /** Units that the dry runs of the request's scripts may still use. */
-  private scriptUnitsLeft = 0;
-  /** False while memory is full: pages will be evicted, so writes must not rely on them. */
-  hasRoom = true;
-  /** True if a pending SWAPDB may exchange databases. Keys are then looked up in all of them. */
-  private everywhere = false;
+  private readonly sizes: WriteSizes = {
+    argumentCount: 0,
+    argumentBytes: 0,
+    inTransaction: false,
+    namedBytes: 0,
+    pagedEntry: 0,
+    needsDryRun: false,
+  };
+  private readonly memory: WriteMemory = {
+    isComplete: false,
+    hasRoom: true,
+    maySwap: false,
+    unitsLeft: 0,
+    scriptUnitsLeft: 0,
+    requestChangeMax: 0,
+  };
 
   constructor(
     databases: Databases,
@@ -154,13 +176,18 @@ export class WritePreloader implements KeyPreload {
       databases.collections.reset();
       this.loadKeys(spec, parsed, db, args);
       // The script itself dry-runs the command in its database.
-      if (this.everywhere && this.paged !== 0) this.loadElsewhere(spec, args, db);
+      if (this.memory.maySwap && this.sizes.pagedEntry !== 0) this.loadElsewhere(spec, args, db);
       this.loadAfter(spec, args);
       databases.collections.reset();
     };
     this.scripts = new DryRunCommands(scripts, permissions, this.dryRun, loadKeys);
     this.dependent = new DependentWrites(new PageCheck(databases.resident, clock), pending);
     this.whole = new WholeCollections(databases.resident);
+  }
+
+  /** See `WriteMemory`. */
+  set hasRoom(hasRoom: boolean) {
+    this.memory.hasRoom = hasRoom;
   }
 
   /** The user whose permissions apply to the scripts of the next writes. */
@@ -188,9 +215,9 @@ export class WritePreloader implements KeyPreload {
     }
     this.dependent.accept();
     const { changed, used } = this.budget;
-    const directBytes = isWide(spec) && this.paged === 0 ? this.namedBytes : 0;
-    const units = used + Math.min(directBytes, directRangeBytesMax) * unitsPerByteMax;
-    const expanded = spec.unitsMax?.(parsed) ?? 0;
+    const directBytes = isWide(spec) && this.sizes.pagedEntry === 0 ? this.sizes.namedBytes : 0;
+    const units = used + Math.min(directBytes, directWideBytesMax) * unitsPerByteMax;
+    const expanded = spec.cost.unitsMax?.(parsed) ?? 0;
     if (units + expanded > 0) this.pending.expect(changed, units + expanded);
     estimateChange(this.pending.changeEstimate, this.databases, spec, db, args, parsed);
     return entries.count > before;
@@ -202,14 +229,10 @@ export class WritePreloader implements KeyPreload {
    */
   skips(spec: CommandSpec, parsed: unknown, args: Args): boolean {
     const { resident, pending } = this;
-    if (!this.holdsAll) return false;
+    const bytes = resident.entries.arena.allocationBytesMax;
+    if (!canSkip(spec, parsed, args.count, this.holdsAll, bytes)) return false;
     if (spec.runsScripts) this.scripts.scripts.prepare();
-    else {
-      const bytes = resident.entries.arena.allocationBytesMax;
-      const isShort = args.count <= shortArgumentsMax && spec.isShort?.(parsed) === true;
-      if (!isShort || bytes === Number.POSITIVE_INFINITY) return false;
-      pending.changeEstimate.bytes += bytes;
-    }
+    else pending.changeEstimate.bytes += bytes;
     pending.keeps();
     return true;
   }
@@ -219,15 +242,14 @@ export class WritePreloader implements KeyPreload {
     const writes = commands.filter(({ spec }) => isWrite(spec)) as readonly Write[];
     const bytes = writes.reduce((sum, { args }) => sum + argumentBytes(args), 0);
     const outer = this.begin(nowMs, transactionShare, bytes);
-    let isLight = false;
+    let light = false;
     try {
       for (const { database, key } of watches) this.ask(database, key, 0, key.length);
-      isLight = this.loadLight(writes, bytes);
-      if (!isLight) {
+      light = this.loadLight(writes, bytes);
+      if (!light) {
+        this.sizes.inTransaction = true;
         this.dependent.beginRequest();
-        eachParsed(writes, ({ spec, db, args }, parsed) =>
-          this.loadFor(spec, parsed, db, args, true),
-        );
+        eachParsed(writes, ({ spec, db, args }, parsed) => this.loadFor(spec, parsed, db, args));
       }
     } catch (error) {
       throw this.refusal(error, transactionRefused);
@@ -237,8 +259,8 @@ export class WritePreloader implements KeyPreload {
     this.dependent.accept();
     const count = writes.reduce((sum, { args }) => sum + args.count + 1, 0);
     const { changed, used } = this.budget;
-    this.pending.expect(changed, isLight ? count * price.change : used);
-    if (!isLight) return;
+    this.pending.expect(changed, light ? count * price.change : used);
+    if (!light) return;
     eachParsed(writes, ({ spec, db, args }, parsed) =>
       estimateChange(this.pending.changeEstimate, this.databases, spec, db, args, parsed),
     );
@@ -249,19 +271,14 @@ export class WritePreloader implements KeyPreload {
    * @returns false if the transaction must have a dry run.
    */
   private loadLight(writes: readonly Write[], bytes: number): boolean {
-    const unitsMax = this.budget.left;
-    let units = bytes * unitsPerByteMax;
+    const { sizes, limits } = this;
+    let unitsLeft = this.budget.left - bytes * unitsPerByteMax;
     return eachParsed(writes, ({ spec, db, args }, parsed) => {
-      if (spec.changes === "copies" || spec.runsScripts || spec === (swapdb as CommandSpec))
-        return false;
+      if (!mayBeLight(spec)) return false;
       this.loadKeys(spec, parsed, db, args);
-      this.namedBytes += spec.resultBytesMin?.(parsed) ?? 0;
-      units += (args.count + 1) * unitsPerArgumentMax;
-      const { namedBytes } = this;
-      const isSmall =
-        namedBytes <= Math.min(directBytesMax, this.limits.memory.entryChangeMax) &&
-        units + namedBytes * unitsPerByteMax <= unitsMax;
-      return isSmall && this.paged === 0 && !this.needsDryRun;
+      sizes.namedBytes += spec.cost.resultBytesMin?.(parsed) ?? 0;
+      unitsLeft -= (args.count + 1) * unitsPerArgumentMax;
+      return isLight(sizes, unitsLeft, limits.memory.entryChangeMax);
     });
   }
 
@@ -281,10 +298,11 @@ export class WritePreloader implements KeyPreload {
     const { budget, resident } = this;
     const { workBudget, memory } = this.limits;
     this.nowMs = nowMs;
-    this.everywhere = this.pending.swapping > 0;
+    this.memory.maySwap = this.pending.swapping > 0;
     if (this.targets.size > 0) this.targets.clear();
-    this.namedBytes = 0;
-    this.scriptUnitsLeft = workBudget * scriptsShare;
+    this.sizes.inTransaction = false;
+    this.sizes.namedBytes = 0;
+    this.memory.scriptUnitsLeft = workBudget * scriptsShare;
     this.dryRun.changes.beginRequest();
     this.dependent.beginRequest();
     budget.reset();
@@ -301,43 +319,46 @@ export class WritePreloader implements KeyPreload {
     this.turnUnits += this.budget.used;
   }
 
-  /** @param always - The write gets a dry run in any case, for the estimate of its transaction. */
-  private loadFor(
-    spec: CommandSpec,
-    parsed: unknown,
-    db: number,
-    args: Args,
-    always = false,
-  ): void {
+  /** Loads the keys of a write, and carries out its plan. */
+  private loadFor(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
     this.loadKeys(spec, parsed, db, args);
-    if (spec.runsScripts) {
-      this.loadForScript(spec, parsed, db);
-      return;
-    }
-    const usesPages = this.paged !== 0 && spec.changes !== "replaces";
-    if (usesPages && !always && this.isBoundBySizes(args)) this.runBriefly(spec, args, db);
-    else if (usesPages || this.needsDryRun || (always && supportsDryRun(spec)))
-      this.run(spec, args, db);
-    if (this.everywhere && (usesPages || this.needsDryRun)) this.loadElsewhere(spec, args, db);
-    this.loadAfter(spec, args);
+    if (spec.runsScripts) this.scripts.scripts.prepare();
+    const plan = this.plan(spec, args);
+    if (plan === "script-dry-run") this.runScript(spec, parsed, db);
+    else if (plan === "bounded-dry-run") this.runBriefly(spec, args, db);
+    else if (plan !== "load-keys") this.run(spec, args, db);
+    if (plan === "dry-run-everywhere") this.loadElsewhere(spec, args, db);
+    // A script does this for each command that it calls.
+    if (!spec.runsScripts) this.loadAfter(spec, args);
+  }
+
+  private plan(spec: CommandSpec, args: Args): WritePlan {
+    const { sizes, memory } = this;
+    sizes.argumentCount = args.count;
+    sizes.argumentBytes = argumentBytes(args);
+    memory.isComplete = this.resident.holds === "all";
+    memory.unitsLeft = this.budget.left;
+    memory.requestChangeMax = this.limits.memory.requestChangeMax;
+    return planWrite(spec, sizes, memory);
   }
 
   /** Loads the records of the keys that a write names. */
   private loadKeys(spec: CommandSpec, parsed: unknown, db: number, args: Args): void {
-    this.paged = 0;
-    this.needsDryRun = false;
-    if (spec.readsNothing?.(parsed) === true) return;
+    this.sizes.pagedEntry = 0;
+    this.sizes.needsDryRun = false;
+    if (spec.preload.readsNothing?.(parsed) === true) return;
     this.dependent.beginCommand();
     this.isWide = isWide(spec);
-    this.addedMax = spec.changes === "copies" || spec === swapdb ? Infinity : args.count;
+    this.addedMax = spec.cost.changes === "copies" || spec === swapdb ? Infinity : args.count;
     if (this.awaited.length > 0) this.awaited.length = 0;
-    const { namedBytes } = this;
-    if (spec.preload !== undefined) spec.preload(this.contexts[db], parsed, this);
+    const { namedBytes } = this.sizes;
+    if (spec.preload.keys !== undefined) spec.preload.keys(this.contexts[db], parsed, this);
     else this.loadAll(spec, db, args);
-    if (this.waiting.size > 0 && spec.changes === "copies") this.askDestinations(spec, db, args);
+    if (this.waiting.size > 0 && spec.cost.changes === "copies")
+      this.askDestinations(spec, db, args);
     this.dependent.endCommand(spec, parsed, this.awaited.length > 0);
-    if (spec.stringEnd !== undefined)
-      this.admitString(spec.stringEnd(parsed, this.namedBytes - namedBytes));
+    if (spec.cost.stringEnd !== undefined)
+      this.admitString(spec.cost.stringEnd(parsed, this.sizes.namedBytes - namedBytes));
   }
 
   /** Refuses the whole request if a string would reject one of its writes as too long. */
@@ -350,14 +371,14 @@ export class WritePreloader implements KeyPreload {
 
   /** Loads what the write makes other commands need. */
   private loadAfter(spec: CommandSpec, args: Args): void {
-    if (this.paged !== 0) {
-      const wakes = spec.group !== "stream" || spec.wakes === true;
+    if (this.sizes.pagedEntry !== 0) {
+      const wakes = spec.group !== "stream" || spec.preload.wakes === true;
       if (wakes && this.awaited.length > 0) this.loadForWaiting();
-      if (!this.holdsAll) this.whole.inspect(this.paged);
+      if (!this.holdsAll) this.whole.inspect(this.sizes.pagedEntry);
     }
     if (spec !== (swapdb as CommandSpec)) return;
     this.pending.swaps();
-    this.everywhere = true;
+    this.memory.maySwap = true;
     // Any key that a client waits for may exist in the other database.
     this.dependent.beginCommand();
     for (const database of [args.long(0), args.long(1)])
@@ -394,23 +415,14 @@ export class WritePreloader implements KeyPreload {
     budget.check();
   }
 
-  /** True if the write needs no record, and the sizes of its keys keep it within its limits. */
-  private isBoundBySizes(args: Args): boolean {
-    const { namedBytes, limits } = this;
-    if (!this.holdsAll || this.needsDryRun || this.everywhere) return false;
-    const bytes = namedBytes * resultPerByteMax;
-    const isSmall =
-      bytes <= limits.memory.requestChangeMax && bytes * unitsPerByteMax <= this.budget.left;
-    return isSmall && args.count <= shortArgumentsMax && argumentBytes(args) <= namedBytes;
-  }
-
   private get holdsAll(): boolean {
-    return this.resident.holds === "all" && this.hasRoom;
+    return this.resident.holds === "all" && this.memory.hasRoom;
   }
 
   /** As `run`, but a long write counts with the most that the sizes of its keys allow. */
   private runBriefly(spec: CommandSpec, args: Args, db: number): void {
-    const { budget, namedBytes } = this;
+    const { budget } = this;
+    const { namedBytes } = this.sizes;
     const { left } = budget;
     budget.allow(Math.min(left, briefUnitsMax));
     try {
@@ -432,18 +444,16 @@ export class WritePreloader implements KeyPreload {
   }
 
   /**
-   * Runs a script without changing anything, unless all records are in memory anyway. Its work
-   * refuses nothing, because it may wait here for its own changes.
+   * Runs a script without changing anything. Running out of work does not refuse the script,
+   * because in a dry run it may loop while it waits for its own changes.
    */
-  private loadForScript(spec: CommandSpec, parsed: unknown, db: number): void {
-    const { databases, resident, scripts, budget } = this;
-    scripts.scripts.prepare();
-    if (resident.holds === "all" || this.scriptUnitsLeft <= 0) return;
+  private runScript(spec: CommandSpec, parsed: unknown, db: number): void {
+    const { databases, scripts, budget } = this;
     databases.nowMs = this.nowMs;
     databases.counting = databases.accesses.noting = false;
     databases.isScripted = this.dryRun.changes.isScripted = true;
     const { used, left } = budget;
-    budget.allow(this.scriptUnitsLeft);
+    budget.allow(this.memory.scriptUnitsLeft);
     try {
       spec.run(scripts.context(db), parsed, discardReply);
     } catch (error) {
@@ -451,7 +461,7 @@ export class WritePreloader implements KeyPreload {
     } finally {
       databases.isScripted = this.dryRun.changes.isScripted = false;
     }
-    this.scriptUnitsLeft -= budget.used - used;
+    this.memory.scriptUnitsLeft -= budget.used - used;
     budget.allow(left);
     if (budget.reached?.limit === "COMMAND_CHANGES_TOO_MUCH") throw budget.reached;
   }
@@ -493,7 +503,7 @@ export class WritePreloader implements KeyPreload {
 
   requestDryRun(onlyLoads = false): void {
     if (onlyLoads && this.holdsAll) this.pending.keeps();
-    else this.needsDryRun = true;
+    else this.sizes.needsDryRun = true;
   }
 
   deletes({ number }: Database, key: Buffer): void {
@@ -511,7 +521,7 @@ export class WritePreloader implements KeyPreload {
 
   private askKey(db: number, buffer: Buffer, start: number, end: number): void {
     const { ids } = this.databases;
-    if (!this.everywhere) this.lookup(ids[db], buffer, start, end);
+    if (!this.memory.maySwap) this.lookup(ids[db], buffer, start, end);
     else for (const id of ids) this.lookup(id, buffer, start, end);
     if (!this.dryRun.renamed.isEmpty) this.askRenamed(db, buffer.subarray(start, end));
   }
@@ -555,7 +565,7 @@ export class WritePreloader implements KeyPreload {
 
   /** Loads the pages to which a waiting client may move an element. */
   private loadEnds(db: number, key: Buffer): void {
-    if (this.paged === 0 || this.holdsAll) return;
+    if (this.sizes.pagedEntry === 0 || this.holdsAll) return;
     const { databases } = this;
     databases.nowMs = this.nowMs;
     databases.counting = databases.accesses.noting = false;
@@ -572,23 +582,23 @@ export class WritePreloader implements KeyPreload {
     this.dependent.usesKey();
     if (id === 0) return;
     const pagesBytes = allPagesBytes(resident.entries, id);
-    this.namedBytes += resident.entries.valueLength(id) + pagesBytes;
+    this.sizes.namedBytes += resident.entries.valueLength(id) + pagesBytes;
     // The copy of a timed hash needs pages of the index of such hashes.
     const isTimed = (resident.entries.flags(id) & flag.timed) !== 0;
     // The gaps of a long string have no pages, but BITOP fills them.
     const isLong = (resident.entries.flags(id) & flag.type) === typeLongString;
-    if ((isTimed || isLong) && this.isWide) this.needsDryRun = true;
+    if ((isTimed || isLong) && this.isWide) this.sizes.needsDryRun = true;
     if (!hasPages(resident.entries, id)) {
-      if (this.namedBytes > keptBytesMin) resident.release(id, count);
+      if (this.sizes.namedBytes > keptBytesMin) resident.release(id, count);
       return;
     }
-    const isWhole = this.holdsAll || (this.hasRoom && resident.pages.isWhole(id));
+    const isWhole = this.holdsAll || (this.memory.hasRoom && resident.pages.isWhole(id));
     if (!isWhole && !isLong) this.dependent.usesPages(id);
-    const bytesMax = this.isWide ? directRangeBytesMax : directBytesMax;
+    const bytesMax = collectionBytesMax(this.isWide);
     if (isWhole && pagesBytes <= bytesMax) this.pending.keeps();
-    else this.paged = id;
+    else this.sizes.pagedEntry = id;
     // A write that replaces a string may read it first.
-    if (isLong && this.paged === id) this.needsDryRun = true;
+    if (isLong && this.sizes.pagedEntry === id) this.sizes.needsDryRun = true;
   }
 
   /** True if the index alone shows whether the key will exist. */
@@ -597,18 +607,11 @@ export class WritePreloader implements KeyPreload {
     const until = nowMs + applyMsMax;
     const known = (id: number): boolean =>
       existsByIndex(resident, id, key, 0, key.length, nowMs, until) !== null;
-    return this.everywhere ? databases.ids.every(known) : known(databases.ids[db]);
+    return this.memory.maySwap ? databases.ids.every(known) : known(databases.ids[db]);
   }
 }
 
 type Write = QueuedCommand & { readonly spec: CommandSpec };
-
-/** True if a write may pass or copy whole values. */
-const isWide = ({ ranges, changes }: CommandSpec): boolean =>
-  ranges === true || changes === "copies";
-
-/** False for commands that change the interpreter's memory, which the dry run cannot undo. */
-const supportsDryRun = ({ group }: CommandSpec): boolean => group !== "scripting";
 
 function argumentBytes(args: Args): number {
   return args.count === 0 ? 0 : args.end(args.count - 1) - args.start(0);

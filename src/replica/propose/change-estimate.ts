@@ -49,9 +49,9 @@ export function estimateChange(
   args: Args,
   parsed: unknown,
 ): void {
-  if (spec.changes === "replaces") return;
+  if (spec.cost.changes === "replaces") return;
   const { first, last, step } = spec.keys;
-  let bytes = spec.resultBytesMin?.(parsed) ?? 0;
+  let bytes = spec.cost.resultBytesMin?.(parsed) ?? 0;
   if (first === 0) {
     growth.bytes += bytes;
     return;
@@ -65,7 +65,7 @@ export function estimateChange(
   for (let n = first - names; n <= end; n += step)
     bytes += database.residentLength(buffer, args.start(n), args.end(n));
   if (bytes === 0) return;
-  if (spec.changes === "copies" || bytes < singledBytes) {
+  if (spec.cost.changes === "copies" || bytes < singledBytes) {
     growth.bytes += bytes;
     return;
   }

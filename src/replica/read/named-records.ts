@@ -43,7 +43,7 @@ export class NamedRecords {
 
   ofCommand(spec: CommandSpec, db: number, args: Args): void {
     this.guessing(() => {
-      if (spec.readsNothing?.(spec.parse(args)) === true) return;
+      if (spec.preload.readsNothing?.(spec.parse(args)) === true) return;
       for (const [n, key] of keysOf(spec, args).entries())
         if (this.ofKey(db, key) && n === 0) this.guessing(() => this.ofPages(spec, db, key, args));
     });

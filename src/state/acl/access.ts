@@ -20,7 +20,7 @@ export type ChannelUse = "first" | "all" | "patterns";
 export interface AccessRules
   extends Partial<Pick<CommandSpec, "keys" | "keySpecs" | "findKeys" | "keyFlags">> {
   readonly channels?: ChannelUse;
-  /** See `CommandSpec`. */
+  /** See `CommandDefinition`. */
   readonly readsOtherKeys?: CommandSpec["readsOtherKeys"];
 }
 

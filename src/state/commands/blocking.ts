@@ -6,7 +6,13 @@
 import type { Reply } from "../../resp/reply.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import type { Args } from "./args.ts";
-import type { CommandContext, CommandSpec, Waits } from "./command.ts";
+import {
+  type CommandContext,
+  type CommandDefinition,
+  type CommandSpec,
+  defineCommand,
+  type Waits,
+} from "./command.ts";
 import { longDoubleIn } from "./long-double.ts";
 
 /** Every blocking command has a timeout. */
@@ -40,19 +46,21 @@ export function serveFirst<Parsed>(
   return false;
 }
 
-type Parts<Parsed> = Omit<CommandSpec<Parsed>, "run" | "preload"> & {
+type Parts<Parsed> = Omit<CommandDefinition<Parsed>, "run" | "preload"> & {
   readonly waits: Waits<Parsed>;
 };
 
 /** Defines a blocking command. In a transaction it replies with nil if no key has elements. */
 export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed> {
   const { waits } = parts;
-  return {
-    argumentUnits: 400,
+  return defineCommand<Parsed>({
     ...parts,
-    preload({ db }, parsed, needs) {
-      for (const key of waits.keys(parsed)) needs.read(db, key);
-      if (waits.target !== undefined) needs.read(db, waits.target(parsed));
+    cost: { argumentUnits: 400, ...parts.cost },
+    preload: {
+      keys({ db }, parsed, needs) {
+        for (const key of waits.keys(parsed)) needs.read(db, key);
+        if (waits.target !== undefined) needs.read(db, waits.target(parsed));
+      },
     },
     run(context, parsed, reply) {
       if (serveFirst(waits, context, parsed, reply)) return;
@@ -60,7 +68,7 @@ export function defineBlocking<Parsed>(parts: Parts<Parsed>): CommandSpec<Parsed
       if (waits.target === undefined) reply.nilArray();
       else reply.nil();
     },
-  };
+  });
 }
 
 export const timeoutMs = ({ timeoutMs: ms }: Blocking): number => ms;

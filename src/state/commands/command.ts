@@ -224,7 +224,57 @@ export interface BlockingVariant {
   isMeant(args: Args): boolean;
 }
 
-export interface CommandSpec<Parsed = unknown> extends CommandDocs {
+/** Hints for estimating the work of a command, and the memory that a write needs. */
+export interface CostHints<Parsed> {
+  /**
+   * How a write changes values. `replaces`: nothing of the old values remains. `copies`: it writes
+   * a whole value under another key. Absent: it changes the value of its first key in place.
+   */
+  readonly changes?: "replaces" | "copies";
+  /**
+   * The write may search or remove any number of elements, whatever its arguments are. The same is
+   * assumed for every write that `copies`. The node estimates this work before it proposes.
+   */
+  readonly ranges?: true;
+  /** Units of work for each argument, if they exceed `price.argument`. */
+  readonly argumentUnits?: number;
+  /** Units that a write with compressed arguments may need, so that its batch closes in time. */
+  unitsMax?(parsed: Parsed): number;
+  /** Minimum size of the new value in bytes, if it may exceed the size of the arguments. */
+  resultBytesMin?(parsed: Parsed): number;
+  /**
+   * The offset just past the bytes that a write puts into a string. A node with little memory
+   * limits it.
+   * @param storedBytes - The approximate size of the current value, without its gaps.
+   */
+  stringEnd?(parsed: Parsed, storedBytes: number): number;
+}
+
+/** Hints for loading the records of a write before it is proposed (replica/prepare/preload.ts). */
+export interface PreloadHints<Parsed> {
+  /**
+   * Names all keys that `run` may access, because a key that cannot be read when the log entry is
+   * applied would halt the node. Default: the command's `keys` in the selected database. Must not
+   * throw.
+   */
+  keys?(context: CommandContext, parsed: Parsed, needs: KeyPreload): void;
+  /** True if the write replaces the values of its keys without reading them. Nothing is loaded. */
+  readsNothing?(parsed: Parsed): boolean;
+  /**
+   * True if the write changes one key, and its arguments bound its work, whatever the size of the
+   * value. While all data is in memory, the node proposes it without looking up the key.
+   */
+  isShort?(parsed: Parsed): boolean;
+  /**
+   * True if the write only adds at one end of its collection. Such writes cannot move each other to
+   * another existing page, so several may be in flight even if the collection is corrupted.
+   */
+  appends?(parsed: Parsed): boolean;
+  /** Marks a stream command that may serve blocked clients. */
+  readonly wakes?: true;
+}
+
+export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
   /** In lower case. */
   readonly name: string;
   /** Permanent u16 that identifies the command in log entries. Never reused. 0: not a write. */
@@ -240,26 +290,8 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
    * replies OK or an error.
    */
   readonly audited?: "server" | "database";
-  /**
-   * How a write changes values, for the estimate of the memory that it needs. `replaces`: nothing
-   * of the old values is left. `copies`: it writes a whole value under another key. Absent: it
-   * changes the value of its first key in place.
-   */
-  readonly changes?: "replaces" | "copies";
-  /**
-   * The write may search or remove any number of elements, whatever its arguments are. So may every
-   * write that `copies`. The node estimates their work before it proposes them.
-   */
-  readonly ranges?: true;
-  /**
-   * True if the write changes one key, and its arguments bound its work, whatever the size of the
-   * value. While all data is in memory, the node proposes it without a look at the key.
-   */
-  isShort?(parsed: Parsed): boolean;
-  /** A command of streams that may serve waiting clients. */
-  readonly wakes?: true;
-  /** Units of work for each argument, if they exceed `price.argument`. */
-  readonly argumentUnits?: number;
+  readonly cost?: CostHints<Parsed>;
+  readonly preload?: PreloadHints<Parsed>;
   /** Only the node itself runs the command, with a bounded size. No budget applies to it. */
   readonly isOwn?: true;
   /** The write only deletes data. It is accepted while the disk is full. */
@@ -289,20 +321,6 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
   changesNothing?(context: CommandContext, parsed: Parsed): boolean;
   /** True if this call counts as if the command had the flag "denyoom". @throws CommandError */
   deniesOom?(context: CommandContext, parsed: Parsed): boolean;
-  /** The units that a write with compressed arguments may need. It closes the batch in time. */
-  unitsMax?(parsed: Parsed): number;
-  /** Minimum size of the new value in bytes, if it may exceed the size of the arguments. */
-  resultBytesMin?(parsed: Parsed): number;
-  /**
-   * The end of the bytes that a write puts into a string. A node with little memory limits it.
-   * @param storedBytes - About the size of the present value, without its gaps.
-   */
-  stringEnd?(parsed: Parsed, storedBytes: number): number;
-  /**
-   * True if the write only adds at an end of its collection. Such writes do not move each other to
-   * another existing page, so they may be in flight together although the collection is corrupted.
-   */
-  appends?(parsed: Parsed): boolean;
   /**
    * Runs the command and writes exactly one reply. Databases and views charge the budget for their
    * work, and the command charges for its own loops. The budget stops a read anywhere, but never a
@@ -311,14 +329,6 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
    * @throws CommandError before any change.
    */
   run(context: CommandContext, parsed: Parsed, reply: Reply): void;
-  /**
-   * For a write: names all keys that `run` may access, because a key that cannot be read when the
-   * log entry is applied would halt the node. Default: reads its keys in the selected database.
-   * Must not throw.
-   */
-  preload?(context: CommandContext, parsed: Parsed, needs: KeyPreload): void;
-  /** True if the write replaces the values of its keys and reads nothing. No `preload` then. */
-  readsNothing?(parsed: Parsed): boolean;
   /**
    * For a blocking command. `run` never waits: in a transaction, Redis replies nil at once. Outside
    * of one, the state machine uses `waits` instead of `run`.
@@ -349,6 +359,12 @@ export interface CommandSpec<Parsed = unknown> extends CommandDocs {
   readsOtherKeys?(args: Args): string | null;
 }
 
+/** A definition as the command table holds it: both groups of hints are always present. */
+export interface CommandSpec<Parsed = unknown> extends CommandDefinition<Parsed> {
+  readonly cost: CostHints<Parsed>;
+  readonly preload: PreloadHints<Parsed>;
+}
+
 /**
  * True if calls become part of the log. Redis's flag "write" does not say so: PFCOUNT lacks it, but
  * it caches its result in the value.
@@ -360,6 +376,12 @@ export function isWrite(spec: CommandSpec | null | undefined): boolean {
 /**
  * Checks the types of `parse` and `run` against each other. The table stores CommandSpec<unknown>.
  */
-export function defineCommand<Parsed>(spec: CommandSpec<Parsed>): CommandSpec<Parsed> {
-  return spec;
+export function defineCommand<Parsed>(definition: CommandDefinition<Parsed>): CommandSpec<Parsed> {
+  // Every write reads these hints. V8 reads them fastest if all commands have the same shape.
+  const { changes, ranges, argumentUnits, unitsMax, resultBytesMin, stringEnd } =
+    definition.cost ?? {};
+  const { keys, readsNothing, isShort, appends, wakes } = definition.preload ?? {};
+  const cost = { changes, ranges, argumentUnits, unitsMax, resultBytesMin, stringEnd };
+  const preload = { keys, readsNothing, isShort, appends, wakes };
+  return { ...definition, cost, preload } as CommandSpec<Parsed>;
 }

@@ -46,7 +46,7 @@ export function payForArguments(budget: Budget, spec: CommandSpec, args: Args): 
   const { count, starts, ends, first } = args;
   let bytes = 0;
   for (let n = first; n < first + count; n++) bytes += ends[n] - starts[n];
-  const units = price.command + count * (spec.argumentUnits ?? price.argument);
+  const units = price.command + count * (spec.cost.argumentUnits ?? price.argument);
   budget.isStrict = spec.code === 0;
   budget.held = 0;
   budget.pay(units + bytes * price.copiedByte);

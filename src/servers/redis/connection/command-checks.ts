@@ -44,7 +44,7 @@ export function isReadingExec({ name }: TableEntry, { transaction }: Session): b
 /** True for an EXEC that copies values. Its estimate must see the client's earlier writes. */
 export function isCopyingExec({ name }: TableEntry, { transaction }: Session): boolean {
   if (transaction === null || name !== "exec") return false;
-  return transaction.commands.some(({ spec }) => spec?.changes === "copies");
+  return transaction.commands.some(({ spec }) => spec?.cost.changes === "copies");
 }
 
 /**

@@ -24,7 +24,6 @@ export const bitfield = defineCommand<Operations>({
       flags: "RW access update variable_flags",
     },
   ],
-  argumentUnits: 150,
   group: "bitmap",
   since: "3.2.0",
   summary: "Reads, writes and increments integers at bit offsets",
@@ -43,8 +42,11 @@ export const bitfield = defineCommand<Operations>({
     return "RO access";
   },
   parse: parseOperations,
-  resultBytesMin: ({ bytesNeeded, writes }) => editedBytes(bytesNeeded, writes),
-  stringEnd: ({ bytesNeeded }) => bytesNeeded,
+  cost: {
+    argumentUnits: 150,
+    resultBytesMin: ({ bytesNeeded, writes }) => editedBytes(bytesNeeded, writes),
+    stringEnd: ({ bytesNeeded }) => bytesNeeded,
+  },
   run({ keyspace, db }, { key, list, bytesNeeded, writes }, reply) {
     // GETs alone need no space in the string.
     keyspace.counting = bytesNeeded === 0;

@@ -15,7 +15,7 @@ export const bitfieldRo = defineCommand<Operations>({
   arity: -2,
   flags: ["readonly", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  argumentUnits: 100,
+  cost: { argumentUnits: 100 },
   group: "bitmap",
   since: "6.0.0",
   summary: "Reads integers at bit offsets",

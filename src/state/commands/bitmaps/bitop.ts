@@ -116,7 +116,7 @@ export const bitop = defineCommand<Parsed>({
   arity: -4,
   flags: ["write", "denyoom"],
   keys: { first: 2, last: -1, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "OW update", keys: { first: 2, last: 2, step: 1 } },
     { flags: "RO access", keys: { first: 3, last: -1, step: 1 } },
@@ -137,9 +137,11 @@ export const bitop = defineCommand<Parsed>({
       );
     return { operation, target: args.bytes(1), sources: keysFrom(args, 2) };
   },
-  preload({ db }, { target, sources }, needs) {
-    for (const key of sources) needs.read(db, key);
-    needs.deletes(db, target);
+  preload: {
+    keys({ db }, { target, sources }, needs) {
+      for (const key of sources) needs.read(db, key);
+      needs.deletes(db, target);
+    },
   },
   run({ keyspace, db }, call, reply) {
     const { target } = call;

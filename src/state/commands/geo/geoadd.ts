@@ -39,7 +39,7 @@ export const geoadd = defineCommand<Addition>({
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
-  argumentUnits: 40,
+  cost: { argumentUnits: 40 },
   group: "geo",
   since: "3.2.0",
   summary: "Adds locations to a sorted set, with their coordinates as scores",

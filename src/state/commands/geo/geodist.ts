@@ -26,7 +26,7 @@ export const geodist = defineCommand<Parsed>({
   arity: -4,
   flags: ["readonly"],
   keys: { first: 1, last: 1, step: 1 },
-  argumentUnits: 100,
+  cost: { argumentUnits: 100 },
   group: "geo",
   since: "3.2.0",
   summary: "Measures the distance between two locations",

@@ -32,7 +32,7 @@ export const geohash = defineCommand<KeyAndMembers>({
   arity: -2,
   flags: ["readonly"],
   keys: { first: 1, last: 1, step: 1 },
-  argumentUnits: 200,
+  cost: { argumentUnits: 200 },
   group: "geo",
   since: "3.2.0",
   summary: "Encodes the coordinates of locations as geohashes",

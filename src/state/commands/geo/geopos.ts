@@ -17,7 +17,7 @@ export const geopos = defineCommand<KeyAndMembers>({
   arity: -2,
   flags: ["readonly"],
   keys: { first: 1, last: 1, step: 1 },
-  argumentUnits: 800,
+  cost: { argumentUnits: 800 },
   group: "geo",
   since: "3.2.0",
   summary: "Reads the coordinates of locations",

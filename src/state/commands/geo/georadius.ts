@@ -20,7 +20,7 @@ export const georadius = defineCommand<SearchCall>({
   arity: -6,
   flags: ["write", "denyoom", "movablekeys"],
   keys: { first: 1, last: 1, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "RO access", keys: { first: 1, last: 1, step: 1 } },
     { flags: "OW update", keys: { keyword: "STORE", startFrom: 6 } },
@@ -36,6 +36,6 @@ export const georadius = defineCommand<SearchCall>({
     "store?{storekey~key@1=STORE|storedistkey~key@2=STOREDIST}",
   deprecated: { since: "6.2.0", use: "GEOSEARCH" },
   parse: (args) => parseSearch(args, grammar),
-  preload: preloadSearch,
+  preload: { keys: preloadSearch },
   run: (context, call, reply) => runSearch(context, call, grammar, "GEORADIUS", reply),
 });

@@ -21,7 +21,7 @@ export const geosearchstore = defineCommand<SearchCall>({
   arity: -8,
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 2, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "OW update", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RO access", keys: { first: 2, last: 2, step: 1 } },
@@ -36,6 +36,6 @@ export const geosearchstore = defineCommand<SearchCall>({
     "width:double=BYBOX height:double unit{m=|km=|ft=|mi=}}} order?{asc=|desc=} count-block?{" +
     "count:integer= any=?} storedist=?",
   parse: (args) => parseSearch(args, grammar),
-  preload: preloadSearch,
+  preload: { keys: preloadSearch },
   run: (context, call, reply) => runSearch(context, call, grammar, "GEOSEARCHSTORE", reply),
 });

@@ -33,7 +33,7 @@ export const fieldExpiring = {
   since: "7.4.0",
   complexity: "O(log N) per field",
   parse: keyAndRest,
-  preload: preloadTimed,
+  preload: { keys: preloadTimed },
 } as const;
 
 /** The syntax after the time. */

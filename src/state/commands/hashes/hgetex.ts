@@ -28,7 +28,7 @@ export const hgetex = defineCommand<Fields>({
   complexity: "O(log N) per field",
   arguments: `key@0 expiration?{${timeOptions}|persist=} fields=FIELDS{numfields:integer field*}`,
   parse: keyAndRest,
-  preload: preloadTimed,
+  preload: { keys: preloadTimed },
   run({ db }, { key, args }, reply) {
     const hash = db.hash(key);
     const { range, expireAt } = fieldOptions(args, db.nowMs, "hgetex");

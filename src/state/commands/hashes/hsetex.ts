@@ -27,7 +27,7 @@ export const hsetex = defineCommand<Fields>({
     `key@0 condition?{fnx=|fxx=} expiration?{${timeOptions}|keepttl=} ` +
     "fields=FIELDS{numfields:integer data*{field value}}",
   parse: keyAndRest,
-  preload: preloadTimed,
+  preload: { keys: preloadTimed },
   run({ db }, { key, args }, reply) {
     const options = fieldOptions(args, db.nowMs, "hsetex");
     const { range, mustExist } = options;

@@ -22,7 +22,7 @@ export interface FieldRange {
 export const keyAndRest = (args: Args): Fields => ({ key: args.bytes(0), args });
 
 /**
- * `preload` of a write that sets an expiry. Only its dry run loads the index of hashes with
+ * `preload.keys` of a write that sets an expiry. Only its dry run loads the index of hashes with
  * expiring fields.
  */
 export function preloadTimed({ db }: CommandContext, { key }: Fields, needs: KeyPreload): void {

@@ -39,7 +39,7 @@ export const pfmerge = defineCommand<readonly Buffer[]>({
     { flags: "RW access insert", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RO access", keys: { first: 2, last: -1, step: 1 } },
   ],
-  changes: "copies",
+  cost: { changes: "copies" },
   group: "hyperloglog",
   since: "2.8.9",
   summary: "Combines HyperLogLogs into one key",

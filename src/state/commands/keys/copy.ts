@@ -29,7 +29,7 @@ export const copy = defineCommand<Parsed>({
   arity: -3,
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 2, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "RO access", keys: { first: 1, last: 1, step: 1 } },
     { flags: "OW update", keys: { first: 2, last: 2, step: 1 } },
@@ -52,10 +52,12 @@ export const copy = defineCommand<Parsed>({
     }
     return { from, to, target, replace };
   },
-  preload({ db, keyspace }, { from, to, target, replace }, needs) {
-    needs.read(db, from);
-    if (!replace && target < keyspace.databaseCount)
-      needs.read(target < 0 ? db : keyspace.database(target), to);
+  preload: {
+    keys({ db, keyspace }, { from, to, target, replace }, needs) {
+      needs.read(db, from);
+      if (!replace && target < keyspace.databaseCount)
+        needs.read(target < 0 ? db : keyspace.database(target), to);
+    },
   },
   run({ db, keyspace }, { from, to, target, replace, isInvalid }, reply) {
     if (target >= keyspace.databaseCount) throw databaseRange();

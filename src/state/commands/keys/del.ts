@@ -15,7 +15,7 @@ export const del = defineCommand<Buffer[]>({
   flags: ["write"],
   frees: true,
   keys: { first: 1, last: -1, step: 1 },
-  changes: "replaces",
+  cost: { changes: "replaces" },
   keySpecs: [{ flags: "RM delete" }],
   tips: ["request_policy:multi_shard", "response_policy:agg_sum"],
   group: "generic",
@@ -24,8 +24,10 @@ export const del = defineCommand<Buffer[]>({
   complexity: "O(1) per key",
   arguments: "key@0*",
   parse: (args) => keysFrom(args, 0),
-  preload({ db }, keys, needs) {
-    eachKey(db, keys, (key) => needs.deletes(db, key));
+  preload: {
+    keys({ db }, keys, needs) {
+      eachKey(db, keys, (key) => needs.deletes(db, key));
+    },
   },
   run({ db }, keys, reply) {
     let deleted = 0;

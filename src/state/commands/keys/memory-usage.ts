@@ -23,7 +23,7 @@ export const memoryUsage: CommandSpec = defineCommand<Buffer>({
     }
     return args.bytes(0);
   },
-  preload: ({ db }, key, needs) => needs.read(db, key),
+  preload: { keys: ({ db }, key, needs) => needs.read(db, key) },
   run: ({ db }, key, reply) => {
     const bytes = db.memoryBytes(key);
     if (bytes < 0) reply.nil();

@@ -20,16 +20,18 @@ export const move = defineCommand<Parsed>({
   arity: 3,
   flags: ["write", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   group: "generic",
   since: "1.0.0",
   summary: "Transfers a key and its expiry to another database",
   complexity: "O(1)",
   arguments: "key@0 db:integer",
   parse: (args) => ({ key: args.bytes(0), target: databaseAt(args, 1) }),
-  preload({ db, keyspace }, { key, target }, needs) {
-    needs.read(db, key);
-    if (target < keyspace.databaseCount) needs.read(keyspace.database(target), key);
+  preload: {
+    keys({ db, keyspace }, { key, target }, needs) {
+      needs.read(db, key);
+      if (target < keyspace.databaseCount) needs.read(keyspace.database(target), key);
+    },
   },
   run({ db, keyspace }, { key, target }, reply) {
     if (target >= keyspace.databaseCount) throw databaseRange();

@@ -17,7 +17,7 @@ export const pexpireat = defineCommand<Expiring>({
   flags: ["write", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
-  isShort: always,
+  preload: { isShort: always },
   group: "generic",
   since: "2.6.0",
   summary: "Makes a key expire at a Unix time in milliseconds",

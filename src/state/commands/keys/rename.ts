@@ -20,7 +20,7 @@ export const rename = defineCommand<Parsed>({
   arity: 3,
   flags: ["write"],
   keys: { first: 1, last: 2, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "RW access delete", keys: { first: 1, last: 1, step: 1 } },
     { flags: "OW update", keys: { first: 2, last: 2, step: 1 } },
@@ -31,8 +31,10 @@ export const rename = defineCommand<Parsed>({
   complexity: "O(1)",
   arguments: "key@0 newkey@1",
   parse: (args) => ({ from: args.bytes(0), to: args.bytes(1) }),
-  preload({ db }, { from }, needs) {
-    needs.read(db, from);
+  preload: {
+    keys({ db }, { from }, needs) {
+      needs.read(db, from);
+    },
   },
   run({ db }, { from, to }, reply) {
     const isSame = equalBytes(from, to);

@@ -19,7 +19,7 @@ export const renamenx = defineCommand<Parsed>({
   arity: 3,
   flags: ["write", "fast"],
   keys: { first: 1, last: 2, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "RW access delete", keys: { first: 1, last: 1, step: 1 } },
     { flags: "OW insert", keys: { first: 2, last: 2, step: 1 } },

@@ -83,7 +83,6 @@ export const restore = defineCommand<Parsed>({
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "OW update" }],
-  changes: "copies",
   group: "generic",
   since: "2.6.0",
   categories: ["keyspace", "dangerous"],
@@ -93,16 +92,21 @@ export const restore = defineCommand<Parsed>({
     "key@0 ttl:integer serialized-value replace=^3.0.0? absttl=^5.0.0? " +
     "seconds:integer=IDLETIME^5.0.0? frequency:integer=FREQ^5.0.0?",
   parse,
-  unitsMax({ args }) {
-    const payload = args.bytes(2);
-    // Only a collection can expand a few compressed bytes into many elements.
-    const expands = payload[0] !== rdbType.string && payload.includes(compressedMark);
-    return payload.length * (expands ? 4000 : 200);
+  cost: {
+    changes: "copies",
+    unitsMax({ args }) {
+      const payload = args.bytes(2);
+      // Only a collection can expand a few compressed bytes into many elements.
+      const expands = payload[0] !== rdbType.string && payload.includes(compressedMark);
+      return payload.length * (expands ? 4000 : 200);
+    },
   },
-  preload({ db }, { key, replace }, needs) {
-    // A time in the past deletes the key.
-    if (replace) needs.deletes(db, key);
-    else needs.read(db, key);
+  preload: {
+    keys({ db }, { key, replace }, needs) {
+      // A time in the past deletes the key.
+      if (replace) needs.deletes(db, key);
+      else needs.read(db, key);
+    },
   },
   run,
 });

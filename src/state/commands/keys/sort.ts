@@ -49,7 +49,7 @@ export const sort = defineCommand<SortCall>({
   flags: ["write", "denyoom", "movablekeys"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RO access" }, patternKeys, storeKey],
-  changes: "copies",
+  cost: { changes: "copies" },
   group: "generic",
   since: "1.0.0",
   categories: ["set", "sortedset", "list", "dangerous"],
@@ -62,10 +62,12 @@ export const sort = defineCommand<SortCall>({
   parse: (args) => parseSort(args, false),
   findKeys: sortKeys,
   readsOtherKeys: patternOption,
-  preload({ db }, call, needs) {
-    needs.read(db, call.key);
-    if (call.store !== null) needs.deletes(db, call.store);
-    if ((call.sorted && call.by !== null) || call.get.length > 0) needs.requestDryRun();
+  preload: {
+    keys({ db }, call, needs) {
+      needs.read(db, call.key);
+      if (call.store !== null) needs.deletes(db, call.store);
+      if ((call.sorted && call.by !== null) || call.get.length > 0) needs.requestDryRun();
+    },
   },
   run(context, call, reply) {
     const values = countingHits(context.keyspace, () => sortedValues(context, call));

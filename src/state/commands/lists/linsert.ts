@@ -30,7 +30,7 @@ export const linsert = defineCommand<Parsed>({
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
-  ranges: true,
+  cost: { ranges: true },
   group: "list",
   since: "2.2.0",
   summary: "Adds an element next to the first one that equals a pivot",

@@ -23,8 +23,10 @@ export const lmpop = defineCommand<MultiPop>({
   complexity: "O(keys), and O(log N) per element",
   arguments: "numkeys:integer key@0* where{left=|right=} count:integer=?",
   parse: (args) => parseMultiPop(args, 0),
-  preload({ db }, { keys }, needs) {
-    for (const key of keys) needs.read(db, key);
+  preload: {
+    keys({ db }, { keys }, needs) {
+      for (const key of keys) needs.read(db, key);
+    },
   },
   run({ db }, call, reply) {
     for (const key of call.keys) {

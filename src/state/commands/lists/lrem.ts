@@ -24,7 +24,7 @@ export const lrem = defineCommand<Parsed>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  ranges: true,
+  cost: { ranges: true },
   group: "list",
   since: "1.0.0",
   summary: "Deletes the elements of a list that equal a value",

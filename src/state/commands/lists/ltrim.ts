@@ -17,7 +17,7 @@ export const ltrim = defineCommand<ListRange>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  ranges: true,
+  cost: { ranges: true },
   group: "list",
   since: "1.0.0",
   summary: "Keeps only the elements of a list between two positions",

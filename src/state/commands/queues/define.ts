@@ -46,7 +46,7 @@ interface Definition<Head extends Layout, Each extends Layout>
   extends Pick<CommandSpec, "name" | "code" | "summary" | "frees"> {
   readonly fields?: Head;
   readonly each?: Each;
-  /** See `CommandSpec.appends`. */
+  /** See `PreloadHints.appends`. */
   readonly appends?: true;
   /** "only": the write does not read its queue, whose record may be corrupted. */
   readonly usesCatalog?: true | "only";
@@ -122,7 +122,6 @@ export function queueCommand<
     keys: { first: 0, last: 0, step: 0 },
     group: "server",
     isOwn: true,
-    appends: () => definition.appends === true,
     touches: false,
     parse(args) {
       const rest = args.count - 1 - head.length;
@@ -134,14 +133,17 @@ export function queueCommand<
       const name = readField(args, 0, "text") as string;
       return { name, fields: readFields(args, 1, head), entries };
     },
-    preload({ keyspace: { internal } }, write: Write, needs: KeyPreload) {
-      if (definition.usesCatalog !== "only") needs.read(internal, treeKey(write.name));
-      if (definition.usesCatalog) needs.read(internal, catalogKey);
-      const other = target(write.fields);
-      if (other === null) needs.requestDryRun();
-      else if (other !== "") needs.read(internal, treeKey(other));
+    cost: { resultBytesMin: ({ fields }) => (target(fields) === "" ? 0 : movedBytesMax) },
+    preload: {
+      appends: () => definition.appends === true,
+      keys({ keyspace: { internal } }, write: Write, needs: KeyPreload) {
+        if (definition.usesCatalog !== "only") needs.read(internal, treeKey(write.name));
+        if (definition.usesCatalog) needs.read(internal, catalogKey);
+        const other = target(write.fields);
+        if (other === null) needs.requestDryRun();
+        else if (other !== "") needs.read(internal, treeKey(other));
+      },
     },
-    resultBytesMin: ({ fields }) => (target(fields) === "" ? 0 : movedBytesMax),
     run: ({ keyspace }, write, reply) => definition.run(keyspace, write, reply),
   });
   return {

@@ -31,7 +31,7 @@ export function parseStored(args: Args): ScriptCommand {
 }
 
 /**
- * `preload` of a command that compiles a source: a node without a working interpreter refuses it,
+ * `preload.keys` of a command that compiles code: a node without a working interpreter refuses it,
  * instead of halting when it applies the log entry.
  */
 export const needsInterpreter = ({ inner }: CommandContext): void => inner?.scripts.prepare();

@@ -26,6 +26,6 @@ export const evalCommand = defineCommand<ScriptCommand>({
     isReadOnly(script) &&
     findScript(context.keyspace, innerOf(context).scripts.sha1(script)) !== null,
   deniesOom: (_context, { script }) => deniesOom(script),
-  preload: (context, { values }, needs) => values.preload(context, needs),
+  preload: { keys: (context, { values }, needs) => values.preload(context, needs) },
   run: evaluate,
 });

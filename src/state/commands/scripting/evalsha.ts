@@ -33,6 +33,6 @@ export const evalsha = defineCommand<ScriptCommand>({
     return source !== null && isReadOnly(source);
   },
   deniesOom: storedDeniesOom,
-  preload: (context, { values }, needs) => values.preload(context, needs),
+  preload: { keys: (context, { values }, needs) => values.preload(context, needs) },
   run: evaluateStored,
 });

@@ -23,8 +23,10 @@ export const fcall = defineCommand<FunctionCall>({
   runsScripts: true,
   changesNothing: ({ keyspace }, { name }) =>
     findFunction(keyspace, name.toString("latin1"))?.isReadOnly === true,
-  preload(context, { values }, needs) {
-    if (values instanceof ScriptValues) values.preload(context, needs);
+  preload: {
+    keys(context, { values }, needs) {
+      if (values instanceof ScriptValues) values.preload(context, needs);
+    },
   },
   run: (context, call, reply) => callFunction(context, call, false, reply),
 });

@@ -46,16 +46,18 @@ export const erasedKeys = defineCommand<ErasedKeys>({
   name: "erasedkeys",
   code: 0x0411,
   arity: -5,
-  changes: "replaces",
+  cost: { changes: "replaces" },
   summary: "Delete the keys that an erasure has found",
   parse(args) {
     if (args.count < 4) throw new StrongroomError("FORMAT_RANGE", "keys of an erasure");
     const row = { name: args.text(0), from: args.text(1), to: args.text(2) };
     return { row, keyspaceId: Number(args.text(3)), keys: keysFrom(args, 4) };
   },
-  preload({ keyspace }, { keyspaceId, keys }, needs) {
-    const number = keyspace.numberOf(keyspaceId);
-    if (number >= 0) for (const key of keys) needs.deletes(keyspace.database(number), key);
+  preload: {
+    keys({ keyspace }, { keyspaceId, keys }, needs) {
+      const number = keyspace.numberOf(keyspaceId);
+      if (number >= 0) for (const key of keys) needs.deletes(keyspace.database(number), key);
+    },
   },
   run({ keyspace }, { row, keyspaceId, keys }, reply) {
     if (keyspace.erasures.all.get(row.name) !== row.from) throw new CommandError(rowsChanged);

@@ -70,8 +70,10 @@ export const movedKeys = defineCommand<Parsed>({
   isOwn: true,
   summary: "Write keys of slots that move between groups",
   parse,
-  preload({ keyspace }, { keys }, needs) {
-    for (const { key } of keys) needs.deletes(keyspace.database(0), key);
+  preload: {
+    keys({ keyspace }, { keys }, needs) {
+      for (const { key } of keys) needs.deletes(keyspace.database(0), key);
+    },
   },
   run({ keyspace }, { row, keys }, reply) {
     if (keyspace.slots.all.get(row.name) !== row.from) throw new CommandError(rowsChanged);

@@ -17,7 +17,7 @@ export const zdiffstore = defineCommand<StoreCall>({
   arity: -4,
   flags: ["write", "denyoom", "movablekeys"],
   keys: { first: 1, last: 1, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "OW update", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RO access", keys: { countAt: 2 } },
@@ -28,7 +28,7 @@ export const zdiffstore = defineCommand<StoreCall>({
   complexity: "O(keys * log N) per member of the first input",
   arguments: "destination@0 numkeys:integer key@1*",
   parse: (args) => parseStore(args, "zdiffstore"),
-  preload: preloadStore,
+  preload: { keys: preloadStore },
   run(context, call, reply) {
     const inputs = readInputs(context, call, { weights: false, withScores: false });
     const rows = context.db.budget.reading(() => differenceOf(inputs));

@@ -23,8 +23,10 @@ export const zmpop = defineCommand<MultiPopCall>({
   complexity: "O(keys), and O(log N) per member",
   arguments: "numkeys:integer key@0* where{min=|max=} count:integer=?",
   parse: (args) => parseMultiPop(args, 0),
-  preload({ db }, { keys }, needs) {
-    for (const key of keys) needs.read(db, key);
+  preload: {
+    keys({ db }, { keys }, needs) {
+      for (const key of keys) needs.read(db, key);
+    },
   },
   run({ db }, { keys, end, count }, reply) {
     for (const key of keys) {

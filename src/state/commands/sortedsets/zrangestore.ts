@@ -23,7 +23,7 @@ export const zrangestore = defineCommand<Parsed>({
   arity: -5,
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 2, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "OW update", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RO access", keys: { first: 2, last: 2, step: 1 } },
@@ -38,9 +38,11 @@ export const zrangestore = defineCommand<Parsed>({
     target: args.bytes(0),
     range: parseRange(args, 1, { by: null, reverse: null }, true),
   }),
-  preload({ db }, { target, range }, needs) {
-    needs.read(db, range.key);
-    needs.deletes(db, target);
+  preload: {
+    keys({ db }, { target, range }, needs) {
+      needs.read(db, range.key);
+      needs.deletes(db, target);
+    },
   },
   run({ db, keyspace }, { target, range }, reply) {
     const source = countingHits(keyspace, () => db.sortedSet(range.key));

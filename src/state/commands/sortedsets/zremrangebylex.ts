@@ -18,7 +18,7 @@ export const zremrangebylex = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  ranges: true,
+  cost: { ranges: true },
   group: "sorted-set",
   since: "2.8.9",
   summary: "Deletes the members in a lexicographic range",

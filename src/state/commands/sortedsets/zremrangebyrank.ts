@@ -17,7 +17,7 @@ export const zremrangebyrank = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  ranges: true,
+  cost: { ranges: true },
   group: "sorted-set",
   since: "2.0.0",
   summary: "Deletes the members between two positions",

@@ -18,7 +18,7 @@ export const zremrangebyscore = defineCommand<Range>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  ranges: true,
+  cost: { ranges: true },
   group: "sorted-set",
   since: "1.2.0",
   summary: "Deletes the members between two scores",

@@ -18,7 +18,7 @@ export const zunionstore = defineCommand<StoreCall>({
   arity: -4,
   flags: ["write", "denyoom", "movablekeys"],
   keys: { first: 1, last: 1, step: 1 },
-  changes: "copies",
+  cost: { changes: "copies" },
   keySpecs: [
     { flags: "OW update", keys: { first: 1, last: 1, step: 1 } },
     { flags: "RO access", keys: { countAt: 2 } },
@@ -31,7 +31,7 @@ export const zunionstore = defineCommand<StoreCall>({
     "destination@0 numkeys:integer key@1* weight:integer=WEIGHTS?* " +
     "aggregate=?{sum=|min=|max=|count=^8.8.0}",
   parse: (args) => parseStore(args, "zunionstore"),
-  preload: preloadStore,
+  preload: { keys: preloadStore },
   run(context, call, reply) {
     const inputs = readInputs(context, call, { weights: true, withScores: false });
     const rows = context.db.budget.reading(() => unionOf(inputs));

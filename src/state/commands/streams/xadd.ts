@@ -134,12 +134,14 @@ export const xadd = defineCommand<Parsed>({
     },
   ],
   tips: ["nondeterministic_output"],
-  argumentUnits: 120,
-  // Without LIMIT, an approximate trim removes a bounded number of adjacent entries.
-  isShort: ({ trim, sent }) =>
-    sent === null && (trim === null || (trim.limit < 0 && trim.rule === "keepref")),
-  appends: ({ trim, sent }) => trim === null && sent === null,
-  wakes: true,
+  cost: { argumentUnits: 120 },
+  preload: {
+    // Without LIMIT, an approximate trim removes a bounded number of adjacent entries.
+    isShort: ({ trim, sent }) =>
+      sent === null && (trim === null || (trim.limit < 0 && trim.rule === "keepref")),
+    appends: ({ trim, sent }) => trim === null && sent === null,
+    wakes: true,
+  },
   group: "stream",
   since: "5.0.0",
   summary: "Appends an entry to a stream, and optionally trims the stream",

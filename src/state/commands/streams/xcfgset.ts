@@ -41,7 +41,7 @@ export const xcfgset = defineCommand<Args>({
   flags: ["write", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW update" }],
-  ranges: true,
+  cost: { ranges: true },
   group: "stream",
   since: "8.6.0",
   summary: "Sets how long a stream recognises duplicate messages",

@@ -104,7 +104,7 @@ export const xclaim = defineCommand<Args>({
   keySpecs: [{ flags: "RW update" }],
   keyFlags: (args) => claimFlags(args, 4, "update"),
   tips: ["nondeterministic_output"],
-  argumentUnits: 300,
+  cost: { argumentUnits: 300 },
   group: "stream",
   since: "5.0.0",
   summary: "Hands the given pending entries to another consumer",

@@ -18,7 +18,7 @@ export const xdel = defineCommand<Args>({
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
-  argumentUnits: 300,
+  cost: { argumentUnits: 300 },
   group: "stream",
   since: "5.0.0",
   summary: "Deletes entries of a stream by their ids",

@@ -134,8 +134,10 @@ export const xreadgroup = defineCommand<ReadCall>({
   ...parts,
   code: 0x0a0a,
   blocking: { spec: xreadgroupBlocking, isMeant: isBlocking },
-  preload({ db }, { keys }, needs) {
-    for (const key of keys) needs.read(db, key);
+  preload: {
+    keys({ db }, { keys }, needs) {
+      for (const key of keys) needs.read(db, key);
+    },
   },
   run(context, call, reply) {
     if (!read(context, call, reply)) reply.nilArray();

@@ -36,7 +36,7 @@ export const xtrim = defineCommand<Parsed>({
   keySpecs: [{ flags: "RW delete" }],
   frees: true,
   tips: ["nondeterministic_output"],
-  ranges: true,
+  cost: { ranges: true },
   group: "stream",
   since: "5.0.0",
   summary: "Deletes the oldest entries of a stream",

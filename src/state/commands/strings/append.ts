@@ -26,7 +26,7 @@ export const append = defineCommand<Parsed>({
   complexity: "O(added bytes)",
   arguments: "key@0 value",
   parse: (args) => ({ key: args.bytes(0), value: args.bytes(1) }),
-  stringEnd: ({ value }, storedBytes) => storedBytes + value.length,
+  cost: { stringEnd: ({ value }, storedBytes) => storedBytes + value.length },
   run({ db }, { key, value }, reply) {
     const string = db.string(key);
     const { length } = string;

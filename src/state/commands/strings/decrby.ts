@@ -22,7 +22,7 @@ export const decrby = defineCommand<Parsed>({
   arity: 3,
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  isShort: always,
+  preload: { isShort: always },
   group: "string",
   since: "1.0.0",
   summary: "Subtracts an amount from the integer in a string",

@@ -40,7 +40,7 @@ export const delex = defineCommand<Args>({
   frees: true,
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW delete variable_flags" }],
-  changes: "replaces",
+  cost: { changes: "replaces" },
   group: "string",
   since: "8.4.0",
   summary: "Deletes a key, optionally only if it has a given value or digest",
@@ -54,9 +54,11 @@ export const delex = defineCommand<Args>({
     return "RM delete";
   },
   parse,
-  preload({ db }, args, needs) {
-    if (args.count === 1) needs.deletes(db, args.bytes(0));
-    else needs.read(db, args.bytes(0));
+  preload: {
+    keys({ db }, args, needs) {
+      if (args.count === 1) needs.deletes(db, args.bytes(0));
+      else needs.read(db, args.bytes(0));
+    },
   },
   run(context, args, reply) {
     const { db } = context;

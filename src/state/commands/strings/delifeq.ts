@@ -16,7 +16,7 @@ export const delifeq = defineCommand<{ readonly key: Buffer; readonly given: Buf
   frees: true,
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RM delete" }],
-  changes: "replaces",
+  cost: { changes: "replaces" },
   group: "string",
   summary: "Deletes a string if it has a given value",
   complexity: "O(bytes of the value)",

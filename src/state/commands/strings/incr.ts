@@ -14,7 +14,7 @@ export const incr = defineCommand<Buffer>({
   arity: 2,
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  isShort: always,
+  preload: { isShort: always },
   group: "string",
   since: "1.0.0",
   summary: "Adds 1 to the integer in a string",

@@ -20,7 +20,7 @@ export const incrby = defineCommand<Parsed>({
   arity: 3,
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  isShort: always,
+  preload: { isShort: always },
   group: "string",
   since: "1.0.0",
   summary: "Adds an amount to the integer in a string",

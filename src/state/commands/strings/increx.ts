@@ -108,7 +108,7 @@ export const increx = defineCommand<Parsed>({
   arity: -2,
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
-  argumentUnits: 200,
+  cost: { argumentUnits: 200 },
   group: "string",
   since: "8.8.0",
   summary: "Adds to a number within bounds, and optionally sets its expiry",

@@ -14,7 +14,7 @@ export const mset = defineCommand<Buffer[]>({
   arity: -3,
   flags: ["write", "denyoom"],
   keys: { first: 1, last: -1, step: 2 },
-  changes: "replaces",
+  cost: { changes: "replaces" },
   keySpecs: [{ flags: "OW update" }],
   tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
   group: "string",
@@ -23,7 +23,7 @@ export const mset = defineCommand<Buffer[]>({
   complexity: "O(1) per key",
   arguments: "data*{key@0 value}",
   parse: (args) => pairsOf(args, "mset"),
-  readsNothing: always,
+  preload: { readsNothing: always },
   run({ db }, pairs, reply) {
     setPairs(db, pairs);
     reply.ok();

@@ -31,7 +31,7 @@ export const msetex = defineCommand<Parsed>({
   flags: ["write", "denyoom", "movablekeys"],
   keys: { first: 0, last: 0, step: 0 },
   keySpecs: [{ flags: "OW update", keys: { countAt: 1, step: 2 } }],
-  changes: "replaces",
+  cost: { changes: "replaces" },
   tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
   group: "string",
   since: "8.4.0",
@@ -42,11 +42,13 @@ export const msetex = defineCommand<Parsed>({
     "milliseconds:integer=PX|unix-time-seconds:unix-time=EXAT|" +
     "unix-time-milliseconds:unix-time=PXAT|keepttl=}",
   parse,
-  preload({ db }, { keys, options }, needs) {
-    for (const key of keys)
-      if (options.condition !== undefined || options.keepTtl) needs.read(db, key);
-      // A time in the past deletes the key.
-      else if (options.unit?.absolute === true) needs.deletes(db, key);
+  preload: {
+    keys({ db }, { keys, options }, needs) {
+      for (const key of keys)
+        if (options.condition !== undefined || options.keepTtl) needs.read(db, key);
+        // A time in the past deletes the key.
+        else if (options.unit?.absolute === true) needs.deletes(db, key);
+    },
   },
   run({ db }, { args, keys, options }, reply) {
     const { condition, keepTtl } = options;

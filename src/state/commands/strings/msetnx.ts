@@ -14,7 +14,7 @@ export const msetnx = defineCommand<Buffer[]>({
   arity: -3,
   flags: ["write", "denyoom"],
   keys: { first: 1, last: -1, step: 2 },
-  changes: "replaces",
+  cost: { changes: "replaces" },
   keySpecs: [{ flags: "OW insert" }],
   group: "string",
   since: "1.0.1",

@@ -21,7 +21,7 @@ export const psetex = defineCommand<Parsed>({
   flags: ["write", "denyoom"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "OW update" }],
-  changes: "replaces",
+  cost: { changes: "replaces" },
   group: "string",
   since: "2.6.0",
   deprecated: { since: "2.6.12", use: "SET with PX" },
@@ -29,7 +29,7 @@ export const psetex = defineCommand<Parsed>({
   complexity: "O(1)",
   arguments: "key@0 milliseconds:integer value",
   parse: (args) => ({ key: args.bytes(0), time: args.int64(1), value: args.bytes(2) }),
-  readsNothing: always,
+  preload: { readsNothing: always },
   run({ db }, { key, time, value }, reply) {
     const expireAt = positiveExpireAtOf(time, unitPx, db.nowMs, "psetex");
     db.setString(key, value, { expireAt });

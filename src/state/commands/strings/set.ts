@@ -77,7 +77,7 @@ export const set = defineCommand<Parsed>({
       flags: "RW access update variable_flags",
     },
   ],
-  changes: "replaces",
+  cost: { changes: "replaces" },
   group: "string",
   since: "1.0.0",
   summary: "Writes a string, optionally with a condition or an expiry",
@@ -101,15 +101,17 @@ export const set = defineCommand<Parsed>({
     parsed.options = args.count === 2 ? undefined : parseStringOptions(args, 2, "set");
     return parsed;
   },
-  isShort: ({ options }) => options?.get === false && options.comparison === undefined,
-  readsNothing: ({ options }) => options === undefined,
-  preload({ db }, { args, options }, needs) {
-    if (options === undefined) return;
-    const key = args.bytes(0);
-    const { condition, comparison, get, keepTtl, unit } = options;
-    if ((condition ?? comparison) !== undefined || get || keepTtl) needs.read(db, key);
-    // A time in the past deletes the key.
-    else if (unit === unitExat || unit === unitPxat) needs.deletes(db, key);
+  preload: {
+    isShort: ({ options }) => options?.get === false && options.comparison === undefined,
+    readsNothing: ({ options }) => options === undefined,
+    keys({ db }, { args, options }, needs) {
+      if (options === undefined) return;
+      const key = args.bytes(0);
+      const { condition, comparison, get, keepTtl, unit } = options;
+      if ((condition ?? comparison) !== undefined || get || keepTtl) needs.read(db, key);
+      // A time in the past deletes the key.
+      else if (unit === unitExat || unit === unitPxat) needs.deletes(db, key);
+    },
   },
   run(context, { args, options }, reply) {
     if (options === undefined) runPlain(context.db, args, reply);

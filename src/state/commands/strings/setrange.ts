@@ -33,8 +33,10 @@ export const setrange = defineCommand<Parsed>({
     if (offset < 0) throw new CommandError("ERR offset is out of range");
     return { key: args.bytes(0), offset, value: args.bytes(2) };
   },
-  resultBytesMin: ({ offset, value }) => editedBytes(offset) + value.length,
-  stringEnd: ({ offset, value }) => (value.length === 0 ? 0 : offset + value.length),
+  cost: {
+    resultBytesMin: ({ offset, value }) => editedBytes(offset) + value.length,
+    stringEnd: ({ offset, value }) => (value.length === 0 ? 0 : offset + value.length),
+  },
   run({ db }, { key, offset, value }, reply) {
     const string = db.string(key);
     const { length } = string;

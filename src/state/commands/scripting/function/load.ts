@@ -28,7 +28,7 @@ export const load = defineCommand<Parsed>({
   summary: "Compiles and stores a library",
   complexity: "O(bytes of the source)",
   arguments: "replace=? function-code",
-  preload: needsInterpreter,
+  preload: { keys: needsInterpreter },
   parse(args) {
     const last = args.count - 1;
     for (let n = 0; n < last; n++)

@@ -54,7 +54,7 @@ export const restore = defineCommand<Parsed>({
   summary: "Stores the libraries in a payload of FUNCTION DUMP",
   complexity: "O(bytes of the payload)",
   arguments: "serialized-value policy?{flush=|append=|replace=}",
-  preload: needsInterpreter,
+  preload: { keys: needsInterpreter },
   parse(args) {
     if (args.count > 2) throw subcommandSyntax("function", "restore");
     const policy = args.count === 1 ? "append" : policies.find((name) => args.is(1, name));

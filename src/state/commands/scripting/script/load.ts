@@ -23,7 +23,7 @@ export const load = defineCommand<Buffer>({
   complexity: "O(bytes of the source)",
   arguments: "script",
   parse: (args) => args.bytes(0),
-  preload: needsInterpreter,
+  preload: { keys: needsInterpreter },
   run(context, source, reply) {
     const { scripts } = innerOf(context);
     const name = scripts.sha1(source);

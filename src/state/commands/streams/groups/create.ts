@@ -49,6 +49,6 @@ export const create = defineCommand<PositionCall>({
   complexity: "O(log N)",
   arguments: "key@0 group id-selector{id|new-id='$'} mkstream=? entriesread~entries-read:integer=?",
   parse: (args) => parsePosition(args, true),
-  preload: preloadKey,
+  preload: { keys: preloadKey },
   run: ({ db }, parsed, reply) => run(db, parsed, reply),
 });

@@ -21,7 +21,7 @@ export const createconsumer = defineCommand<ConsumerCall>({
   complexity: "O(log N)",
   arguments: "key@0 group consumer",
   parse: parseConsumer,
-  preload: preloadKey,
+  preload: { keys: preloadKey },
   run({ db }, call, reply) {
     const group = existingGroup(db, call);
     const isNew = group.consumer(call.consumer) === null;

@@ -22,7 +22,7 @@ export const delconsumer = defineCommand<ConsumerCall>({
   complexity: "O(log N) per pending entry",
   arguments: "key@0 group consumer",
   parse: parseConsumer,
-  preload: preloadKey,
+  preload: { keys: preloadKey },
   run({ db }, call, reply) {
     const group = existingGroup(db, call);
     const consumer = group.consumer(call.consumer);

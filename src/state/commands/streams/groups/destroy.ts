@@ -23,7 +23,7 @@ export const destroy = defineCommand<GroupCall>({
   complexity: "O(log N + pending entries)",
   arguments: "key@0 group",
   parse: parseGroup,
-  preload: preloadKey,
+  preload: { keys: preloadKey },
   run({ db }, { key, name }, reply) {
     const group = groupOf(streamOrError(db, key), name);
     group?.stream.records.requireRemovalBudget(3 * group.pendingCount() + 2 * group.consumerCount);

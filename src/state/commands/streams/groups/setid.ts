@@ -29,7 +29,7 @@ export const setid = defineCommand<PositionCall>({
   complexity: "O(log N)",
   arguments: "key@0 group id-selector{id|new-id='$'} entriesread~entries-read:integer=?",
   parse: (args) => parsePosition(args, false),
-  preload: preloadKey,
+  preload: { keys: preloadKey },
   run({ db }, parsed, reply) {
     const { args, key, entriesRead } = parsed;
     const group = existingGroup(db, parsed);
