@@ -5,6 +5,7 @@
  * @module
  */
 
+import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Clock, Scheduler } from "../base/ports.ts";
@@ -104,7 +105,10 @@ export class GroupFlush implements FlusherDeps {
   }
 
   commit(): CommitMeta {
-    const { machine, control } = this.group;
+    const { machine, control, entryGuard } = this.group;
+    assert(!machine.midEntry, "a flush must begin between two entries");
+    assert(entryGuard.omittedFrom === 0, "a flush must wait for the verdict on omitted entries");
+    assert(machine.appliedIndex >= this.store.durable.appliedIndex, "the store would go back");
     return {
       appliedIndex: machine.appliedIndex,
       logDigest: control.logDigest,
@@ -162,6 +166,7 @@ export class GroupFlush implements FlusherDeps {
   flushed(index: number): void {
     const { group, databases } = this;
     const { store, log } = group;
+    assert(index <= store.durable.appliedIndex, "the log would lose entries that are not flushed");
     this.unflushed.splice(0, this.carried);
     this.extras.catalog.flushed();
     for (const id of this.dropped)

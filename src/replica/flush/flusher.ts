@@ -5,6 +5,7 @@
  * The flusher works in slices, so that clients wait for one slice at most.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
@@ -233,6 +234,7 @@ export class Flusher implements FrozenEntryObserver {
   }
 
   private start(): Promise<void> {
+    assert(this.under === null, "a flush is already in progress");
     this.oldestDirtyMs = 0;
     const under = this.perform().finally(() => {
       this.under = null;

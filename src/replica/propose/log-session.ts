@@ -108,6 +108,7 @@ export class LogSession implements EntrySealer, EntryOpener {
     if (!sealed) payload.copy(entry, entryHeaderBytes);
     else {
       assert(this.sealer !== null);
+      assert(batch.session === this.session, "the entry belongs to another session");
       this.sealer.seal(entry, 0, payload);
       this.sealed++;
       this.sealedBytes += bytes;

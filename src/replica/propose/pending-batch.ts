@@ -3,6 +3,7 @@
  * Batches and their buffers are reused, so that nothing is allocated per command.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { detachBuffer } from "../../base/bytes.ts";
 import {
   BatchEncoder,
@@ -200,6 +201,7 @@ export class BatchPool {
   }
 
   give(batch: PendingBatch): void {
+    assert(!this.free.includes(batch), "a batch was returned to the pool twice");
     batch.reset();
     if (this.free.length < batchesKept) this.free.push(batch);
   }

@@ -280,6 +280,9 @@ export class Proposer {
     this.sentBytes += batch.counted;
     this.growing += batch.growth.bytes;
     this.held++;
+    assert(this.held <= inFlightMax, "too many entries in flight");
+    assert(control === null || this.held === 1, "a control entry must be proposed alone");
+    assert(batch.clients.length === batch.writer.count, "each command must have a client or null");
     try {
       if (control !== null)
         control.payload = control.build(batch.session, batch.seq, sealer.previous);
@@ -334,6 +337,9 @@ export class Proposer {
     this.inFlight--;
     this.sentBytes -= batch.counted;
     this.bytes -= batch.counted;
+    assert(this.inFlight >= 0 && this.sentBytes >= 0, "an append has completed twice");
+    assert(this.inFlight > 0 || this.sentBytes === 0, "bytes are in flight without an entry");
+    assert(this.bytes >= this.sentBytes, "more bytes are in flight than are pending");
   }
 
   private completed(batch: PendingBatch, error: Error | null, index: number): void {
@@ -372,6 +378,7 @@ export class Proposer {
   /** Called when the batch was applied or answered, or will be proposed again. */
   release(batch: PendingBatch): void {
     this.held--;
+    assert(this.held >= this.inFlight, "a batch was released twice, or while it was in flight");
     this.growing -= batch.growth.bytes;
     if (batch.control !== null) this.exclusive = false;
     if (this.toRetry.at(-1) !== batch) this.recycle(batch);
@@ -466,6 +473,8 @@ export class Proposer {
     if (batch.swaps) this.swapping--;
     if (batch.expires) this.expiring--;
     if (batch.keeps) this.keeping--;
+    assert(this.writes >= 0, "a batch was recycled twice");
+    assert(Math.min(this.swapping, this.expiring, this.keeping) >= 0, "a mark was not counted");
     this.pool.give(batch);
   }
 

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { assert } from "../../base/assert.ts";
 import { putSafe64 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { endWaitCode } from "../../formats/codec/batch.ts";
@@ -86,7 +87,8 @@ export class BlockedClients implements BlockedClientsApi {
 
   /** The blocking command of the client was applied, and found nothing. */
   park(client: Client, waiter: Waiter): void {
-    const wait = this.last.get(client) as Wait;
+    const wait = this.last.get(client);
+    assert(wait !== undefined, "the client has not submitted a blocking command");
     wait.node = waiter.node;
     wait.command = waiter;
     this.parked.set(wait.number, wait);
