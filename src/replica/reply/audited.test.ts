@@ -77,7 +77,8 @@ test("audited writes: recorded in transactions, unless a watched key has changed
 
 test("audited writes: a write refused by a full disk is recorded as failed", async () => {
   const disk = new MemoryDisk();
-  const node = await openTestNode(disk);
+  // A flush could hit the failing disk before the log does.
+  const node = await openTestNode(disk, { flushIntervalMs: 600_000 });
   await write(node, ["set", "k", "v"]);
   disk.fail("write", "EIO", 1000);
   const sent = await write(node, ["set", "k", "v"], ["flushdb"]);
