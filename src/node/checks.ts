@@ -1,7 +1,7 @@
 /**
- * Steps of a start that depend only on their arguments: when a keyring file may be rebuilt, whether
- * log and store belong together, restoring the store's rows, replaying the log, and closing
- * everything.
+ * Startup steps that depend only on their arguments: deciding whether the keyring file may be
+ * rebuilt, checking that the log matches the store, restoring the store's rows, replaying the log,
+ * and closing everything.
  * @module
  */
 import type { LogIndex } from "../base/brand.ts";
@@ -18,8 +18,8 @@ import type { LogEntry, ReplicatedLog } from "../storage/log/log.ts";
 export type Close = () => void | Promise<void>;
 
 /**
- * Closes everything, even if some of it fails.
- * @throws the first failure, at the end.
+ * Closes everything, even if some closers fail.
+ * @throws the first failure, after all closers have run.
  */
 export async function closeAll(closers: Close[]): Promise<void> {
   const failures: unknown[] = [];
@@ -41,13 +41,16 @@ const givenUp: readonly ErrorCode[] = [
   "KEY_WRAP_DAMAGED",
 ];
 
-/** @returns the reason to rebuild the keyring file; null if the error refuses the start. */
+/** @returns the reason to rebuild the keyring file; null if the error must abort the startup. */
 export function keyringFileRebuildReason(error: unknown, asked: boolean): "older" | "asked" | null {
   if (isStrongroomError(error, "SIDECAR_OLDER")) return "older";
   return asked && isStrongroomError(error, ...givenUp) ? "asked" : null;
 }
 
-/** Restores the rows of state machine and node. The control state has its own already. */
+/**
+ * Restores the rows of the state machine and the node. The control state has already loaded its
+ * own.
+ */
 export function restoreRows(
   replica: Replica,
   records: readonly LocalRow[],
@@ -65,7 +68,7 @@ export function restoreRows(
     if (!control.has(table)) restoreRecord(replica.machine, table, value);
 }
 
-/** The entries of a log, as `ReplicatedLog` gives them, or read from its files. */
+/** The entries of a log, either from `ReplicatedLog` or read directly from its files. */
 export interface LogEntries extends Pick<ReplicatedLog, "first" | "last"> {
   follow(from: LogIndex, to: LogIndex): AsyncIterable<LogEntry> | Iterable<LogEntry>;
 }
@@ -80,12 +83,12 @@ export async function checkLogMatchesStore(
   if (log.last < appliedIndex)
     throw new StrongroomError(
       "NODE_LOG_BEHIND",
-      `it ends at entry ${log.last}, the store is at ${appliedIndex}`,
+      `it ends at entry ${log.last}, but the store is at ${appliedIndex}`,
     );
   if (log.first > appliedIndex + 1)
     throw new StrongroomError(
       "NODE_LOG_GAP",
-      `it begins at entry ${log.first}, the store is at ${appliedIndex}`,
+      `it begins at entry ${log.first}, but the store is at ${appliedIndex}`,
     );
   if (log.first > appliedIndex || appliedIndex === 0) return;
   for await (const { entry } of log.follow(appliedIndex, appliedIndex))
@@ -94,9 +97,9 @@ export async function checkLogMatchesStore(
 }
 
 /**
- * Errors of an entry itself, or of a record that it needs. The node starts halted, and an operator
- * may skip the entry. A bug in the program is treated in the same way, because another start
- * applies the entry from the beginning.
+ * Errors caused by an entry itself or by a record that it needs. The node starts halted, and an
+ * operator may skip the entry. Bugs are treated the same way, because a restart applies the entry
+ * again from the beginning.
  */
 const ofEntries = [
   "NODE_ENTRY_HELD",
@@ -115,7 +118,10 @@ const ofEntries = [
   "FORMAT_VERSION",
 ] as const;
 
-/** Replays the log. False if an entry cannot be applied; the group is then halted at this entry. */
+/**
+ * Replays the log. Returns false if an entry cannot be applied; the group is then halted at this
+ * entry.
+ */
 export async function replayLog({ applier, entryGuard }: Replica): Promise<boolean> {
   try {
     await applier.follow();

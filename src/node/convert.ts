@@ -1,8 +1,8 @@
 /**
- * `cluster attach` and `cluster detach`: convert the directory of a stopped node between a single
- * node and a member of a cluster. Hazard: a crash in between. The manifest of the local log decides
- * what the directory is (`directory-kind.ts`), and it changes only while the store has all entries.
- * So both commands may be repeated. docs/operations/attach-detach.md.
+ * `cluster attach` and `cluster detach` convert a stopped node's directory between a single node
+ * and a cluster member. Hazard: a crash partway through. The manifest of the local log determines
+ * the kind of directory (`directory-kind.ts`), and it changes only while the store contains all
+ * entries, so both commands can safely be rerun. See docs/operations/attach-detach.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -21,12 +21,12 @@ import { manifestName } from "../storage/log/segments/format.ts";
 import { hasOwnLog, isMember } from "./directory-kind.ts";
 import { tidySnapshots } from "./open-member.ts";
 
-/** A locked data directory. Each call closes the group of the call before it. */
+/** A locked data directory. Each call closes the group that the previous call opened. */
 export interface StoppedNode {
   readonly system: NodeSystem;
   /** Opens the group with the state of its store. */
   withStore(): Promise<Replica>;
-  /** Opens the group as a single node does: replays the log, and registers. */
+  /** Opens the group like a single node, which replays the log and registers. */
   withLog(): Promise<Replica>;
 }
 
@@ -39,17 +39,20 @@ function tidyLog({ disk, options: { dataDir } }: NodeSystem): void {
   disk.syncDirectory(dataDir);
 }
 
-/** Writes all entries to the store, and the generation with a new history to the keyring file. */
+/**
+ * Flushes all entries to the store, then writes the generation and a new history id to the keyring
+ * file.
+ */
 async function flushAs({ flusher, store, log, node }: Replica, generation: number): Promise<void> {
   await flusher.flush();
-  assert(store.durable.appliedIndex === log.last, "an entry that is not in the store");
+  assert(store.durable.appliedIndex === log.last, "the store is missing a log entry");
   const historyId = generation === 0 ? "" : newHistoryId(node.random);
   const { keeper } = node;
   await keeper.write({ ...keeper.document, generation, historyId, durableIndex: undefined });
 }
 
 /**
- * Makes a member of a single node. Does nothing for a member.
+ * Converts a single node into a cluster member. Does nothing if it already is one.
  * @returns the position at which `cluster recover` continues.
  * @throws the error of an entry that cannot be applied; STORE_DISK_FULL.
  */
@@ -69,8 +72,8 @@ export async function attach(stopped: StoppedNode): Promise<Position> {
 }
 
 /**
- * Makes a single node of a member.
- * @returns the position of the member's store. Later entries of the cluster's log are not in it.
+ * Converts a cluster member into a single node.
+ * @returns the position of the member's store, which excludes later entries of the cluster's log.
  * @throws DETACH_SEVERAL_GROUPS, DATA_DIR_EMPTY, DETACH_NOT_MEMBER.
  */
 export async function detach(stopped: StoppedNode): Promise<Position> {

@@ -1,8 +1,9 @@
 /**
- * Tells the directory of a single node from that of a member of a cluster. A single node has its
- * log in `log/`. A member has none, and its keyring file has a generation. Hazards: a member would
- * ignore the writes that are only in a local log. And a single node whose log was deleted must not
- * pass for a member, so the mark is in the authenticated file. docs/formats/files.md.
+ * Distinguishes a single node's directory from a cluster member's. A single node keeps its log in
+ * `log/`, whereas a member has no local log and its keyring file has a generation. Hazards: a
+ * member would ignore writes that exist only in a local log, and a single node whose log was
+ * deleted must not be mistaken for a member. The marker is therefore in the authenticated file. See
+ * docs/formats/files.md.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
@@ -20,12 +21,12 @@ export function isMember(disk: Disk, dataDir: string, document: KeyringFileDocum
   return document.generation >= firstGeneration && !hasOwnLog(disk, dataDir);
 }
 
-/** For a start without a cluster. @throws DATA_DIR_OF_MEMBER. */
+/** Checked when starting as a single node. @throws DATA_DIR_OF_MEMBER. */
 export function refuseMember(disk: Disk, dataDir: string, document: KeyringFileDocument): void {
   if (isMember(disk, dataDir, document)) throw new StrongroomError("DATA_DIR_OF_MEMBER", dataDir);
 }
 
-/** For a start in a cluster. @throws DATA_DIR_OF_SINGLE_NODE. */
+/** Checked when starting as a cluster member. @throws DATA_DIR_OF_SINGLE_NODE. */
 export function refuseOwnLog(disk: Disk, dataDir: string): void {
   if (disk.list(keyringGroup(dataDir).log).length > 0)
     throw new StrongroomError("DATA_DIR_OF_SINGLE_NODE", dataDir);

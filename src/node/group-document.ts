@@ -1,7 +1,7 @@
 /**
- * Reads the keyring document of a node's own group, and takes it as the keyring file. Hazard: after
- * a loss of etcd, the document and the node's file can give the same id to different keys. So the
- * document's keys are opened in a keystore of their own.
+ * Reads the keyring document of the node's own group and adopts it as the keyring file. Hazard:
+ * after etcd has lost its data, the document and the node's file can assign the same id to
+ * different keys, so the document's keys are unwrapped into a separate keystore.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -17,7 +17,10 @@ import { unwrapInto } from "./key-material.ts";
 
 export class SharedDocument implements GroupDocument {
   private readonly node: NodeContext;
-  /** The last bytes and their result. Each check may cost a call to a KEK service. */
+  /**
+   * The bytes that were checked last, and the result. Each check may require a call to a KEK
+   * service.
+   */
   private judged: { bytes: Buffer; document: KeyringFileDocument | null } | null = null;
 
   constructor(node: NodeContext) {

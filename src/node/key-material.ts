@@ -1,7 +1,7 @@
 /**
- * The first half of a start: lock, keyring file, KEKs, keys. It changes no data, and creates only
- * the lock and the keyring file of a new directory. Each refusal has its own error code. `verify`
- * uses it, too.
+ * The first half of startup, which acquires the lock and opens the keyring file, the KEKs and the
+ * data keys. It changes no data, and creates only the lock file and, in a new directory, the
+ * keyring file. Each failure has its own error code. `verify` also uses this module.
  * @module
  */
 import { dirname, resolve } from "node:path";
@@ -61,17 +61,19 @@ export interface KeyMaterialDeps {
   readonly keks: readonly Kek[];
   /** Why a configured KEK could not be opened. */
   readonly broken?: StrongroomError | null;
-  /** Waits for an unreachable KEK. Default: the start fails at once, as in `verify`. */
+  /** Waits for an unreachable KEK. By default, startup fails immediately, as in `verify`. */
   readonly waiting?: KekWaiting;
   /** Records which database the directory must hold. Without it, any database is accepted. */
   readonly known?: KnownData;
-  /** The shared storage of a cluster, with the keys that a new node gets. */
+  /** The cluster's shared storage, from which a new node gets its keys. */
   readonly root?: ClusterRoot;
   /** For a member of a cluster, which may have to wait for its founders. */
   readonly joining?: NodeSystem & { readonly cluster: ClusterParts };
-  /** Called before a database is created. It throws the reason not to do so. */
+  /** Called before a database is created. Throws to prevent it. */
   readonly mayCreate?: () => Promise<void>;
-  /** Only read, perhaps on a read-only disk. The directory must already hold a database. */
+  /**
+   * Opens the directory read-only, possibly on a read-only disk. It must already hold a database.
+   */
   readonly reading?: boolean;
 }
 
@@ -80,9 +82,12 @@ export interface KeyMaterial {
   readonly keeper: KeyringFileKeeper;
   readonly keystore: Keystore;
   readonly macs: MacSource;
-  /** True if this is the first start on the directory. */
+  /** True if this is the first start in this directory. */
   readonly first: boolean;
-  /** True if the keyring file was rebuilt. It is written after the check against store and log. */
+  /**
+   * True if the keyring file was rebuilt. It is written only after it has been checked against the
+   * store and the log.
+   */
   readonly rebuilt: boolean;
 }
 
@@ -95,16 +100,16 @@ export interface Rebuild {
   readonly historyId?: string;
 }
 
-/** A held lock of a data directory. */
+/** The lock on a data directory. */
 export interface DirectoryLock {
   release(): void;
-  /** Deletes the lock file and the new directories after a refused start, unless data exists. */
+  /** Deletes the lock file and the new directories after a failed start, unless data exists. */
   undo(): void;
 }
 
 /**
- * Maximum number of attempts to create the lock. An attempt fails if a refused start of another
- * process deletes the directory at the same time.
+ * Maximum number of attempts to create the lock. An attempt fails if another process concurrently
+ * deletes the directory after a failed start.
  */
 const goneMax = 16;
 
@@ -143,7 +148,7 @@ function makeLock(disk: Disk, dataDir: string): FileLock | null {
 
 /**
  * Reads or creates the keys of a data directory.
- * @throws the reason to refuse the start.
+ * @throws an error that aborts the startup.
  */
 export async function openKeyMaterial(
   options: NodeOptions,
@@ -157,7 +162,7 @@ export async function openKeyMaterial(
   const filled = (name: string): boolean => disk.list(`${dataDir}/${name}`).length > 0;
   const dataPresent = filled(folders.log) || filled(folders.store);
   const keyringFile = rebuild === null ? readKeyringFile(disk, dataDir) : null;
-  // An emptied node of a cluster gets its data from the others.
+  // A cluster member whose directory was emptied gets its data from the other nodes.
   if (!dataPresent && keyringFile === null && root === undefined) known?.refuseIfEmptied();
   const plan = planStart({
     locked: true,
@@ -206,7 +211,7 @@ export async function openKeyMaterial(
       if (root !== undefined) await checkGroup(options, document, { ...deps, root });
       return { document: keeper.document, keeper, keystore, macs, first: false, rebuilt: false };
     }
-    assert(!reading, "only a first start creates keys");
+    assert(!reading, "keys are created only on the first start");
     const document =
       root === undefined
         ? await makeKeys(options, deps, keystore)
@@ -225,7 +230,10 @@ export async function openKeyMaterial(
   }
 }
 
-/** Adds what only a keyring file has. A member without an older file asks its group. */
+/**
+ * Adds the fields that exist only in a keyring file. A member without an older file gets them from
+ * its group.
+ */
 async function withLineage(
   options: NodeOptions,
   rebuilt: KeyringFileDocument,
@@ -240,7 +248,7 @@ async function withLineage(
   return { ...own, generation, historyId: own.historyId || (shared?.historyId ?? "") };
 }
 
-/** @param found - Null: the node would create a database. @throws CLUSTER_OTHER. */
+/** @param found - Null if the node would create a database. @throws CLUSTER_OTHER. */
 function requireCluster({ clusterId }: NodeOptions, found: KeyringFileDocument | null): void {
   const id = found === null ? "none" : Buffer.from(found.cluster).toString("hex");
   if (clusterId !== undefined && id !== clusterId)
@@ -254,7 +262,7 @@ async function makeKeys(
 ): Promise<KeyringFileDocument> {
   requireCluster(options, null);
   await mayCreate?.().catch(async (error) => {
-    // Another founder may have been faster. Its database counts then, with its backup.
+    // Another founder may have won the race, in which case its database and backup are used.
     if (root === undefined || (await root.keyring()) === null) throw error;
   });
   const nodeId = options.nodeId ?? newNodeId(random);
@@ -264,7 +272,8 @@ async function makeKeys(
       keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
     return document;
   }
-  // Every configured KEK must wrap new keys. A missing one would be noticed only when it is needed.
+  // Every configured KEK must wrap the new keys. Otherwise a missing KEK would go unnoticed until
+  // it is needed.
   if (broken !== null) throw broken;
   const plan = (): Promise<FirstKeys> => planFirstKeys({ random, keks, nodeId });
   const { document, deks } = await waitForKek(plan, waiting);
@@ -292,7 +301,7 @@ async function accept(
 }
 
 /**
- * Takes the keys of the cluster, or creates them as one of its founders.
+ * Adopts the cluster's keys, or creates them as one of its founders.
  * @throws as `acceptDocument` and `awaitFounding`; ENCRYPTION_*.
  */
 async function joinKeyring(
@@ -303,7 +312,7 @@ async function joinKeyring(
   const { root, random } = deps;
   const nodeId = options.nodeId ?? newNodeId(random);
   const shared = (await root.keyring()) ?? (await awaitFounding({ ...options, nodeId }, deps));
-  // A node that has been told of keys must not suggest to start without encryption.
+  // A node that knows that keys exist must not suggest starting without encryption.
   if (!options.peerKeyMin) checkFlag(options.encryption, peekDocument(shared, root.place));
   const known = { cluster: options.clusterId ?? null, floor: 0 };
   const document = await accept(shared, known, options, deps);
@@ -312,7 +321,7 @@ async function joinKeyring(
   return withoutEpochs(document, nodeId);
 }
 
-/** Waits for the document of a group that has none. @throws as `awaitDocument`; CLUSTER_OTHER. */
+/** Waits until the group has a keyring document. @throws as `awaitDocument`; CLUSTER_OTHER. */
 async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promise<Buffer> {
   const { joining, known, primitives } = deps;
   assert(joining !== undefined);
@@ -333,7 +342,7 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
     }
   };
   const emptied =
-    "the data directory held a database: if that is gone for good, delete the directory";
+    "the data directory used to hold a database: if it is permanently lost, delete the directory";
   const objection = known?.isEmptied === true ? emptied : null;
   const { founders } = options;
   const founding = { recovery: root.recovery, peerAddress, founders, objection, create };
@@ -344,8 +353,8 @@ async function awaitFounding(options: NodeOptions, deps: KeyMaterialDeps): Promi
 }
 
 /**
- * Checks that a node with keys belongs to this group. Its keyring file stays as it is: the group
- * may have another history than the node's store.
+ * Checks that a node with keys belongs to this group. Its keyring file is left unchanged, because
+ * the group's history may differ from that of the node's store.
  * @returns the group's document, if the node accepts it.
  * @throws RECOVERY_OTHER_*, CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
@@ -356,8 +365,8 @@ async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: 
 }
 
 /**
- * The document of the group, for a node that has keys. Such a node does not depend on it.
- * @returns null if it is missing or refused, after an alarm unless a loss of etcd explains it.
+ * Reads the group's document for a node that already has keys, and so does not depend on it.
+ * @returns null if it is missing or rejected. An alarm is raised unless etcd has lost its data.
  * @throws RECOVERY_OTHER_* if the node was started in the group of another database or copy.
  */
 async function sharedDocument(
@@ -367,7 +376,7 @@ async function sharedDocument(
 ): Promise<KeyringFileDocument | null> {
   const bytes = await deps.root.keyring();
   if (bytes !== null && (await isOtherCopy(bytes, options, own, deps))) {
-    // The operator may replace a closed group by its restored backup.
+    // The operator may replace a closed group with its restored backup.
     if ((await deps.root.recovery.inspect()).closure !== null) return null;
     throw new StrongroomError("RECOVERY_OTHER_COPY");
   }
@@ -386,7 +395,7 @@ async function sharedDocument(
   }
 }
 
-/** True for an authentic document of the node's database with another history id. */
+/** True for an authentic document of the node's database with a different history id. */
 async function isOtherCopy(
   bytes: Buffer,
   options: NodeOptions,
@@ -401,7 +410,7 @@ async function isOtherCopy(
     return true;
   } catch (error) {
     if (!isRefusal(error)) throw error;
-    // A copy may have got other KEKs than its original.
+    // A copy may use different KEKs from the original.
     return error.code.startsWith("KEK_") && !(await isEnrolled(own, deps));
   }
 }
@@ -433,7 +442,7 @@ async function isUnrelated(
 
 export const newNodeId = (random: Random): string => `node-${random.bytes(8).toString("hex")}`;
 
-/** Puts the keys of a document into the keystore. @throws KEK_*. */
+/** Loads a document's keys into the keystore. @throws KEK_*. */
 export async function unwrapInto(
   keystore: Keystore,
   document: KeyringFileDocument,

@@ -1,11 +1,11 @@
 /**
- * Records, outside the data, which cluster a data directory holds. All files of another database
- * under the same KEK are authentic. So nothing in the directory itself can show that it was
- * exchanged or emptied. docs/formats/files.md, "State directory".
+ * Records which cluster a data directory holds, in a place outside that directory. The files of
+ * another database under the same KEK are all authentic, so nothing in the directory itself can
+ * reveal that it was swapped or emptied. See "State directory" in docs/formats/files.md.
  *
- * Hazard: a crash during a first start. The record therefore names the new cluster before the first
- * file of the database is written, and is marked `new` until that file is durable. Until then an
- * empty directory is not a loss.
+ * Hazard: a crash during the first start. The record therefore names the new cluster before the
+ * first database file is written, and is marked `new` until that file is durable. Until then, an
+ * empty directory does not indicate data loss.
  * @module
  */
 
@@ -19,7 +19,7 @@ import { defaultStateDir, stateFolderOf, whereStateUsable } from "./state-direct
 
 const recordVersion = 1;
 const recordBytesMax = 64 * 1024;
-/** Write permission of group and others. */
+/** The write permission bits for group and others. */
 const othersWrite = 0o022;
 
 /** Identity of the database that a node opened or is about to create. */
@@ -77,7 +77,7 @@ function checkSame(record: KnownRecord | null, dataDir: string, database: Checke
 }
 
 /**
- * Compares the cluster for commands that only read. Records and locks nothing.
+ * Checks the cluster id for read-only commands, without recording or locking anything.
  * @throws DATA_DIR_EXCHANGED, STATE_DIR_UNUSABLE.
  */
 export function checkKnown(
@@ -93,7 +93,7 @@ export function checkKnown(
   );
 }
 
-/** The record of one data directory. A node holds it, with a lock, while it uses the directory. */
+/** The record for one data directory. A node keeps it locked while it uses the directory. */
 export class KnownData {
   private readonly disk: Disk;
   private readonly stateDir: string;
@@ -113,7 +113,7 @@ export class KnownData {
     disk.makeDirectory(this.folder);
     const mode = disk.status(disk.realPath(stateDir))?.mode ?? 0;
     if ((mode & othersWrite) !== 0) {
-      const detail = `${stateDir}: other users can write there, mode ${mode.toString(8)}`;
+      const detail = `${stateDir}: writable by other users, mode ${mode.toString(8)}`;
       throw new StrongroomError("STATE_DIR_UNUSABLE", detail);
     }
     const lock = disk.lock(join(this.folder, "lock"));
@@ -143,8 +143,9 @@ export class KnownData {
   }
 
   /**
-   * Call it before the data directory is created. If the whole directory is missing, somebody
-   * deleted it on purpose. The record then allows a new database, but no other existing one.
+   * Must be called before the data directory is created. If the whole directory is missing, it was
+   * deleted deliberately, so the record then allows a new database, but not a different existing
+   * one.
    * @returns the deleted cluster; null if there is none.
    */
   allowNewIfGone(): string | null {
@@ -154,14 +155,14 @@ export class KnownData {
     return record.cluster;
   }
 
-  /** For a directory without data: true if it held a database, and was not deleted as a whole. */
+  /** True if a directory without data used to hold a database and was not deleted as a whole. */
   get isEmptied(): boolean {
     const { disk, dataDir, record } = this;
     return (record !== null && !record.new) || isUsed(disk, dataDir);
   }
 
   /**
-   * Call it if the directory contains no data.
+   * Call when the directory contains no data.
    * @throws DATA_DIR_EMPTIED if the directory held a database.
    */
   refuseIfEmptied(): void {
@@ -202,7 +203,7 @@ export class KnownData {
     return record.cluster;
   }
 
-  /** The progress file, which the lock of this record protects, too. */
+  /** The progress file, which is also protected by this record's lock. */
   get progressPath(): string {
     return join(this.folder, "progress");
   }
@@ -218,7 +219,7 @@ export class KnownData {
 }
 
 /**
- * Takes the record for a start, before the data directory is created or locked.
+ * Locks the record at startup, before the data directory is created or locked.
  * @throws as `KnownData.claim`.
  */
 export function claimKnown(

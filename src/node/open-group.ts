@@ -1,6 +1,6 @@
 /**
- * Opens a group of a node: store, control state, log and keys. It changes nothing on disk. If a
- * step fails, everything opened before it is closed in reverse order.
+ * Opens a node's group: store, control state, log and keys. It changes nothing on disk. If a step
+ * fails, everything opened before it is closed in reverse order.
  * @module
  */
 
@@ -35,13 +35,13 @@ export interface OpenedGroup {
   close(): Promise<void>;
 }
 
-/** @throws the reason to refuse the start: STORE_*, LOG_*, SIDECAR_*, ENCRYPTION_*, CONTROL_*. */
+/** @throws an error that aborts the startup: STORE_*, LOG_*, SIDECAR_*, ENCRYPTION_*, CONTROL_*. */
 export async function openGroup(node: NodeContext, place: GroupPlace): Promise<OpenedGroup> {
   const closers: Close[] = [];
   try {
     return { ...(await buildGroup(node, place, closers)), close: () => closeAll(closers) };
   } catch (error) {
-    // Report the reason of the refusal, not errors of the clean-up.
+    // Report the original failure rather than any cleanup errors.
     await closeAll(closers).catch(() => {});
     throw error;
   }
@@ -61,7 +61,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
   const deps = { sha256, group, featureLevelMax: node.build.levelMax };
   const state = fromRecords(controlRows(records), deps, document.cluster);
-  // A snapshot of another node may be newer than the keyring file.
+  // A snapshot from another node may be newer than the keyring file.
   requireLevel(node.build, Math.max(state.featureLevel, document.featureLevel));
   port.state = state;
   const reconciled = reconcile(document, state, options.encryption);
@@ -82,7 +82,10 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
   return { replica, reconciled };
 }
 
-/** Runs before the store opens, whose format may be unknown. @throws FEATURE_LEVEL_UNSUPPORTED. */
+/**
+ * Runs before the store is opened, because its format may be unknown. @throws
+ * FEATURE_LEVEL_UNSUPPORTED.
+ */
 function requireLevel({ levelMin, levelMax }: Build, level: number): void {
   if (level >= levelMin && level <= levelMax) return;
   const detail = `the level is ${level}, and this version supports ${levelMin} to ${levelMax}`;
@@ -143,7 +146,7 @@ function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: G
     cluster: keeper.document.cluster as never,
     group: at.group,
     scheduler,
-    // No client waits for most writes then, so none runs on the event loop.
+    // In this mode clients do not wait for most writes, so none of them runs on the event loop.
     ...(isBehind ? {} : { clock }),
     limits: {
       entryBytesMax,

@@ -1,7 +1,7 @@
 /**
- * Opens a node of a cluster. If its next entry is no longer in the shared log, the node first takes
- * the state of another one. If the log does not continue its data, it waits. The same steps bring
- * back a running node that could not follow the log any more.
+ * Opens a cluster member. If its next entry is no longer in the shared log, the node first copies a
+ * snapshot from another node. If the log does not continue its data, it waits. The same steps
+ * recover a running node that can no longer follow the log.
  * @module
  */
 
@@ -29,7 +29,9 @@ import { SharedDocument } from "./group-document.ts";
 import { joinLog } from "./open-group.ts";
 import { replicaCalls } from "./peer-calls.ts";
 
-/** After this many failure timeouts, an earlier process of this node that has ended is silent. */
+/**
+ * Number of failure timeouts after which a terminated process of this node no longer appears alive.
+ */
 const formerLivenessTimeouts = 3;
 const pollMs = 50;
 /** If a poll takes longer, the process was paused. */
@@ -37,21 +39,21 @@ const pollMsMax = 500;
 
 /**
  * Deletes the files of snapshots that were being sent or received.
- * @returns true if the node has given up its data, or has only a part of another node's.
+ * @returns true if the node has discarded its data, or has only part of a snapshot.
  */
 export function tidySnapshots(system: NodeSystem): boolean {
   removeLinks(system);
   return discardIncoming(system.disk, system.options.dataDir);
 }
 
-/** Deletes the links that a snapshot or a base of the backup has left. */
+/** Deletes the hard links left behind by a snapshot or a base backup. */
 export function removeLinks({ disk, options }: NodeSystem): void {
   const sent = `${options.dataDir}/${folders.snapshot}`;
   for (const name of disk.list(sent)) removeFolder(disk, `${sent}/${name}`);
   removeFolder(disk, sent);
 }
 
-/** A node that follows or leads. */
+/** A node that has joined, as a follower or as the leader. */
 export interface Joined {
   readonly replica: Replica;
   readonly membership: Membership;
@@ -59,12 +61,12 @@ export interface Joined {
 
 export class MemberOpening {
   readonly view: MemberView;
-  /** Called with each group that waits, or that continues the log and has not applied it yet. */
+  /** Called with each replica that has to wait, or that is about to follow the log. */
   onGroup: (replica: Replica) => void = () => {};
   private readonly system: NodeSystem;
   private readonly trust: ClusterTrust;
   private readonly closers: Close[];
-  /** Number of the closers that belong to the whole lifetime of the node. */
+  /** Number of closers that stay registered for the whole lifetime of the node. */
   private readonly kept: number;
   /**
    * A second membership after a snapshot. Without it, the others would delete the entries after the
@@ -93,9 +95,10 @@ export class MemberOpening {
   }
 
   /**
-   * Opens the node, and follows the log until it leads or has applied everything. Closes what an
-   * earlier call has opened. Begins again if the log ceases to continue the node's data meanwhile.
-   * @param open - Opens keys and group, and restores the state of the store.
+   * Opens the node and follows the log until it is the leader or has caught up. Closes whatever an
+   * earlier call opened, and starts over if the log stops continuing the node's data in the
+   * meantime.
+   * @param open - Opens the keys and the group, and restores the state from the store.
    * @throws The errors of `open`, `Waiting.entrance` and `Membership.join`, and NODE_ID_TAKEN.
    */
   async enter(open: () => Promise<Replica>): Promise<Joined> {
@@ -121,11 +124,11 @@ export class MemberOpening {
     }
   }
 
-  /** Makes the node known to the others, and waits until it can enter the group. */
+  /** Announces the node to the others, and waits until it can join the group. */
   private async entrance(replica: Replica, copyFrom: number): Promise<Entrance> {
     const { cluster: log, node } = replica;
     assert(log !== null);
-    // Other nodes may still take this one for the leader, and ask it to propose.
+    // Other nodes may still consider this one the leader, and ask it to propose entries.
     replica.role.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
     const waiting = new Waiting(replica, new SharedDocument(node), () =>
       requireNoNewerBackup(replica),
@@ -146,7 +149,9 @@ export class MemberOpening {
     });
   }
 
-  /** Replaces the store by that of one of these nodes. @returns false if none has sent it. */
+  /**
+   * Replaces the store with a snapshot from one of these nodes. @returns false if none sent one.
+   */
   private async copy(replica: Replica, senders: readonly Member[]): Promise<boolean> {
     const { node, cluster: log, store, place, position } = replica;
     const { disk, primitives, options } = node;
@@ -160,7 +165,7 @@ export class MemberOpening {
       position,
       cluster: node.keeper.document.cluster,
       secret: snapshotSecretOf(node),
-      // The new store may use keys that the cluster got while this node was away.
+      // The new store may use keys that the cluster added while this node was down.
       replacing: async () => shared.take(await shared.read()),
     };
     await store.close();
@@ -170,7 +175,7 @@ export class MemberOpening {
     return true;
   }
 
-  /** Accepts calls of the other nodes, which the present group answers. */
+  /** Starts accepting calls from other nodes, which the current replica answers. */
   private async connect(replica: Replica, waiting: Waiting): Promise<void> {
     const { view } = this;
     const { node } = replica;
@@ -209,9 +214,9 @@ export class MemberOpening {
 
 /**
  * Refuses a second process with the id of a live node: a clone, or the same `--node-id` twice.
- * Hazard: the liveness record of a process that has ended looks alive for a moment whenever this
- * node sees it anew, as in a restored etcd or after a pause. So only a liveness record that stays
- * alive counts.
+ * Hazard: the liveness record of a terminated process briefly looks alive whenever this node sees
+ * it afresh, for example in a restored etcd or after a pause. Only a record that stays alive
+ * therefore counts.
  */
 export async function requireOwnId(
   { scheduler, clock }: Pick<NodeContext, "scheduler" | "clock">,

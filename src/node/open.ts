@@ -1,7 +1,7 @@
 /**
- * Opens a node: lock, KEKs, keyring file, group, replay, registration, serve. If a step fails,
- * everything opened before it is closed in reverse order. No user data is changed before all of it
- * has been checked.
+ * Opens a node: it locks the directory, opens the KEKs, the keyring file and the group, replays the
+ * log, registers, and starts serving. If a step fails, everything opened before it is closed in
+ * reverse order. No user data is changed before all of it has been checked.
  * @module
  */
 
@@ -76,13 +76,13 @@ export type { StrongroomNode } from "./serving-node.ts";
 
 /** Replacements for the system's resources, for tests and host programs. */
 export interface NodeDeps {
-  /** The feature levels of another version. */
+  /** Overrides the supported feature levels, to act as another version. */
   readonly build?: Build;
-  /** The version of the program. A base of the backup notes it. */
+  /** The program version, which is recorded in each base backup. */
   readonly version?: string;
-  /** The name of this machine. The backup notes it. */
+  /** The host name, which is recorded in the backup. */
   readonly host?: string;
-  /** Takes the place of the destination that `backup` names. */
+  /** Overrides the destination given by `backup`. */
   readonly destination?: ObjectStore;
   readonly clock?: Clock;
   readonly disk?: Disk;
@@ -91,9 +91,9 @@ export interface NodeDeps {
   readonly primitives?: Primitives;
   /** Makes the node a member of a cluster. Without it, the node has its own log. */
   readonly cluster?: ClusterParts;
-  /** Reports a problem to the operator. The text contains no keys and no user data. */
+  /** Reports a problem to the operator. The message contains no keys and no user data. */
   readonly alarm?: AlarmListener;
-  /** Records halts and the rotations that the node starts by itself. */
+  /** Records halts and automatic key rotations. */
   readonly audit?: Audit;
   /** Called when a client sends SHUTDOWN. */
   readonly shutdown?: () => Promise<void>;
@@ -101,19 +101,19 @@ export interface NodeDeps {
   readonly revoked?: (error: StrongroomError) => void;
   /** Opens a KEK by its spec. */
   readonly openKek?: OpenKek;
-  /** True once the node was asked to stop. A start that is waiting then ends. */
+  /** True once the node has been asked to stop, which cancels a startup that is waiting. */
   readonly stopping?: () => boolean;
-  /** Called once no other process can use the data directory. The start waits for it. */
+  /** Called once no other process can use the data directory. Startup waits for it. */
   readonly locked?: () => Promise<void>;
-  /** Lets the node end the process if a request is stuck or has failed halfway. */
+  /** Lets the node terminate the process if a request is stuck or has failed halfway. */
   readonly watchdog?: Watchdog;
-  /** Called during the start, before each entry of the log is applied. */
+  /** Called during startup, before each log entry is applied. */
   readonly replaying?: (index: number, last: number) => void;
 }
 
 /**
  * A member of a cluster that has to wait is returned before it has joined: see `joined`.
- * @throws StrongroomError: the reason to refuse the start. Nothing stays open.
+ * @throws StrongroomError: why the node cannot start. Nothing is left open.
  */
 export function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<StrongroomNode> {
   return withOpening(options, deps, (opening) => opening.open(deps));
@@ -122,7 +122,7 @@ export function openNode(options: NodeOptions, deps: NodeDeps = {}): Promise<Str
 /**
  * Converts the directory of a stopped node: `attach` for a cluster, `detach` for a single node.
  * @returns the position of the data.
- * @throws as `attach` and `detach` of `convert.ts`, and the reasons to refuse a start.
+ * @throws as `attach` and `detach` of `convert.ts`, and any startup error.
  */
 export function convertDirectory(
   how: "attach" | "detach",
@@ -146,13 +146,13 @@ async function withOpening<T>(
   try {
     return await keepingAlive(() => work(new Opening(systemOf(options, deps), closers), closers));
   } catch (error) {
-    // Report the reason of the refusal, not errors of the clean-up.
+    // Report the original failure rather than any cleanup errors.
     await closeAll(closers).catch(() => {});
     throw pathError(error, options.dataDir);
   }
 }
 
-/** The resources of a node: those of the system, unless `deps` replaces them. */
+/** The node's resources, which are the system's unless `deps` overrides them. */
 export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const { clock = systemClock, scheduler = systemScheduler, audit = noAudit } = deps;
   const alarmCounts = new AlarmCounts(audit, deps.alarm);
@@ -189,7 +189,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   };
 }
 
-/** The keys of a node, and its group, which is not replayed yet. */
+/** A node's keys and its group, whose log has not been replayed yet. */
 interface Opened {
   readonly material: KeyMaterial;
   readonly group: OpenedGroup;
@@ -201,7 +201,7 @@ class Opening {
   private trust: ClusterTrust | null = null;
   private served = false;
   private backupAnswers = false;
-  /** The node is closing. An opening that is in progress then ends. */
+  /** True once the node is closing, which cancels any open in progress. */
   private cancelled = false;
 
   constructor(system: NodeSystem, closers: Close[]) {
@@ -267,7 +267,7 @@ class Opening {
     );
   }
 
-  /** Opens a node with a log of its own. */
+  /** Opens a single node, which has its own log. */
   private async openSingle(deps: KeyMaterialDeps, kekSet: KekSet): Promise<StrongroomNode> {
     const { closers, system } = this;
     const mark = closers.length;
@@ -283,7 +283,7 @@ class Opening {
       await closeAll(closers.splice(mark));
       return this.openSingle(deps, kekSet);
     }
-    // The start of a new database has checked the destination already.
+    // For a new database, the destination has already been checked.
     if (whole && !opened.material.first) this.backupAnswers = await requireOwnHead(replica);
     const complete = (): Promise<void> => this.complete(opened);
     if (whole && !full) await complete();
@@ -294,7 +294,7 @@ class Opening {
     return node;
   }
 
-  /** Opens a node of a cluster. Resolves once it follows, leads or waits. */
+  /** Opens a cluster member. Resolves once it is following, leading or waiting. */
   private async openMember(deps: KeyMaterialDeps, kekSet: KekSet): Promise<StrongroomNode> {
     const { closers, system } = this;
     refuseOwnLog(system.disk, system.options.dataDir);
@@ -309,7 +309,7 @@ class Opening {
       await this.restore(opened);
       return opened.group.replica;
     };
-    // A node that has waited enters after `openNode` has returned.
+    // A node that has to wait joins after `openNode` has returned.
     const enter = (): Promise<Joined> =>
       opening.enter(open).catch((error) => {
         throw pathError(error, system.options.dataDir);
@@ -329,7 +329,7 @@ class Opening {
     return new ServingNode(replica.node, replica, closers, null, member);
   }
 
-  /** Uses the present keyring file or, if that is unusable, a rebuilt one. */
+  /** Uses the current keyring file or, if that is unusable, a rebuilt one. */
   private async openKeysAndGroup(deps: KeyMaterialDeps, kekSet: KekSet): Promise<Opened> {
     const { system, closers } = this;
     const { options, alarm } = system;
@@ -346,7 +346,7 @@ class Opening {
       const keys = { identity, kekSet, keystore, keeper, macs, trust, keyTurns: new TurnQueue() };
       const group = await openGroup({ ...system, ...keys }, keyringGroup(options.dataDir));
       closers.push(() => group.close());
-      // A member that opens its group again must not fail because its store has grown.
+      // A member that reopens its group must not fail because its store has grown.
       if (!this.served) this.checkDeadline(group.replica.store.stats().bytes);
       return { material, group };
     };
@@ -391,7 +391,7 @@ class Opening {
     };
   }
 
-  /** Restores the state of the store. */
+  /** Restores the state from the store. */
   private async restore({ material, group }: Opened): Promise<void> {
     const { keeper, document } = material;
     const { replica, reconciled } = group;
@@ -405,7 +405,7 @@ class Opening {
 
   /**
    * Restores the state up to the end of the log.
-   * @param full - True if the disk has no free space. The log then cannot start.
+   * @param full - True if the disk has no free space. In that case the log cannot be started.
    * @returns false if an entry cannot be applied. The node then starts halted, to allow a skip.
    */
   private async replay(opened: Opened, full: boolean): Promise<boolean> {
@@ -434,7 +434,7 @@ class Opening {
     this.system.alarm("sidecar-rebuilt", "encryption/keys.json");
   }
 
-  /** The last steps of a start. They need free disk space. */
+  /** The last steps of startup, which need free disk space. */
   private async complete({ material, group }: Opened): Promise<void> {
     const { keeper, document } = material;
     const { control, log } = group.replica;

@@ -1,7 +1,7 @@
 /**
- * A start on a disk without any free space. Other files may have taken even the node's reserve, so
- * that neither the log nor the keyring file can be written. The node then serves reads, refuses all
- * writes, and completes its start as soon as there is space.
+ * Handles startup on a completely full disk. Other files may have consumed even the node's reserve,
+ * so that neither the log nor the keyring file can be written. The node then serves reads, refuses
+ * all writes, and completes its startup as soon as there is space.
  * @module
  */
 import { readTimelineRow } from "../backup/timeline-row.ts";
@@ -13,12 +13,15 @@ import { prepareScripts } from "../replica/scripts.ts";
 import type { Close } from "./checks.ts";
 
 const pauseMs = 200;
-/** Milliseconds between two periodic calls of a serving node. */
+/** Interval between the ticks of a serving node, in milliseconds. */
 const tickMs = 100;
-/** CPU time after which a serving node counts as stuck in a read: several work budgets. */
+/**
+ * CPU time after which a serving node is considered stuck in a read. It equals several work
+ * budgets.
+ */
 const turnCpuMsMax = 60_000;
 
-/** Starts the periodic work of a serving node. @returns A function that ends it. */
+/** Starts the periodic work of a serving node. @returns a function that stops it. */
 export function beginServing(replica: Replica, membership: Membership | null): Close {
   const { destination, watchdog } = replica.node;
   // A member has been serving since it began to follow the log.
@@ -38,9 +41,9 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   timer.unref();
   watchdog?.limitTurns(turnCpuMsMax);
   return async () => {
-    // Opening a large store again may take longer.
+    // Reopening a large store may take longer.
     watchdog?.limitTurns(Number.POSITIVE_INFINITY);
-    // The last uploads need the timer, also if nothing else keeps the process alive.
+    // The final uploads need the timer, even if nothing else keeps the process alive.
     timer.ref();
     await backup?.stop();
     clearInterval(timer);
@@ -48,9 +51,9 @@ export function beginServing(replica: Replica, membership: Membership | null): C
 }
 
 /**
- * Waits for disk space, then runs `complete`, the rest of the start. Meanwhile the node refuses all
- * writes. An error halts the group.
- * @returns False if the node was stopped before.
+ * Waits for disk space, then runs `complete`, the rest of the startup. Until then the node refuses
+ * all writes. An error halts the group.
+ * @returns false if the node was stopped first.
  */
 export async function completeLater(
   replica: Replica,

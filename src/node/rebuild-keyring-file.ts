@@ -1,14 +1,14 @@
 /**
- * Rebuilds a lost keyring file from the store. The store's control records name every key, with its
- * wrapped copies in readable form. The KEKs open these wrapped keys. With the keys the store is
- * opened and every MAC verified, and only then open.ts writes the file. Before the first flush, the
- * first log entry contains the same data.
+ * Rebuilds a lost keyring file from the store. The store's control records list every key along
+ * with its wrapped copies, which the KEKs unwrap. The store is then opened with these keys and
+ * every MAC is verified before open.ts writes the file. Until the first flush, the same data is
+ * taken from the first log entry.
  *
- * Hazard: an epoch that was used before. The lost file counted the epochs. The rebuild takes them
- * from the writer registry, which has every incarnation that ever sealed anything, because a
+ * Hazard: reusing an epoch, because the lost file held the epoch counters. The rebuild takes them
+ * from the writer registry, which lists every incarnation that ever sealed anything, since a
  * registration is applied before anything is sealed under it. It adds a margin for incarnations
- * that were planned but never registered. Even a repeated epoch would repeat no nonce, because each
- * incarnation and each segment has its own random salt, and so its own subkey
+ * that were planned but never registered. Even a repeated epoch would not repeat a nonce, because
+ * each incarnation and each segment has its own random salt and therefore its own subkey
  * (docs/formats/keyring-file.md).
  * @module
  */
@@ -41,7 +41,7 @@ import { openSegmentLog, type SegmentLog } from "../storage/log/segments/open.ts
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";
 import { salvageControls } from "../storage/store/segments/recovery/salvage.ts";
 
-/** Margin for incarnations that were planned but never registered, by consecutive failed starts. */
+/** Margin for incarnations that consecutive failed starts planned but never registered. */
 const epochJump = 16;
 const noLog = { first: 1, last: 0 } as const;
 
@@ -105,7 +105,7 @@ function plan(input: RebuildInput): KeyringFileDocument {
   return document;
 }
 
-/** An epoch after every planned one; 0 for a key under which this node never wrote. */
+/** An epoch later than any planned one; 0 for a key under which this node has never written. */
 function beyond(lastSeen: number): number {
   if (lastSeen === 0) return 0;
   return Math.max(lastSeen, Math.min(lastSeen + epochJump, epochMax - epochJump));
@@ -113,8 +113,8 @@ function beyond(lastSeen: number): number {
 
 /**
  * Finds the node id. The store contains it, unless the store was written before that row existed.
- * Then the configured id, or that of the last node that served, is used if that node has written
- * here.
+ * In that case the configured id, or the id of the last node that served, is used if that node has
+ * written to this store.
  */
 function nodeIdFor(
   { nodeId, formerNodeId, servedBy, reading, inCluster }: RebuildInput,
@@ -133,7 +133,7 @@ function nodeIdFor(
   throw new StrongroomError("NODE_ID_CHANGED", `node ${id} never wrote here`);
 }
 
-/** Opens the log only for reading. The log changes nothing before it is started. */
+/** Opens the log for reading only. A log changes nothing until it is started. */
 function openedLog({ disk, dataDir }: RebuildInput): SegmentLog | null {
   const { group, log: directory } = keyringGroup(dataDir);
   const cluster = clusterOfLog(disk, directory);
@@ -142,8 +142,8 @@ function openedLog({ disk, dataDir }: RebuildInput): SegmentLog | null {
 }
 
 /**
- * Rebuilds the document from the first log entry, which made the keys. The store is empty, so the
- * whole log will be replayed.
+ * Rebuilds the document from the first log entry, which created the keys. The store is empty, so
+ * the whole log will be replayed.
  */
 function fromLog(input: RebuildInput, stored: string | null): KeyringFileDocument {
   const log = openedLog(input);

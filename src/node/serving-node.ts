@@ -1,5 +1,5 @@
 /**
- * A node that serves. It owns the timer for periodic work, and the entry points for clients, key
+ * A running node. It owns the timer for periodic work, and the entry points for clients, key
  * operations, status and metrics. `openNode` creates it.
  * @module
  */
@@ -31,12 +31,13 @@ import { beginServing, completeLater } from "./reads-first.ts";
 
 /** A node in this process. */
 export interface StrongroomNode {
-  /** A node of a cluster replaces it when it takes the state of another node. */
+  /** A cluster member replaces its engine when it loads a snapshot from another node. */
   readonly engine: GroupEngine;
   /** Null if the node has its own log. */
   readonly cluster: ClusterMembership | null;
   /**
-   * Resolves once a member that had to wait at its start has joined; at once for any other node.
+   * Resolves once a member that had to wait at startup has joined, and immediately for any other
+   * node.
    * @throws the reason why the cluster refuses the node; NODE_STOPPING.
    */
   readonly joined: Promise<void>;
@@ -46,19 +47,21 @@ export interface StrongroomNode {
   rotate(purpose: "storage" | "log"): Promise<RotateResult>;
   checkpoint(): Promise<void>;
   /**
-   * Resolves when the backup has a base with all earlier writes.
+   * Resolves once a base backup contains all earlier writes.
    * @throws BACKUP_NOT_CONFIGURED, and as `GroupBackup.takeBase`.
    */
   takeBase(): Promise<BasePlace>;
   /**
-   * The means to read the backup, and the specs of the KEKs that open it.
+   * Returns a source for reading the backup, and the specs of the KEKs that open it.
    * @throws BACKUP_NOT_CONFIGURED.
    */
   openBackup(
     signal: AbortSignal,
     progress: BackupSource["progress"],
   ): { readonly source: BackupSource; readonly keks: readonly string[] };
-  /** Verifies store and log while the node serves. `bytesPerSecond` 0 means 64 MiB. */
+  /**
+   * Verifies the store and the log while the node is serving. A `bytesPerSecond` of 0 means 64 MiB.
+   */
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
   /** The data for metrics. */
   metrics(): NodeMetrics;
@@ -66,20 +69,20 @@ export interface StrongroomNode {
   close(): Promise<void>;
 }
 
-/** The part of a node that is a member of a cluster. */
+/** The parts that only a cluster member has. */
 interface ServingMember {
   readonly opening: MemberOpening;
-  /** Null while the node waits. */
+  /** Null while the node is waiting to join. */
   readonly membership: Membership | null;
-  /** The first call of `enter`. */
+  /** The result of the first call to `enter`. */
   readonly entering: Promise<Joined>;
-  /** Opens the group again, with the state of another node if necessary. */
+  /** Reopens the group, from another node's snapshot if necessary. */
   enter(): Promise<Joined>;
-  /** Ends `enter`, which then throws NODE_STOPPING. */
+  /** Cancels `enter`, which then throws NODE_STOPPING. */
   cancel(): void;
 }
 
-/** Pause after a failed attempt to enter the cluster again. */
+/** Delay after a failed attempt to rejoin the cluster. */
 const retryMs = 1000;
 const lockTickMs = 100;
 
@@ -100,8 +103,8 @@ export class ServingNode implements StrongroomNode {
 
   /**
    * @param group - The only group of the node.
-   * @param closers - Close the parts of the node, the last one first.
-   * @param complete - The rest of the start, if the disk has no space for it. Until then the node
+   * @param closers - Close the node's parts, and run in reverse order.
+   * @param complete - The rest of the startup, if the disk has no space for it. Until then the node
    *   serves only reads.
    * @param member - Null if the log is embedded.
    * @throws KEY_POLICY_INVALID.
@@ -133,9 +136,7 @@ export class ServingNode implements StrongroomNode {
     this.lockTimer = this.watchKeks();
   }
 
-  /**
-   * A node that waits or has halted also holds its keys, so this timer is not that of the group.
-   */
+  /** A waiting or halted node still holds its keys, so this timer is separate from the group's. */
   private watchKeks(): NodeJS.Timeout | undefined {
     const { options, revoked } = this.node;
     if (options.lockWithoutKekMs === undefined) return undefined;
@@ -143,7 +144,7 @@ export class ServingNode implements StrongroomNode {
     return setInterval(() => lock.tick(), lockTickMs).unref();
   }
 
-  /** Answers clients and operators from this group. */
+  /** Serves clients and operators from this group. */
   private use(group: Replica): void {
     const former: GroupEngine | undefined = this.engine;
     this.replica = group;
@@ -159,7 +160,7 @@ export class ServingNode implements StrongroomNode {
     });
   }
 
-  /** Opens the group again, with the data of another node if its own is too old. */
+  /** Reopens the group, from another node's snapshot if its own data is too old. */
   private async rejoin(): Promise<void> {
     const { member, node } = this;
     const policy: RetryPolicy = {
@@ -167,7 +168,7 @@ export class ServingNode implements StrongroomNode {
       retryIf: () => this.closing === null && !node.stopping(),
       onRetry: (error) => node.alarm("rejoin-failed", error),
     };
-    // Only a stop ends the attempts with an error.
+    // The retries fail only if the node is stopping.
     await retry(node, policy, async () => {
       if (member === null || this.closing !== null) return;
       const { replica, membership } = await member.enter();
@@ -198,7 +199,7 @@ export class ServingNode implements StrongroomNode {
     if (objects === undefined) throw new StrongroomError("BACKUP_NOT_CONFIGURED");
     const { kekSet, primitives, scheduler } = this.node;
     const source = { objects, keks: kekSet.keks, primitives, scheduler, signal, progress };
-    // Somebody waits in the console, which cannot show an outage.
+    // A user is waiting in the console, which cannot display an outage.
     return { source: { ...source, retryMs: 8000, warn: () => {} }, keks: [...kekSet.named] };
   }
 

@@ -1,7 +1,7 @@
 /**
  * Paths in the state directory. It holds information that the data directory must not be able to
  * forge: which database a data directory holds, the address of the admin port, and the admin
- * tokens. An attacker with write access to the data must have no write access here.
+ * tokens. An attacker with write access to the data must have no write access here. See
  * docs/formats/files.md.
  * @module
  */
@@ -19,15 +19,15 @@ export function defaultStateDir(): string {
   try {
     return join(homedir(), ".strongroom");
   } catch {
-    return ""; // The system does not know the user.
+    return ""; // The system has no entry for this user.
   }
 }
 
 /**
  * The folder of one data directory in the state directory. It depends on the path that the operator
  * gave. Symbolic links are not followed, because an attacker with write access to the data could
- * replace the directory by a link. The folder's name starts with the name of the data directory, to
- * be readable.
+ * replace the directory with a link. For readability, the folder's name starts with the name of the
+ * data directory.
  */
 export function stateFolderOf(stateDir: string, dataDir: string): string {
   if (stateDir === "") throw new StrongroomError("STATE_DIR_UNUSABLE", "no home directory");

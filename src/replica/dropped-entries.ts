@@ -11,7 +11,7 @@ import type { NodeContext } from "./node-context.ts";
 import { type CommandBlocks, commandName } from "./shared/command-blocks.ts";
 
 const causeTexts: Readonly<Record<Cause, string>> = {
-  crash: "the process died in it, for example out of memory",
+  crash: "the process died while running it, possibly out of memory",
   exception: "it raised an unexpected error",
   budget: "it went far beyond its work budget",
   watchdog: "it did not finish",
@@ -29,8 +29,8 @@ export function describeFailure(failure: Failure, blocks: CommandBlocks): string
 }
 
 /**
- * Reports the entries that this node has dropped, if any. Call it after the registration with the
- * verdict, and before clients are served, so that a new block holds from the beginning.
+ * Reports the entries that this node has dropped, if any. Call after the registration that carries
+ * the verdict, and before clients are served, so that a new block applies from the first request.
  */
 export async function reportDrop(
   { alarm, audit }: NodeContext,

@@ -1,7 +1,7 @@
 /**
- * Runs the commands of connections and of the library on one group. Writes go to the proposer.
- * Reads run at once on the resident set. Memory is limited here, before commands are accepted,
- * because an entry that is already in the log must be applied.
+ * Runs the commands from connections and from the library on one group. Writes go to the proposer,
+ * and reads run immediately on the resident set. Memory is limited here, before commands are
+ * accepted, because an entry that is already in the log must be applied.
  * @module
  */
 
@@ -79,16 +79,21 @@ import { saveStatus } from "./status.ts";
 /** Connections stop reading above this many proposed bytes that are not durable yet. */
 const proposedBytesMax = 32 << 20;
 
-/** Measures one read in 256: measuring would cost as much as a short read itself. */
+/**
+ * Measures one read in 256, because measuring every read would cost as much as a short read itself.
+ */
 const sampleMask = 255;
 
-/** Work of reads and dry runs after which other clients get their turn: about 0.1 seconds. */
+/** Units of read and dry-run work after which the engine yields to other clients (about 0.1 s). */
 const turnUnitsMax = 20_000_000;
 
-/** Share of the limit up to which the set may grow within a command, and for pending writes. */
+/**
+ * Multiple of the limit up to which the resident set may grow during a command or for pending
+ * writes.
+ */
 const keptShare = 5 / 4;
 
-/** The part of the time limit for a run that only finds the records of a read. */
+/** Share of the time limit for a run that only finds out which records a read needs. */
 const lookShare = 1 / 16;
 
 interface EngineDeps extends AdmissionDeps {
@@ -155,10 +160,10 @@ export class GroupEngine implements Engine {
   /** Work of the reads in this tick of the event loop. */
   private turnUnits = 0;
   private readonly readBudget: ReadBudget;
-  /** Number of the transaction whose reads run now, below 0; 0: none. */
+  /** The negative id of the transaction whose reads are running; 0 if there is none. */
   private transaction = 0;
   private transactions = 0;
-  /** True if a connection waits for `ready`. */
+  /** True if a connection is waiting for `ready`. */
   private awaited = false;
   /** Counts at the last CONFIG RESETSTAT. */
   private before = { hits: 0, misses: 0, expired: 0, evicted: 0, limited: 0 };
@@ -204,7 +209,7 @@ export class GroupEngine implements Engine {
   }
 
   /**
-   * Begins to serve the front ends. Call it when the state of the store is restored.
+   * Starts serving the front ends. Call once the state has been restored from the store.
    * @param former - The engine that has served them until now.
    */
   serve(former: GroupEngine | undefined): void {
@@ -222,7 +227,7 @@ export class GroupEngine implements Engine {
     this.users.use(shared);
     for (const observer of observers.all) {
       observer.keysChanged?.(null, null);
-      // Some clients wait for the former engine.
+      // Some clients are still waiting for the former engine.
       observer.ready?.();
     }
   }
@@ -263,7 +268,7 @@ export class GroupEngine implements Engine {
     else this.blocked.submit(client, spec, db, args);
   }
 
-  /** Loads the records for a write. @returns false if the client waits for the disk. */
+  /** Loads the records for a write. @returns false if the client must wait for the disk. */
   private load(spec: CommandSpec, parsed: unknown, db: number, args: Args, wait?: DiskWait) {
     const { cold, loader } = this;
     const { turnUnits } = loader;
@@ -295,7 +300,8 @@ export class GroupEngine implements Engine {
   private beginScripts(user: string | null): void {
     this.loader.user = user;
     const { machine, memoryLoader, catalog } = this.deps;
-    // A dry run may run between the commands of an entry. Each script of it sets this again.
+    // A dry run may happen between the commands of an entry, so each script in the entry sets this
+    // again.
     machine.databases.scriptCatalog.indexRecords = catalog.indexRecords;
     if (machine.databases.resident.holds !== "all") memoryLoader.step();
   }
@@ -341,8 +347,8 @@ export class GroupEngine implements Engine {
   }
 
   /**
-   * False after a halt: nothing will be proposed any more, and every write gets the reason as its
-   * reply. A full disk does not count, because it may have room again when the write is proposed.
+   * False after a halt, when nothing more is proposed and every write gets the reason as its reply.
+   * A full disk does not count, because it may have room again when the write is proposed.
    */
   private get proposes(): boolean {
     return this.deps.state.haltedBy === null;
@@ -375,7 +381,7 @@ export class GroupEngine implements Engine {
     const { state, machine } = this.deps;
     if (state.haltedBy !== null) throw halted(state.haltedBy);
     const isScript = spec.group === "scripting";
-    // Observers see the commands of a script at once, so it must not run twice.
+    // Observers see the commands of a script immediately, so it must not run twice.
     if (isScript && wait !== undefined) this.prepareRead(spec, db, args, user, wait);
     if (wait?.isWaiting) return;
     const attempt = isScript ? undefined : wait;
@@ -394,7 +400,7 @@ export class GroupEngine implements Engine {
     if (attempt !== undefined) cold.begin(attempt);
     if (spec.isOwn !== true) reply.refuseAbove?.(this.memoryLimits.temporaryMax);
     try {
-      // The size of one value bounds a single GET.
+      // A single GET needs no budget, because the size of one value bounds its work.
       if (group === 0 && spec === get) spec.run(this.contexts[db], args, reply);
       else this.readWithin(group, spec, db, args, reply);
     } catch (error) {
@@ -402,7 +408,7 @@ export class GroupEngine implements Engine {
     }
     reply.refuseAbove?.(null);
     const hasMissed = attempt !== undefined && cold.hasMissed;
-    // The client would take the next reply for an element of an incomplete one.
+    // Otherwise the client would mistake the next reply for an element of the incomplete one.
     if (hasMissed || failure !== null) reply.retract?.(mark);
     if (hasMissed) {
       this.park(attempt, this.turnUnits - turnUnits, [{ spec, db, args }]);
@@ -427,8 +433,8 @@ export class GroupEngine implements Engine {
   }
 
   /**
-   * Runs the reads among the commands without any effect, and looks up the watched keys.
-   * @returns false if the client waits for the disk.
+   * Runs the read commands without side effects, and looks up the watched keys.
+   * @returns false if the client must wait for the disk.
    */
   private looks(commands: readonly Look[], watches: readonly WatchToken[], wait: DiskWait) {
     const { cold, readCommands, turnUnits } = this;
@@ -461,7 +467,7 @@ export class GroupEngine implements Engine {
     this.readCommands.called = (...call) => this.keyEvents.scriptCalled(...call, client);
   }
 
-  /** Runs a read within a budget. @param timeShare - Its part of the time limit. */
+  /** Runs a read within a budget. @param timeShare - Its share of the time limit. */
   private readWithin(
     group: number,
     spec: CommandSpec,
@@ -524,7 +530,8 @@ export class GroupEngine implements Engine {
     const { bytes } = resident;
     this.loader.hasRoom = bytes <= residentMax;
     if (bytes <= residentMax) return;
-    // Pending writes rely on pages in memory. Later ones do not, so this takes milliseconds.
+    // Pending writes rely on resident pages. Later ones will not, so the delay lasts only
+    // milliseconds.
     if (proposer.keepsPages && bytes <= residentMax * keptShare) return;
     const begin = probe.monitoring ? clock.monotonicMs() : 0;
     resident.evict(residentMax, ids);
@@ -581,7 +588,7 @@ export class GroupEngine implements Engine {
     if (log.mayRead) return true;
     log.barrier().then(
       () => client.readReady(),
-      // The log is closed, or another node leads: this node cannot answer.
+      // The log is closed or another node is the leader, so this node cannot answer.
       () => (client.readRefused === undefined ? client.abandon?.() : client.readRefused()),
     );
     return false;

@@ -79,14 +79,14 @@ export class GroupFlush implements FlusherDeps {
 
   mayFlush(): boolean {
     const { machine, executor, storageKeys, entryGuard } = this.group;
-    // The log may still decide that the omitted entries stand.
+    // The log may still decide that the omitted entries are valid.
     if (entryGuard.omittedFrom !== 0) return false;
     return !machine.midEntry && !executor.effectsPending && !this.halted() && storageKeys.mayWrite;
   }
 
   halted(): boolean {
     const { state, storageKeys } = this.group;
-    // A node that waits cannot register its store.
+    // A waiting node cannot register its store.
     return state.haltedBy !== null || (state.waitReason !== null && !storageKeys.mayWrite);
   }
 
@@ -108,7 +108,10 @@ export class GroupFlush implements FlusherDeps {
     const { machine, control, entryGuard } = this.group;
     assert(!machine.midEntry, "a flush must begin between two entries");
     assert(entryGuard.omittedFrom === 0, "a flush must wait for the verdict on omitted entries");
-    assert(machine.appliedIndex >= this.store.durable.appliedIndex, "the store would go back");
+    assert(
+      machine.appliedIndex >= this.store.durable.appliedIndex,
+      "the commit is older than the store",
+    );
     return {
       appliedIndex: machine.appliedIndex,
       logDigest: control.logDigest,
@@ -154,7 +157,7 @@ export class GroupFlush implements FlusherDeps {
     }
   }
 
-  /** A log without room fails the run like a store without room: a later one will succeed. */
+  /** A full log fails the run just as a full store does, so that it is retried later. */
   untilLogged(): Promise<void> | null {
     const refuse = (cause: unknown): never => {
       if (!isStrongroomError(cause, "LOG_DISK_FULL")) throw cause;

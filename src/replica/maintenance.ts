@@ -12,19 +12,19 @@ import type { ExpiryCycle } from "./read/active-expiry.ts";
 import { BackgroundFetch } from "./read/background-fetch.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
 
-/** Longest time without a commit. */
+/** Maximum time without a commit. */
 const idleMsMax = 1_800_000;
-/** The keyring file learns of the store's progress at this interval. */
+/** Interval at which the store's progress is recorded in the keyring file. */
 const noteIntervalMs = 60_000;
 /**
- * While many keys expire, the next step follows after this pause, or after a longer one. Expiry
- * takes at most a quarter of the time, as in Redis.
+ * Minimum delay between expiry steps while many keys are expiring. As in Redis, expiry takes at
+ * most a quarter of the time.
  */
 const pauseMsMin = 10;
 const pauseFactor = 3;
 /** Share of dead records at which a segment is compacted while disk space is scarce. */
 const scarceDeadShareMin = 0.25;
-/** The same while writers wait for space or get errors. */
+/** The same share while writers are waiting for space or getting errors. */
 const urgentDeadShareMin = 0.05;
 
 export class Maintenance {
@@ -58,13 +58,13 @@ export class Maintenance {
     this.queues = new QueueMaintenance({ node, engine, isActive });
   }
 
-  /** True while this node leads, and its own proposals reach the log. */
+  /** True while this node is the leader, and its own proposals reach the log. */
   get canPropose(): boolean {
     const { state, proposer, guard } = this.replica;
     return state.isLeading && proposer.refusing === null && guard.sound;
   }
 
-  /** Call it a few times per second. */
+  /** Call a few times per second. */
   tick(): void {
     const { state, machine, flusher, rewrites, store, engine, node } = this.replica;
     if (!state.isServing) return;
@@ -96,7 +96,10 @@ export class Maintenance {
     this.replica.reclaimer.step(this.hasPages);
   }
 
-  /** Lets a start after a crash recognize an older copy of store and log. */
+  /**
+   * Records the store's progress, so that a start after a crash can detect an older copy of the
+   * store and log.
+   */
   private noteDurable(): void {
     const { keeper, alarm, clock } = this.replica.node;
     const nowMs = clock.monotonicMs();
@@ -115,7 +118,7 @@ export class Maintenance {
     for (const slab of entries.arena.takeIdle()) this.replica.node.disk.releasePages(slab);
   }
 
-  /** Lets the store free space more eagerly while there is little. */
+  /** Makes compaction more aggressive while disk space is short. */
   private saveSpace(): void {
     const { space } = this.replica;
     const { compactor } = this.replica.store;
@@ -129,7 +132,7 @@ export class Maintenance {
   /** Expires keys. An idle node also commits the time, for the clock check of its next start. */
   private keepTime(): void {
     const { machine, proposer, guard } = this.replica;
-    // Expired keys that are already proposed would be found again at each tick.
+    // Expired keys that have already been proposed would be found again on every tick.
     if (proposer.refusing !== null || proposer.expiring > 0 || !guard.sound) return;
     if (this.sharedSpace.isShort) return;
     const now = Math.max(machine.timeMs, guard.nowMs());
@@ -139,7 +142,7 @@ export class Maintenance {
   }
 
   /**
-   * Deletes all keys and messages that have expired until now, unless this node cannot write.
+   * Deletes all keys and messages that have expired so far, unless this node cannot write.
    * @returns false in that case.
    */
   async deleteExpired(): Promise<boolean> {
@@ -160,7 +163,7 @@ export class Maintenance {
     const begin = guard.monotonicMs();
     const isBlocked = this.blocks.refusalOf(expireCode) ?? this.blocks.refusalOf(expireFieldsCode);
     if (node.observers.pauseExpiry || isBlocked !== null) expiry.busy = false;
-    // Keys that are already proposed would be found again.
+    // Keys that have already been proposed would be found again.
     else if (proposer.expiring === 0) expiry.step(nowMs);
     const ms = guard.monotonicMs() - begin;
     node.probe.measured("expire-cycle", ms);

@@ -10,7 +10,7 @@ import type { Histogram } from "./counters/histogram.ts";
 import type { Replica } from "./replica.ts";
 import { statusOf } from "./status.ts";
 
-/** Envelopes sealed and opened since the start. */
+/** Number of envelopes sealed and opened since startup. */
 export interface EnvelopeCounts {
   readonly seals: number;
   readonly opens: number;
@@ -21,7 +21,7 @@ export interface NodeMetrics {
   readonly uptimeMs: number;
   readonly store: StoreStats;
   readonly envelopes: { readonly log: EnvelopeCounts; readonly store: EnvelopeCounts };
-  /** Number of records that did not open, by error code. */
+  /** Number of records that failed to decrypt, by error code. */
   readonly failures: ReadonlyMap<string, number>;
   /** Number of alarms, by event and by error code. */
   readonly alarms: ReadonlyMap<string, number>;
@@ -45,16 +45,16 @@ export interface NodeMetrics {
 
 export interface ClusterMetrics {
   readonly leads: boolean;
-  /** False if the node has not been the leader, or reached it, for 5 s. */
+  /** False if the node has neither been the leader nor reached it for 5 s. */
   readonly hasLeader: boolean;
   readonly isRenewed: boolean;
   /** True while etcd refuses all writes. */
   readonly isFull: boolean;
-  /** Nodes that run, including this one. */
+  /** Number of running nodes, including this one. */
   readonly nodes: number;
   /** Entries in the log that this node has not applied yet. */
   readonly behind: number;
-  /** Used part of the space of etcd. */
+  /** Fraction of etcd's storage quota that is in use. */
   readonly usedShare: number;
 }
 
@@ -73,7 +73,7 @@ function clusterMetrics({ cluster, machine, clusterRole }: Replica): ClusterMetr
   };
 }
 
-/** Counters of the servers, outside the engine. */
+/** Counters that the servers keep outside the engine. */
 export interface CommandMetrics {
   readonly connections: number;
   readonly connectionsTotal: number;

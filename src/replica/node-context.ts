@@ -27,7 +27,7 @@ import type { AlarmCounts } from "./counters/alarms.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { NodeSettings } from "./settings.ts";
 
-/** The resources of the system, and the connections to the host program. */
+/** System resources, and callbacks into the host program. */
 export interface NodeSystem {
   readonly options: NodeOptions;
   readonly build: Build;
@@ -49,7 +49,7 @@ export interface NodeSystem {
   readonly observers: Observers;
   /** Selects the commands that are timed. */
   readonly probe: CommandProbe;
-  /** Reports a problem to the operator. The text contains no keys and no user data. */
+  /** Reports a problem to the operator. The message contains no keys and no user data. */
   readonly alarm: Alarm;
   /** Counts the calls of `alarm`. */
   readonly alarmCounts: AlarmCounts;
@@ -60,19 +60,22 @@ export interface NodeSystem {
   readonly peers: Peers;
   /** The destination of the backup; null if there is none. */
   readonly destination: ObjectStore | null;
-  /** True once the node was asked to stop, also during its start. */
+  /** True once the node has been asked to stop, even during startup. */
   readonly stopping: () => boolean;
-  /** The entry of `--skip-entry`, until it is skipped; else 0. */
+  /** The index given by `--skip-entry` until that entry is skipped; otherwise 0. */
   readonly skipping: { index: number };
-  /** Where the node is in the log, for the next start. */
+  /** Records the node's position in the log for the next start. */
   readonly progress: ProgressFile;
-  /** Null if the node must not end the process. */
+  /** Null if the node must not terminate the process. */
   readonly watchdog: Watchdog | null;
-  /** Called during a start, before each entry of the log is applied. */
+  /** Called during startup, before each log entry is applied. */
   readonly replaying: (index: number, last: number) => void;
   /** Called when a client sends SHUTDOWN. */
   readonly shutdown: () => Promise<void>;
-  /** Called when no KEK has opened the keys for too long. The host then closes the node. */
+  /**
+   * Called when no KEK has been able to unwrap the keys for too long. The host then closes the
+   * node.
+   */
   readonly revoked: (error: StrongroomError) => void;
 }
 

@@ -1,7 +1,7 @@
 /**
  * This node's copy of a group: log, store, state machine, and the parts between them.
- * `node/open-group.ts` creates it. It runs while the node serves, and stops its parts in reverse
- * order.
+ * `node/open-group.ts` creates it. It runs while the node is serving, and stops its parts in
+ * reverse order.
  * @module
  */
 
@@ -255,7 +255,7 @@ export class Replica implements ReplicaParts {
       alarm,
       stopping,
       retiring: (keyId) => this.checkRetired(keyId),
-      // Other nodes may close the old session of a node that does not lead any more.
+      // Other nodes may close the old session of a node that is no longer the leader.
       session: { isOwn: (id) => this.state.notLeader === null && id === session.session },
       store,
       log,
@@ -371,9 +371,9 @@ export class Replica implements ReplicaParts {
   }
 
   /**
-   * Called when a key is retired. The leader has checked all live nodes. A node that was away may
-   * still have data under the key, which it can no longer read. It gives up its store, and takes
-   * the state of another node.
+   * Called when a key is retired. The leader has checked all live nodes. A node that was down may
+   * still have data under the key, which it can no longer read. It discards its store and loads a
+   * snapshot from another node.
    */
   private checkRetired(keyId: number): void {
     const { disk, options } = this.node;
@@ -449,7 +449,7 @@ export class Replica implements ReplicaParts {
     } finally {
       await this.flusher.stop();
     }
-    // This also waits for the note of the last flush. Without the note, the data is still whole.
+    // This also waits until the last flush is recorded. The data is intact even if that fails.
     const durableIndex = flushes ? this.store.durable.appliedIndex : 0;
     if (wasServing) await this.node.keeper.noteDurable(durableIndex).catch(() => {});
   }

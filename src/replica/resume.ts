@@ -4,7 +4,7 @@
  */
 import type { Replica } from "./replica.ts";
 
-/** Continues after the last entry that the store has. */
+/** Continues after the last entry in the store. */
 export function resumeAtStore({ machine, databases, store, control }: Replica): void {
   const { durable } = store;
   machine.appliedIndex = durable.appliedIndex;

@@ -73,7 +73,7 @@ export class Role {
     return ended;
   }
 
-  /** Releases the held writes. Call it once this node is registered as the leader. */
+  /** Releases the held writes. Call once this node is registered as the leader. */
   lead(): void {
     assert(this.deps.entryGuard.omittedFrom === 0, "the leader's verdict is not in the log");
     this.state.change({ kind: "lead" });
@@ -89,8 +89,8 @@ export class Role {
 
   /**
    * Unblocks clients that no longer exist: those of an earlier process or leader, or from before a
-   * halt. Call it before any client's write is proposed, because a push would otherwise give its
-   * element to a client that nobody can reply to.
+   * halt. Must be called before any client's write is proposed, because a push would otherwise give
+   * its element to a client that nobody can reply to.
    * @throws StrongroomError if the log refuses the entry.
    */
   async endOldWaits(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * Creates the Lua interpreter of a node: soon after the start if the database contains scripts,
+ * Creates the Lua interpreter of a node: shortly after startup if the database contains scripts,
  * otherwise when the first script needs it.
  * @module
  */
@@ -15,7 +15,7 @@ import type { Replica } from "./replica.ts";
 /** Compiled once for all nodes of a process. */
 let compiled: WasmModule | null = null;
 
-/** Milliseconds after the start, in which clients get their first replies. */
+/** Delay after startup, in milliseconds, so that clients get their first replies sooner. */
 const preparationMs = 200;
 
 /** Creates the interpreter if the database contains scripts, so that none of them waits for it. */

@@ -1,5 +1,5 @@
 /**
- * Makes the status report of a node. It contains no key names and no values.
+ * Builds a node's status report. It contains no key names and no values.
  * @module
  */
 
@@ -45,7 +45,7 @@ export interface StatusSource {
   readonly backup: Pick<GroupBackup, "status"> | null;
 }
 
-/** Errors of the clock already say what to do. */
+/** Clock errors already say what to do. */
 function refusalText(error: Error): string {
   return error instanceof StrongroomError && !error.code.startsWith("NODE_CLOCK_")
     ? error.explain()
@@ -117,7 +117,7 @@ export const statusCall = definePeerCall(
 /** The reason why the node cannot encrypt its data; null if it can. */
 export function incapacityOf({ node, executor }: Pick<StatusSource, "node" | "executor">) {
   if (node.kekSet.keks.length === 0) return "no KEK is configured";
-  return executor.waiting ? "it waits for a KEK, or for disk space" : null;
+  return executor.waiting ? "it is waiting for a KEK or for disk space" : null;
 }
 
 function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {

@@ -1,8 +1,8 @@
 /**
- * A restore drill: restores states into a temporary directory, verifies them, and deletes them.
- * Hazard: a drill must never affect the database. It opens its replicas without a cluster, a backup
- * writer or a state directory, so it has no client for etcd. Its caller gives it a read-only view
- * of the destination.
+ * A restore drill: restores the backup into a temporary directory, verifies the result, and deletes
+ * it. Hazard: a drill must never affect the database. It opens its replicas without a cluster, a
+ * backup writer or a state directory, so it has no client for etcd. Its caller gives it a read-only
+ * view of the destination.
  * @module
  */
 import { join } from "node:path";
@@ -27,7 +27,7 @@ export interface Drilled {
   readonly checkMs: number;
 }
 
-/** @throws VERIFY_DAMAGED, and as `restore`. Nothing is left in any case. */
+/** @throws VERIFY_DAMAGED, and as `restore`. No files are left behind in either case. */
 export function drill(request: DrillRequest, deps: RestoreDeps): Promise<Drilled> {
   const { cuts, workDir } = request;
   const { source, kekSet } = deps;
@@ -39,7 +39,7 @@ export function drill(request: DrillRequest, deps: RestoreDeps): Promise<Drilled
     const beganMs = clock.monotonicMs();
     const own = { ...request, dataDir, stateDir: "", cluster: cuts.length > 1 };
     const groups = await restore(own, deps).catch((error: unknown) => {
-      // A drill starts anew each time, because it measures a whole restore.
+      // A drill always starts from scratch, because it measures a whole restore.
       throw isStrongroomError(error, "RESTORE_SUSPENDED") ? error.cause : error;
     });
     const restoredMs = clock.monotonicMs();

@@ -1,7 +1,7 @@
 /**
- * Writes the state of a backup as one RDB file. Each group is restored into a directory beside the
- * file, where it is encrypted like any data directory, and read from there. The file gets its name
- * only when it is complete.
+ * Exports a backup as a single RDB file. Each group is restored into a directory next to the file,
+ * where it is encrypted like any data directory, and is read from there. The file gets its final
+ * name only when it is complete.
  * @module
  */
 import { dirname, resolve } from "node:path";
@@ -32,7 +32,7 @@ export interface Exported {
   readonly rdbVersion: number;
 }
 
-/** Steps of the encoder between two turns of the event loop, which delivers signals. */
+/** Number of encoder steps between yields to the event loop, which delivers signals. */
 const stepsPerTurn = 16;
 
 /** @throws RESTORE_TARGET_NOT_EMPTY. */
@@ -69,11 +69,12 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
   return withSystems({ ...request, dataDir: work }, deps, async (systemAt) => {
     const { disk } = systemAt(work);
     checkFile(disk, path);
-    // Throws if the file's directory does not exist, which would be created otherwise.
+    // Throws if the file's directory does not exist, rather than creating it.
     disk.syncDirectory(dirname(path));
     using held = new DisposableStack();
     const left = disk.status(work);
-    // The operator has not named this path, so only an export of this user can have made it.
+    // The operator did not specify this path, so only an earlier export by this user can have
+    // created it.
     if (left !== null && (left.kind !== "directory" || left.isForeign))
       throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${work} is not from your own export`);
     held.defer(() => removeEmpty(disk, work));
@@ -100,7 +101,7 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
   });
 }
 
-/** A directory that was taken over from a killed export stays behind. */
+/** A directory that was taken over from a killed export is left in place. */
 function removeEmpty(disk: Disk, path: string): void {
   if (disk.status(path)?.kind === "directory" && disk.list(path).length === 0)
     disk.removeDirectory(path);

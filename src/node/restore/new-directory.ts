@@ -1,8 +1,8 @@
 /**
- * A data directory that a restore is writing. Hazard: a node must never start on a part of the
- * data. The file `restoring` is durable before any other, and is deleted last. A failed restore
- * deletes everything, except for its downloads after an outage. The next restore takes over such a
- * directory, or that of a killed one.
+ * A data directory that a restore is writing. Hazard: a node must never start on partial data, so
+ * the file `restoring` is made durable first and deleted last. A failed restore deletes everything,
+ * except that it keeps its downloads after an outage. The next restore takes over such a directory,
+ * as well as one left by a killed restore.
  * @module
  */
 import { dirname, resolve } from "node:path";
@@ -13,7 +13,7 @@ import { type DirectoryLock, lockDirectory } from "../key-material.ts";
 
 const markerOf = (path: string): string => `${path}/${folders.restoring}`;
 
-/** Deletes a file, or a directory with all that it contains. */
+/** Deletes a file, or a directory with all its contents. */
 export function removeTree(disk: Disk, path: string): void {
   const status = disk.status(path);
   if (status?.kind === "directory") {
@@ -23,8 +23,8 @@ export function removeTree(disk: Disk, path: string): void {
 }
 
 /**
- * In a directory such as `/tmp`, another user can prepare the target, and later replace its folders
- * with links to files of this user, which the restore would delete.
+ * In a directory such as `/tmp`, another user can create the target in advance and later replace
+ * its folders with links to this user's files, which the restore would then delete.
  * @throws RESTORE_TARGET_UNSAFE.
  */
 function requireNotPlanted(disk: Disk, path: string): void {
@@ -36,9 +36,9 @@ function requireNotPlanted(disk: Disk, path: string): void {
 }
 
 /**
- * @param isOwn - True for the name of a directory in it that is a target itself.
- * @throws RESTORE_TARGET_NOT_EMPTY unless the directory is missing, empty or a killed restore's;
- *   RESTORE_TARGET_UNSAFE.
+ * @param isOwn - True for the name of a subdirectory that is itself a target.
+ * @throws RESTORE_TARGET_NOT_EMPTY unless the directory is missing, empty or left by a killed
+ *   restore; RESTORE_TARGET_UNSAFE.
  */
 export function requireVacant(disk: Disk, path: string, isOwn = (_name: string) => false): void {
   requireNotPlanted(disk, path);
@@ -46,7 +46,7 @@ export function requireVacant(disk: Disk, path: string, isOwn = (_name: string) 
   if (kind !== "directory")
     throw new StrongroomError("RESTORE_TARGET_NOT_EMPTY", `${path} is a file`);
   if (disk.status(markerOf(path)) !== null) return;
-  // A restore that was killed at once has only created the lock.
+  // A restore that was killed right after it started has created only the lock file.
   const isEmptyLock = (name: string) =>
     name === folders.lock && disk.status(`${path}/${name}`)?.bytes === 0;
   for (const name of disk.list(path))
@@ -64,7 +64,7 @@ export class NewDirectory implements Disposable {
   private isKept = false;
   private keepsDownloads = false;
 
-  /** @throws RESTORE_TARGET_*, DATA_DIR_IN_USE, and the errors of the disk. */
+  /** @throws RESTORE_TARGET_*, DATA_DIR_IN_USE, and disk errors. */
   constructor(disk: Disk, path: string) {
     this.disk = disk;
     this.path = path;
@@ -72,7 +72,7 @@ export class NewDirectory implements Disposable {
     this.hadLock = disk.status(`${path}/${folders.lock}`) !== null;
     this.lock = lockDirectory(disk, path);
     try {
-      // A node may have begun a database here before the lock was taken.
+      // A node may have created a database here before the lock was taken.
       requireVacant(disk, path);
       if (disk.status(markerOf(path)) === null)
         disk.open(markerOf(path), { mode: "create" }).close();
@@ -84,7 +84,7 @@ export class NewDirectory implements Disposable {
     }
   }
 
-  /** Lets nodes start on the directory. Everything in it must be durable. */
+  /** Allows nodes to start in the directory. Everything in it must already be durable. */
   keep(): void {
     markUsed(this.disk, this.path);
     this.disk.unlink(markerOf(this.path));
@@ -93,8 +93,8 @@ export class NewDirectory implements Disposable {
   }
 
   /**
-   * Keeps the downloads if `error` concerns only the access to the destination or to a KEK.
-   * @returns true if the directory stays.
+   * Keeps the downloads if `error` concerns only access to the destination or to a KEK.
+   * @returns true if the directory is kept.
    */
   suspendAfter(error: unknown): boolean {
     const codes = ["DESTINATION_UNREACHABLE", "DESTINATION_REFUSED", "KEK_UNAVAILABLE"] as const;
@@ -127,13 +127,13 @@ export class NewDirectory implements Disposable {
       if (this.hadLock) this.disk.unlink(`${this.path}/${folders.lock}`);
       this.lock.undo();
     } catch {
-      // The marker stays as long as any data does. The caller reports the first failure.
+      // The marker is kept as long as any data remains. The caller reports the first failure.
       this.lock.release();
     }
   }
 }
 
-/** Call it when a restore fails. @returns the error to throw: RESTORE_SUSPENDED, or `error`. */
+/** Call when a restore fails. @returns the error to throw: RESTORE_SUSPENDED, or `error`. */
 export function suspended(directories: readonly NewDirectory[], error: unknown): unknown {
   const kept = directories.filter((directory) => directory.suspendAfter(error));
   if (kept.length === 0) return error;

@@ -1,7 +1,7 @@
 /**
- * Turns a replayed state into a database of its own. Hazard: the keys of that time may have been
- * retired since, and its KEKs may have leaked. So it gets the present KEKs, and new keys for all
- * that it writes from now on.
+ * Turns a replayed state into an independent database. Hazard: the keys from that time may have
+ * been retired since, and their KEKs may have leaked. The database therefore gets the current KEKs,
+ * and new keys for everything that it writes from now on.
  * @module
  */
 import type { Cut } from "../../backup/read/plan.ts";
@@ -26,7 +26,7 @@ async function lead(replica: Replica): Promise<void> {
   await register(replica, replica.node.options.encryption);
 }
 
-/** The source of such a move has ended it, and will not tell this group again. */
+/** The source of such a migration has already ended it, and will not notify this group again. */
 async function dropUndoneMoves({ engine: { slots } }: Replica, { undone }: Cut): Promise<void> {
   for (const source of undone) {
     const state = new SlotState(slots.rows);
@@ -54,7 +54,7 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   const { random } = replica.node;
   await withRetries(source, () => new Rewrapping(requests).adopt(random.bytes(requestBytes)));
   await repeatLaterErasures(replica, cut);
-  // A rotation does this, too, but within a time limit.
+  // A rotation also does this, but with a time limit.
   await replica.maintenance.deleteExpired();
   // The first rotation may only complete one that was in progress in the backup.
   for (const purpose of ["storage", "log", "peer"] as const)
@@ -62,11 +62,11 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
       await withRetries(source, () => new Rotation(requests).because("restore", purpose));
 }
 
-/** Afterwards the store has everything. @throws KEK_*, STORE_*, LOG_*. */
+/** On return, all data is in the store. @throws KEK_*, STORE_*, LOG_*. */
 export async function renew(replica: Replica, cut: Cut): Promise<void> {
   const { flusher, store, log } = replica;
   await lead(replica);
-  // This write also commits the present time. A start then accepts the clock.
+  // This write also commits the current time, so that the next start accepts the clock.
   const { timeline, index, timeMs } = cut;
   await writeTimelineRow(replica, "new", [], { kind: "restore", timeline, index, timeMs });
   await dropUndoneMoves(replica, cut);
@@ -74,5 +74,5 @@ export async function renew(replica: Replica, cut: Cut): Promise<void> {
   await purgeRetiredKeys(replica);
   await purgeRemovedWrappedKeys(replica);
   await flusher.flush();
-  assert(store.durable.appliedIndex === log.last, "an entry that is not in the store");
+  assert(store.durable.appliedIndex === log.last, "the store is missing a log entry");
 }

@@ -1,8 +1,9 @@
 /**
- * Builds the state of a cut in a new directory: writes the base, and applies the entries after it.
- * The data keys come from the backup's writer epochs, so the KEKs of that time are not needed. The
- * entries go from the backup to the state machine and are flushed like a follower's, so memory is
- * bounded. The directory's own log begins behind them. docs/decisions/0112-restore.md.
+ * Builds the state at a cut in a new directory by writing the base backup and applying the entries
+ * after it. The data keys come from the backup's writer epochs, so the KEKs from that time are not
+ * needed. The entries go straight from the backup to the state machine and are flushed like a
+ * follower's, which bounds memory. The directory's own log begins after them. See
+ * docs/decisions/0112-restore.md.
  * @module
  */
 
@@ -38,13 +39,13 @@ import { openGroup } from "../open-group.ts";
 import { removeTree } from "./new-directory.ts";
 
 export interface Replay {
-  /** Its options name the directory. */
+  /** Its options specify the directory. */
   readonly system: NodeSystem;
   readonly kekSet: KekSet;
   readonly cut: Cut;
   /** Default: the id of the node that wrote the base. */
   readonly nodeId?: string | undefined;
-  /** The directory whose `downloaded` is used. Default: that of `system`. */
+  /** The data directory whose `downloaded` folder is used. Defaults to the one in `system`. */
   readonly downloadsIn?: string;
 }
 
@@ -52,9 +53,9 @@ const downloadsOf = ({ system, downloadsIn = system.options.dataDir }: Replay): 
   `${downloadsIn}/${folders.downloaded}`;
 
 /**
- * Enough of a keyring file to open the store, whose rows have the rest. The backup has
- * authenticated the files, so nothing is required of them. As in a snapshot, the generation lets
- * the store belong to another node.
+ * A minimal keyring file, just enough to open the store, whose rows contain the rest. The backup
+ * has already authenticated the files, so it imposes no requirements on them. As with a snapshot,
+ * the generation allows the store to belong to another node.
  */
 function firstDocument({ cut, nodeId }: Replay, base: Base, keystore: Keystore) {
   const index = keystore.list().find(({ purpose }) => purpose === "index");
@@ -113,7 +114,8 @@ async function openBase(replay: Replay, closers: Close[]): Promise<Replica> {
 
 /**
  * Lets the store write under the active key. A registration would change the history that is being
- * replayed. No nonce repeats without one, because each segment has a subkey with a random salt.
+ * replayed. Even without one, no nonce is reused, because each segment has a subkey with a random
+ * salt.
  */
 async function writeUnderActiveKey({ storageKeys, control, store, node }: Replica): Promise<void> {
   const { needed } = storageKeys;
@@ -123,7 +125,7 @@ async function writeUnderActiveKey({ storageKeys, control, store, node }: Replic
   await store.rotate();
 }
 
-/** A rewrite is not in the log. The store must repeat it before the key is destroyed. */
+/** Re-encryption is not logged, so the store must redo it before the key is destroyed. */
 async function leaveKey(replica: Replica, keyId: number): Promise<void> {
   const { control, flusher, store } = replica;
   const key = control.keys.get(keyId);
@@ -168,14 +170,15 @@ async function applyEntries(replica: Replica, cut: Cut): Promise<void> {
     reclaimer.step();
     source.progress(step, (machine.appliedIndex - cut.base.index) / (cut.index - cut.base.index));
     if (machine.appliedIndex === cut.index) return;
-    // The flusher works in the turns of the event loop.
+    // Yield to the event loop so that the flusher can make progress.
     await node.scheduler.yieldNow();
   }
-  throw new StrongroomError("BACKUP_TIME_UNAVAILABLE", "the backup has changed meanwhile");
+  throw new StrongroomError("BACKUP_TIME_UNAVAILABLE", "the backup changed during the restore");
 }
 
 /**
- * Runs `work` with the state of the cut, and then closes the replica. It refuses writes at first.
+ * Runs `work` on the state at the cut, and then closes the replica. The replica initially refuses
+ * writes.
  * @throws BACKUP_*, DESTINATION_*, RESTORE_INTERRUPTED, FEATURE_LEVEL_UNSUPPORTED, STORE_*.
  */
 export async function withReplayed<T>(replay: Replay, work: (replica: Replica) => Promise<T>) {
@@ -188,7 +191,7 @@ export async function withReplayed<T>(replay: Replay, work: (replica: Replica) =
     if (replay.cut.index > replay.cut.base.index) await applyEntries(replica, replay.cut);
     // The backup is no longer needed, and these links would keep erased records.
     removeTree(replay.system.disk, downloadsOf(replay));
-    // A writer epoch may have had keys that only later entries add.
+    // A writer epoch may have contained keys that only later entries add.
     const { keystore } = replica.node;
     for (const { keyId } of keystore.list())
       if ((replica.control.keys.get(keyId)?.state ?? "retired") === "retired") keystore.drop(keyId);
@@ -196,7 +199,7 @@ export async function withReplayed<T>(replay: Replay, work: (replica: Replica) =
     await closeAll(closers);
     return result;
   } catch (error) {
-    // Report the reason of the failure, not errors of the clean-up.
+    // Report the original failure rather than any cleanup errors.
     await closeAll(closers).catch(() => {});
     throw error;
   }

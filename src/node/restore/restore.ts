@@ -1,6 +1,6 @@
 /**
  * Writes the data directories of a restore: for a single node, or for the first node of each group
- * of a new cluster. None can be started before all are complete. docs/operations/backup.md.
+ * of a new cluster. None of them can be used until all are complete. See docs/operations/backup.md.
  * @module
  */
 import { join } from "node:path";
@@ -22,7 +22,7 @@ import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts"
 export interface RestoreRequest extends RestoreOptions {
   /** With several cuts, each gets the directory `group-NUMBER` in `dataDir`. */
   readonly cuts: readonly Cut[];
-  /** Write directories of members, without a log. */
+  /** Write directories for cluster members, which have no log. */
   readonly cluster: boolean;
 }
 
@@ -39,7 +39,7 @@ export function checkTarget(disk: Disk, dataDir: string): void {
   requireVacant(disk, dataDir, (name) => /^group-\d+$/.test(name));
 }
 
-/** The path may have held another database, whose return a start would insist on. */
+/** The path may have held another database, which the next start would otherwise insist on. */
 function forgetFormer(disk: Disk, stateDir: string | undefined, dataDir: string): void {
   if (!stateDir || disk.status(stateFolderOf(stateDir, dataDir)) === null) return;
   const known = KnownData.claim(disk, stateDir, dataDir);
@@ -58,12 +58,12 @@ async function restoreGroup(
 ): Promise<RestoredGroup> {
   const { disk, random, options } = system;
   const { dataDir } = options;
-  // A former member may still run, so a new one must not have its id.
+  // A former member may still be running, so the new one must not reuse its id.
   const nodeId = request.nodeId ?? (request.cluster ? newNodeId(random) : undefined);
   const restored = await withReplayed({ system, kekSet, cut, nodeId }, async (replica) => {
     const { keeper, identity } = replica.node;
     const { directory, databaseCount } = replica.databases;
-    const step = `group ${cut.group}: making new keys`;
+    const step = `group ${cut.group}: creating new keys`;
     source.progress(step, 0);
     await renew(replica, cut);
     // The new history id keeps a member out of the group from which it was copied.
@@ -80,13 +80,14 @@ async function restoreGroup(
 }
 
 /**
- * @throws RESTORE_*, DATA_DIR_IN_USE, BACKUP_*, DESTINATION_*, KEK_*. Nothing is left then, except
- *   after RESTORE_SUSPENDED.
+ * @throws RESTORE_*, DATA_DIR_IN_USE, BACKUP_*, DESTINATION_*, KEK_*. No files are left behind,
+ *   except after RESTORE_SUSPENDED.
  */
 export function restore(request: RestoreRequest, deps: RestoreDeps): Promise<RestoredGroup[]> {
   const { cuts, dataDir, stateDir } = request;
   return withSystems(request, deps, async (systemAt) => {
-    // Each given KEK must wrap the keys. A missing one would be noticed only when it is needed.
+    // Every given KEK must wrap the keys. Otherwise a missing KEK would go unnoticed until it is
+    // needed.
     const [broken] = deps.kekSet.broken;
     if (broken !== undefined) throw broken.error;
     const systems = cuts.map(({ group }) =>
@@ -100,7 +101,8 @@ export function restore(request: RestoreRequest, deps: RestoreDeps): Promise<Res
     );
     const restored: RestoredGroup[] = [];
     try {
-      // All downloads come first, because an outage loses the work on a group that is finished.
+      // Download everything first, because an outage would waste the work on groups that are
+      // already finished.
       for (const [nth, { overview, base }] of cuts.entries()) {
         const { content } = await overview.reader.base(base.record);
         const folder = join(directories[nth].path, folders.downloaded);

@@ -36,7 +36,7 @@ export type RestoreOptions = Pick<
 
 /**
  * Runs `work`, which gets a system for each directory that it writes.
- * @throws RESTORE_WRITE_FAILED in place of the errors of the disk.
+ * @throws RESTORE_WRITE_FAILED instead of disk errors.
  */
 export async function withSystems<T>(
   options: RestoreOptions,
@@ -44,11 +44,12 @@ export async function withSystems<T>(
   work: (systemAt: (dataDir: string) => NodeSystem) => Promise<T>,
 ): Promise<T> {
   const { source } = deps;
-  // A node waits for disk space. A restore gives up.
+  // A node would wait for disk space, but a restore fails instead.
   let isFull = false;
   const alarm: AlarmListener = (event, detail) => {
     if (event === "disk-full") isFull = true;
-    if (event === "entry-skipped") source.warn(`${detail} is left out: an operator has skipped it`);
+    if (event === "entry-skipped")
+      source.warn(`${detail} is left out because an operator skipped it`);
   };
   const stopping = (): boolean => isFull || source.signal.aborted;
   const { cacheBytes, compress, valueBytesMax, segmentBytes, logFileBytes, worker } = options;

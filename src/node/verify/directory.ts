@@ -1,5 +1,5 @@
 /**
- * Checks a data directory for `verify`. It opens the keyring file, the KEKs and the keys as a start
+ * Checks a data directory for `verify`. It opens the keyring file, the KEKs and the keys as startup
  * does, then checks the store, the log, and whether all three have the same history. Writes
  * nothing. The caller holds the directory's lock.
  * @module
@@ -29,7 +29,9 @@ export interface VerifyDeps {
   readonly disk: Disk;
   readonly random: Random;
   readonly primitives: Primitives;
-  /** State directory, which contains the identity of the expected database; empty: none. */
+  /**
+   * State directory, which contains the identity of the expected database; empty if there is none.
+   */
   readonly stateDir: string;
 }
 
@@ -75,7 +77,7 @@ class DirectoryCheck {
     }
   }
 
-  /** Opens the keys from the keyring file, or from the store if a start would rebuild the file. */
+  /** Opens the keys from the keyring file, or from the store if startup would rebuild the file. */
   private async found(): Promise<KeyMaterial> {
     const { dataDir, findings } = this;
     const keyringFile = readKeyringFile(this.deps.disk, dataDir);
@@ -117,7 +119,7 @@ class DirectoryCheck {
       const segments = read?.state.segments ?? [];
       return segments.some(({ keyId }) => keyId !== 0 && !keystore.has(keyId));
     } catch (error) {
-      // Other problems of the manifest are reported when the store is verified.
+      // Other problems with the manifest are reported when the store is verified.
       return isStrongroomError(error, "CRYPTO_KEY_UNKNOWN");
     }
   }
@@ -144,7 +146,7 @@ class DirectoryCheck {
     const survey = findings.attempt(directory, () => recoverLog(disk, directory, place));
     if (survey === undefined) return;
     const { recovered, incarnations } = store;
-    // This comes first because it may find keys that encrypt entries of the log.
+    // This comes first because it may find keys that encrypt log entries.
     const ofMember = isMember(disk, this.dataDir, document);
     const reached = recovered?.durable.appliedIndex ?? 0;
     if (ofMember) findings.count("member of a cluster: its store ends at log entry", reached);
@@ -166,7 +168,7 @@ export async function verifyWithKeks(
   return findings;
 }
 
-/** @throws DATA_DIR_EMPTY, DATA_DIR_INCOMPLETE, SIDECAR_*, KEK_*: nothing can be checked. */
+/** @throws DATA_DIR_EMPTY, DATA_DIR_INCOMPLETE, SIDECAR_*, KEK_* if nothing can be checked. */
 export async function verifyDirectory(
   deps: VerifyDeps,
   dataDir: string,

@@ -5,11 +5,11 @@
 import { isAbsolute, relative } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 
-/** One corrupted or inconsistent place. */
+/** One instance of corruption or inconsistency. */
 export interface Corruption {
   /** Relative to the data directory. */
   readonly path: string;
-  /** Offset in the file; -1: the whole file. */
+  /** Offset in the file; -1 for the whole file. */
   readonly offset: number;
   /** `[CODE] …`, without data. */
   readonly problem: string;
@@ -47,14 +47,17 @@ export class Findings implements VerifyResult {
     }
   }
 
-  /** Records that parts of the directory do not fit together, and what to do about it. */
+  /**
+   * Records that parts of the directory are inconsistent with each other, and what to do about it.
+   */
   addWhole(error: unknown): void {
     const problem = error instanceof StrongroomError ? error.explain() : problemOf(error);
     this.corruption.push({ path: ".", offset: -1, problem });
   }
 
   /**
-   * @throws `error` itself if it is neither a StrongroomError nor a system error: then it is a bug.
+   * @throws `error` itself if it is neither a StrongroomError nor a system error, which indicates a
+   *   bug.
    */
   add(path: string, offset: number, error: unknown): void {
     const place = isAbsolute(path) || path.startsWith(this.dataDir);

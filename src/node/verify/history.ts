@@ -1,10 +1,11 @@
 /**
- * Checks that the keyring file, the store and the log have the same history, by the rules of a
- * start: the store's control records must match the keyring file, the log must continue the store's
- * last commit, and the control entries of the log must lead to the state of the keyring file. Each
- * part may be intact while another is missing or from a different moment; acknowledged writes are
- * then lost, and no start serves the data. Only reads. Keys that only the log or the store name are
- * added to the keystore. See docs/formats/keyring-file.md.
+ * Checks that the keyring file, the store and the log have the same history, using the same rules
+ * as startup: the store's control records must match the keyring file, the log must continue the
+ * store's last commit, and the control entries of the log must lead to the state of the keyring
+ * file. Each part may be intact while another is missing or from a different point in time, in
+ * which case acknowledged writes are lost and the node refuses to start. This check is read-only.
+ * Keys that appear only in the log or the store are added to the keystore. See
+ * docs/formats/keyring-file.md.
  * @module
  */
 import type { GroupId, LogIndex } from "../../base/brand.ts";
@@ -52,7 +53,10 @@ export interface HistoryInput {
   readonly keks: readonly Kek[];
   readonly recovered: Recovered;
   readonly survey: RecoveredLog;
-  /** True if the log is in etcd. The keyring file may then name entries that the store lacks. */
+  /**
+   * True if the log is in etcd. The keyring file may then refer to entries that are not in the
+   * store.
+   */
   readonly isMember: boolean;
 }
 
@@ -76,7 +80,7 @@ class HistoryCheck {
       throw new StrongroomError("SIDECAR_OTHER_NODE", `the store belongs to node ${stored}`);
   }
 
-  /** @throws the error that would refuse a start; KEK_*. */
+  /** @throws the error that would abort the startup; KEK_*. */
   async run(): Promise<void> {
     const { state } = this;
     const { sha256 } = state.deps;
@@ -95,7 +99,8 @@ class HistoryCheck {
     state.logDigest = recovered.durable.logDigest;
     await this.replay(recovered.durable.appliedIndex + 1);
     confirmReplayed(document, state, encryption);
-    // A keyring file that is behind after the replay must be an older one of this history.
+    // A keyring file that is still behind after the replay must be an older version from the same
+    // history.
     reconcile(document, state, encryption);
   }
 
@@ -171,8 +176,8 @@ function controlOf(index: number, entry: Buffer): ControlEntry | null {
 }
 
 /**
- * Records every error that would refuse a start as corruption.
- * @throws KEK_*: the keys cannot be opened at all.
+ * Reports every error that would abort the startup as corruption.
+ * @throws KEK_* if the keys cannot be opened at all.
  */
 export async function verifyHistory(input: HistoryInput, findings: Findings): Promise<void> {
   try {

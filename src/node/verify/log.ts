@@ -1,8 +1,8 @@
 /**
  * Decrypts every log entry. The key of an entry depends on its session, whose salt is in a
  * registration: in the log, or in the control records of the store. If both are gone, the entry was
- * applied and its session closed before the log was truncated. Nobody can decrypt such an entry any
- * more, so only its frame is checked; the output counts these entries.
+ * applied and its session closed before the log was truncated. Such an entry can no longer be
+ * decrypted, so only its frame is checked; the output counts these entries.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -67,7 +67,7 @@ class LogCheck {
   private readonly findings: Findings;
   private readonly sessions = new Map<bigint, SubkeyInputs>();
   private readonly openers = new Map<bigint, LogOpener>();
-  /** Index of the bootstrap entry; 0: it is no longer in the log. */
+  /** Index of the bootstrap entry; 0 if it is no longer in the log. */
   private bootstrapAt = 0;
 
   constructor(input: LogInput, findings: Findings) {

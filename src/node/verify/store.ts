@@ -31,7 +31,7 @@ import type { Findings } from "./findings.ts";
 export interface VerifiedStore {
   /** Registered incarnations in the store, which are needed to decrypt the log. */
   readonly incarnations: readonly IncarnationRow[];
-  /** The recovered state; null if a start would fail. */
+  /** The recovered state; null if startup would fail. */
   readonly recovered: Recovered | null;
 }
 
@@ -99,8 +99,8 @@ class StoreCheck implements VerifiedStore {
   }
 
   /**
-   * A wrong hint is not corruption, because a start then reads the segment itself. It is only
-   * counted.
+   * A wrong hint is only counted. It is not corruption, because startup then reads the segment
+   * itself.
    */
   private hint(segment: ClosedSegment): void {
     const { disk, directory } = this.input;

@@ -24,17 +24,19 @@ export interface NodeOptions {
   readonly appendfsync?: AppendFsync;
   /** Ignore a keyring file that fails verification, and rebuild it from the store. */
   readonly rebuildSidecar?: boolean;
-  /** Number of empty nodes that found a new database in a cluster together. Default: never. */
+  /**
+   * Number of empty nodes that together create a new cluster database. By default, none is created.
+   */
   readonly founders?: number | undefined;
   /** Milliseconds that a recovery waits after it has closed the log. Default 33 s. */
   readonly recoveryWaitMs?: number | undefined;
   /** Index of a log entry that the start must not apply. Its writes are lost. */
   readonly skipEntry?: number | undefined;
-  /** Refuse any other database than the one with this id, and never create one. 32 hex digits. */
+  /** Refuse any database other than the one with this id, and never create one. 32 hex digits. */
   readonly clusterId?: string | undefined;
   /** Refuse to run in a cluster with a peer key below this id. Default 0. */
   readonly peerKeyMin?: number | undefined;
-  /** Do not hand over to spread the leaders of the groups over the machines. */
+  /** Never hand over leadership in order to balance leaders across machines. */
   readonly keepsLeader?: boolean;
   /** Name of this node. Default: generated once and kept in the data directory. */
   readonly nodeId?: string;
@@ -42,7 +44,10 @@ export interface NodeOptions {
   readonly valueBytesMax: number;
   /** Units of work of one command, transaction or script: 100,000 to 2^31 - 1, the default. */
   readonly workBudget?: number;
-  /** Milliseconds after which a read or a read-only script ends. Default 5000; 0: no limit. */
+  /**
+   * Milliseconds after which a read or a read-only script is aborted. Default 5000; 0 disables the
+   * limit.
+   */
   readonly busyReplyThreshold?: number;
   /**
    * `guarded` (default): the node refuses writes while its clock is hours away from the last
@@ -52,29 +57,32 @@ export interface NodeOptions {
   readonly clock?: "guarded" | "trusted";
   /** Unflushed bytes at which a flush to the store starts. Default 16 MiB. */
   readonly flushBytes?: number;
-  /** Longest time that a change stays unflushed. Default 2000 ms. */
+  /** Maximum time that a change stays unflushed. Default 2000 ms. */
   readonly flushIntervalMs?: number;
   /** The node stops proposing writes above this many unflushed bytes. Default 256 MiB. */
   readonly pinnedBytes?: number;
   /** Limits at which keys are rotated: `30d`, `storage:100gb`, `log:1000000writes`. */
   readonly rotateAfter?: readonly string[];
-  /** Rotate the storage key and the log key once the node serves. */
+  /** Rotate the storage key and the log key right after startup. */
   readonly rotateOnStartup?: boolean;
-  /** Erase deleted data from all files within so many milliseconds. Default: only on request. */
+  /** Erase deleted data from all files within this many milliseconds. Default: only on request. */
   readonly eraseWithinMs?: number | undefined;
-  /** Lock the node if no KEK has opened its keys for so many milliseconds. Default: never. */
+  /**
+   * Lock the node if no KEK has been able to unwrap its keys for this many milliseconds. Default:
+   * never.
+   */
   readonly lockWithoutKekMs?: number | undefined;
   /** Destination of the continuous backup: a directory, or `s3://BUCKET/PATH`. Default: none. */
   readonly backup?: string | undefined;
   /** URL of a service other than Amazon S3. */
   readonly backupEndpoint?: string | undefined;
-  /** Milliseconds for which the backup can be restored. Default 7 days. */
+  /** Retention period of the backup, in milliseconds. Default 7 days. */
   readonly backupKeepMs?: number | undefined;
-  /** Bytes that the node keeps for a destination that is down. Default 1 GiB. */
+  /** Bytes that the node retains while the destination is down. Default 1 GiB. */
   readonly backupHold?: number | undefined;
-  /** Start although the backup is newer than the data, and begin another timeline. */
+  /** Start even if the backup is newer than the data, and begin a new timeline. */
   readonly backupNewTimeline?: boolean | undefined;
-  /** Refuse to start while the destination does not answer. */
+  /** Refuse to start while the destination is unreachable. */
   readonly backupRequired?: boolean | undefined;
   /** Milliseconds between two uploads of entries. Tests shorten it. Default 700. */
   readonly backupIntervalMs?: number | undefined;
@@ -122,22 +130,22 @@ export interface NodeStatus {
   readonly featureLevelMax: number;
   /** Absent for a node with an embedded log. */
   readonly cluster?: ClusterStatus;
-  /** Absent until the node serves. */
+  /** Absent until the node is serving. */
   readonly erasure?: ErasureSummary;
   /** Absent without a backup. */
   readonly backup?: BackupStatus;
 }
 
 export interface ClusterStatus {
-  /** `leader` needs a valid renewal. */
+  /** The role is `leader` only with a valid leader lease. */
   readonly role: "leader" | "follower";
-  /** The reason why the node has not been the leader, or reached it, for 5 s; else null. */
+  /** Set if the node has neither been the leader nor reached it for 5 s; otherwise null. */
   readonly cutOff: string | null;
-  /** Id of the node that leads; null if there is none. */
+  /** Id of the leader; null if there is none. */
   readonly leader: string | null;
   /** Ids of the KEKs that the node has opened. */
   readonly kekIds: readonly string[];
-  /** Ids of the KEKs that its next start would open. */
+  /** Ids of the KEKs that the node would open at its next start. */
   readonly configuredKekIds: readonly string[];
   /** The lowest peer key that the node accepts, by group. */
   readonly peerKeyFloors: Readonly<Record<number, number>>;
@@ -145,7 +153,7 @@ export interface ClusterStatus {
   readonly heldKeys: readonly number[];
   /** The reason why the node could not encrypt its data; null if it could. */
   readonly incapable: string | null;
-  /** While it moves slots to another group: the share of its keys that it has passed, 0 to 1. */
+  /** Progress of an outgoing slot migration: the fraction of keys scanned, from 0 to 1. */
   readonly movedShare?: number;
 }
 

@@ -1,5 +1,5 @@
 /**
- * What a replica and the key operations need from the node's membership in a cluster.
+ * The interface through which a replica and the key operations use the node's cluster membership.
  * `cluster/membership.ts` implements it.
  * @module
  */

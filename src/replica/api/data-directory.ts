@@ -14,7 +14,7 @@ export const folders = {
   lock: "lock",
   log: "log",
   reserve: "reserve",
-  /** A file that exists until a restore from a backup has ended. */
+  /** A file that exists until a restore from a backup has finished. */
   restoring: "restoring",
   /** Hard links to the files of the store while another node or the backup reads them. */
   snapshot: "snapshot",
@@ -34,14 +34,14 @@ export const knownNames: readonly string[] = [
   folders.store,
 ];
 
-/** The directories of a group, and its number, which every file and encrypted record names. */
+/** A group's directories, and its number, which is part of every file and encrypted record. */
 export interface GroupPlace {
   readonly group: GroupId;
   readonly log: string;
   readonly store: string;
 }
 
-/** The place of the group whose log holds the keyring. An embedded node has no other group. */
+/** The location of the group whose log holds the keyring. An embedded node has no other group. */
 export function keyringGroup(dataDir: string): GroupPlace {
   return {
     group: 0 as GroupId,
@@ -59,8 +59,8 @@ export function holdsData(disk: Disk, dataDir: string): boolean {
 
 /**
  * Records in the lock file that a database was created here. A first start that failed leaves the
- * lock file empty. The text remains if somebody deletes everything else, so the loss can be
- * reported. If the disk is full, a later start writes the text.
+ * lock file empty. The marker survives if everything else is deleted, so the loss can be reported.
+ * If the disk is full, a later start writes the text.
  */
 export function markUsed(disk: Disk, dataDir: string): void {
   if (isUsed(disk, dataDir)) return;
@@ -80,7 +80,7 @@ export function isUsed(disk: Disk, dataDir: string): boolean {
   return (disk.status(`${dataDir}/${folders.lock}`)?.bytes ?? 0) > 0;
 }
 
-/** Marks the store as incomplete or useless. The next start of a cluster's node deletes it. */
+/** Marks the store as incomplete or unusable. A cluster member deletes it at its next start. */
 export function markIncoming(disk: Disk, dataDir: string): void {
   disk.replaceFile(`${dataDir}/${folders.incoming}`, Buffer.alloc(0));
 }

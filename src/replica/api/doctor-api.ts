@@ -1,6 +1,6 @@
 /**
  * The messages of `cluster doctor`: between nodes, and between a node and its operator. All of them
- * fit into JSON.
+ * are JSON-serializable.
  * @module
  */
 import type { StorageReport } from "../../storage/log/cluster-log.ts";
@@ -12,7 +12,7 @@ export interface ExaminedNode {
   readonly index: number;
   /** Ids of the nodes whose position this node does not contain. */
   readonly lacks: readonly string[];
-  /** After a check of all KEKs; null if that has not ended in time. */
+  /** The result of checking all KEKs; null if the check timed out. */
   readonly keyring: KeyringInfo | null;
 }
 
@@ -21,15 +21,18 @@ export interface Examination {
   readonly nodes: readonly ExaminedNode[];
 }
 
-/** A node's answer to the question for the digest of its data. */
+/** A node's reply to a request for the digest of its data. */
 export interface DigestReport {
   readonly appliedIndex: number;
-  /** Number of keys that the node has hashed, and of all its keys. */
+  /** Number of keys that the node has hashed so far, and its total number of keys. */
   readonly scanned: number;
   readonly keys: number;
   /** True if the node can compute the digest right after any later entry. */
   readonly isReady: boolean;
-  /** Null until the node has applied the entry, and if it had passed it or was not ready. */
+  /**
+   * Null until the node has applied the entry. Stays null if it was already past it or was not
+   * ready.
+   */
   readonly result: { readonly keys: number; readonly digest: string } | null;
 }
 
@@ -37,9 +40,9 @@ export interface ComparedReplica {
   readonly nodeId: string;
   readonly scanned: number;
   readonly keys: number;
-  /** Nodes with equal data have the same number, from 1 on. 0: the node has no result. */
+  /** Nodes with equal data share a number, starting at 1; 0 if the node has no result. */
   readonly variant: number;
-  /** The reason why the node has none; empty if it is not to blame. */
+  /** The reason why the node has no result; empty if the cause lies elsewhere. */
   readonly failure: string;
 }
 

@@ -1,8 +1,7 @@
 /**
- * The interface between a front end and a replica. A connection parses commands, checks their
- * names and arities, and keeps its replies in order. The engine appends writes to the log, applies
- * them, and runs reads. Hazard: a client would take replies in the wrong order for answers to other
- * requests.
+ * The interface between a front end and a replica. A connection parses commands, checks their names
+ * and arities, and keeps its replies in order. The engine appends writes to the log, applies them,
+ * and runs reads. Hazard: a client would match out-of-order replies with the wrong requests.
  *
  * To keep the order without a promise or closure per command, a connection counts its submitted and
  * its completed writes. It holds back a read that follows a pending write, and runs the read inside
@@ -28,94 +27,106 @@ import type { ReplicatedLog } from "../../storage/log/log.ts";
 import type { NodeStatus } from "./api.ts";
 import type { DiskWait } from "./disk-wait.ts";
 
-/** Most keys that `Engine.prefetch` takes in one call. */
+/** Maximum number of keys in one call to `Engine.prefetch`. */
 export const pipelinePrefetchMax = cachePrefetchKeysMax;
 
 /** A connection (or the library) as the engine sees it. */
 export interface Client {
   /** Receives the replies of this client. It discards them once the client is closed. */
   readonly reply: Reply;
-  /** True once nobody reads the replies any more. Submitted writes are still applied. */
+  /** True once the client no longer reads replies. Submitted writes are still applied. */
   readonly closed: boolean;
   /**
-   * True if reads wait for writes. The engine then calls `completed` after each write, before it
-   * applies the next write of any client.
+   * True if reads are waiting for earlier writes. The engine then calls `completed` after each
+   * write, before it applies the next write of any client.
    */
   readonly hasDeferredReads: boolean;
-  /** With `noTouch`, the client's reads do not count as accesses of keys, except for TOUCH. */
+  /** With `noTouch`, the client's reads do not count as key accesses, except for TOUCH. */
   readonly session?: { readonly noTouch: boolean };
-  /** Name of the ACL user, who is blamed if a write fails its entry. Absent: the node itself. */
+  /**
+   * Name of the ACL user, who is held responsible if a write makes its entry fail. Absent for the
+   * node itself.
+   */
   readonly userName?: string | undefined;
   /** True if scripts that the client submits now must not write: `min-replicas-to-write`. */
   readonly lacksReplicas?: boolean;
   /**
-   * Reports that the oldest `count` pending writes were answered; with `hasDeferredReads` one at a
-   * time. The client may run reads and submit writes inside this call. A read sees the state
-   * directly after that write.
+   * Reports that the oldest `count` pending writes have been answered (one at a time with
+   * `hasDeferredReads`). The client may run reads and submit writes inside this call. A read sees
+   * the state directly after that write.
    */
   completed(count: number): void;
   /** Reports that the reads for which `mayRead` returned false may run now. */
   readReady(): void;
-  /** Reports that these reads cannot run, because this node may not lead. Default: `abandon`. */
+  /**
+   * Reports that these reads cannot run, because this node may not be the leader. Defaults to
+   * `abandon`.
+   */
   readRefused?(): void;
   /**
    * Closes the connection without further replies. The node calls it if it cannot tell in time
    * whether a write was executed.
    */
   abandon?(): void;
-  /** Reports an error reply of the engine, for statistics. Null: EXEC itself failed. */
+  /**
+   * Reports an error reply from the engine, for statistics. The command is null if EXEC itself
+   * failed.
+   */
   failed?(spec: CommandSpec | null, text: string): void;
-  /** Reports that a command with `isNoted` runs, before any later change of its keys. */
+  /** Reports that a command with `isNoted` is running, before any later change to its keys. */
   noted?(command: QueuedCommand): void;
   /** Reports a command that a script of this client called, and that its user may not run. */
   denied?(denial: ScriptDenial): void;
-  /** Reports that the blocking command of this client waits. */
+  /** Reports that this client's blocking command has blocked. */
   parked?(): void;
   /**
    * Reports the duration of a write, or of a command of a transaction, that the probe selected.
    * @param args - The arguments, valid during the call.
-   * @param calls - Number of calls for which the duration stands.
+   * @param calls - Number of calls that this sample represents.
    */
   ran?(spec: CommandSpec, ms: number, args: () => Args, calls: number): void;
-  /** Takes the audit record of a write that succeeded or failed, and adds the client's address. */
+  /**
+   * Receives the audit record of a write that succeeded or failed, and adds the client's address.
+   */
   audited?(record: AuditEvent): void;
 }
 
 /**
- * Why the wait of a blocked client ends without an element: its timeout has passed, CLIENT UNBLOCK
- * ends it with an error, its user may not run the command any more, the client is gone, or another
- * node has to run the command. `error` is the reply then.
+ * Why a blocked client is unblocked without an element: it timed out, CLIENT UNBLOCK ended the wait
+ * with an error, its user may no longer run the command, it disconnected, or another node has to
+ * run the command. In the last case, `error` is the reply.
  */
 export type WaitEnd = "timeout" | "error" | "forbidden" | "closed" | { readonly error: string };
 
-/** The command in which a client waits. */
+/** The command on which a client is blocked. */
 export interface WaitingCommand {
   readonly spec: CommandSpec;
   readonly args: Args;
 }
 
-/** The clients that wait in blocking commands. */
+/** The clients that are blocked on a command. */
 export interface BlockedClientsApi {
   readonly count: number;
   has(client: Client): boolean;
-  /** Null if the client does not wait. */
+  /** Null if the client is not blocked. */
   commandOf(client: Client): WaitingCommand | null;
   /**
-   * Ends the wait of a client whose blocking command has no reply yet. Its reply follows, unless it
-   * is closed. If the log serves the client first, it gets its element.
-   * @param onResult - Called when the end was applied. False: the client was served first.
-   * @returns false if the client does not wait, or its wait is ending already.
+   * Unblocks a client whose blocking command has no reply yet. The reply follows unless the client
+   * is closed. If an earlier log entry serves the client, it still gets its element.
+   * @param onResult - Called once the unblocking is applied, with false if the client was served
+   *   first.
+   * @returns false if the client is not blocked, or is already being unblocked.
    */
   end(client: Client, end: WaitEnd, onResult?: (ended: boolean) => void): boolean;
 }
 
 /** One command of a transaction. It owns its copy of `args`. */
 export interface QueuedCommand {
-  /** Null for a command of the server (PING, CONFIG), which `local` then runs. */
+  /** Null for a server command (PING, CONFIG), which `local` then runs. */
   readonly spec: CommandSpec | null;
   readonly db: number;
   readonly args: Args;
-  /** The arguments in the log, if they are others. */
+  /** The arguments to write to the log, if they differ from `args`. */
   readonly logged?: Args;
   /** Writes exactly one reply. Never replicated. */
   readonly local: ((reply: Reply) => void) | null;
@@ -136,16 +147,16 @@ export interface DatabaseInfo {
   readonly db: number;
   readonly keys: number;
   readonly expires: number;
-  /** Average time that is left for the keys with an expiry, in ms; 0: not known yet. */
+  /** Average remaining TTL of the keys with an expiry, in ms; 0 if it is not known yet. */
   readonly lifetimeMs: number;
 }
 
-/** Counters since the start of the process. */
+/** Counters since the process started. */
 export interface EngineCounters {
   readonly expiredKeys: number;
   readonly expiredFields: number;
   readonly evictedKeys: number;
-  /** Part of the keys with an expiry that have expired and are not deleted yet, estimated. */
+  /** Estimated share of the keys with an expiry that have expired but are not deleted yet. */
   readonly stalePercent: number;
   /** Steps of active expiry that found more expired keys than they propose to delete. */
   readonly expiryLimited: number;
@@ -157,13 +168,13 @@ export interface EngineCounters {
 
 /** The state of the disk writes, for INFO persistence. */
 export interface SaveStatus {
-  /** Flushes to the store since the start of the process. */
+  /** Number of flushes since the process started. */
   readonly flushes: number;
-  /** Duration of the last flush in ms; -1: there was none. */
+  /** Duration of the last flush in ms; -1 if there was none. */
   readonly lastTookMs: number;
   /** The last flush failed. */
   readonly storeFails: boolean;
-  /** Writes are refused because the log or the store cannot take them. */
+  /** Writes are refused because the log or the store cannot accept them. */
   readonly logFails: boolean;
 }
 
@@ -171,7 +182,7 @@ export interface SaveStatus {
 export interface EngineSettings {
   readonly names: readonly string[];
   get(name: string): string | null;
-  /** @returns null if the value was accepted, else the reason, as Redis words it. */
+  /** @returns null if the value was accepted, otherwise the reason, in Redis's wording. */
   set(name: string, value: string): string | null;
 }
 
@@ -187,23 +198,23 @@ export interface SharedSettings {
 }
 
 /**
- * The hash slots of a group, which all replicas share. Each row is a named text. The row `owned`
- * has the slots that the group owns, in the form of `base/slots.ts`.
+ * The hash slots of a group, which all replicas share. Each row is a named string. The row `owned`
+ * lists the slots that the group owns, in the format of `base/slots.ts`.
  */
 export interface SlotOwnership {
   /**
-   * One byte per slot; 1: clients may use the slot. Null: the cluster has only this group, and
-   * clients need not know about slots. On the leader this is exact: check it in the same tick in
-   * which a command is submitted. On other nodes it may be old.
+   * One byte per slot, which is 1 if clients may use the slot. Null if the cluster has only this
+   * group, so that clients need not know about slots. On the leader it is exact, provided that it
+   * is checked in the same tick in which a command is submitted. On other nodes it may be stale.
    */
   readonly table: Uint8Array | null;
   /** The slots of `table` as text. */
   readonly text: string;
   readonly rows: ReadonlyMap<string, string>;
   /**
-   * Changes rows together. Slots that the group loses are closed at once, so that no later write
-   * follows the change in the log. If the change fails, they open again.
-   * @returns false if nothing changed, because a row had another text than expected.
+   * Changes rows atomically. Slots that the group loses are closed immediately, so that no write to
+   * them follows the change in the log. If the change fails, they are reopened.
+   * @returns false if nothing changed because a row did not have the expected value.
    * @throws CommandError if the node does not accept writes.
    */
   change(changes: readonly RowChange[]): Promise<boolean>;
@@ -219,9 +230,9 @@ export type LatencyEvent =
   | "eviction-cycle";
 
 export interface LatencyProbe {
-  /** Measure every command, not only those that may take long. */
+  /** Measure every command, not only those that may be slow. */
   timesAll: boolean;
-  /** Measure some calls of the commands that are normally fast. */
+  /** Sample the commands that are normally fast. */
   sampling: boolean;
   /** Measure latency events. */
   monitoring: boolean;
@@ -236,23 +247,23 @@ export interface ScriptMessage {
 }
 
 /**
- * The events that a front end wants. To change its wishes, a front end detaches the observer and
- * attaches another one. Key events, changed keys and messages come after the reply of their
- * command, and before the replies of later commands.
+ * The events to which a front end subscribes. To change its subscriptions, a front end detaches the
+ * observer and attaches another one. Key events, changed keys and messages come after the reply of
+ * their command, and before the replies of later commands.
  */
 export interface EngineObserver {
   /** `busy` has become false. */
   ready?(): void;
   /**
-   * These commands of all clients wait until the returned function is called: all while slots move,
-   * and writes while the log of a cluster is short of space.
+   * Holds these commands for all clients until the returned function is called: all commands during
+   * a slot migration, and writes while the cluster's log is short of space.
    */
   hold?(commands: "writes" | "all"): () => void;
-  /** An entry has failed halfway and may be dropped. No output that waits may be sent. */
+  /** An entry has failed halfway and may be dropped. Pending output must not be sent. */
   entryFailed?(): void;
-  /** The node has taken the data of another node. Later commands go to this engine. */
+  /** The node has loaded a snapshot from another node. Later commands go to this engine. */
   replaced?(engine: Engine): void;
-  /** A row of `users` has changed: mostly the rules of a user, who may be deleted. */
+  /** A row of `users` has changed, usually the rules of a user, who may have been deleted. */
   userChanged?(name: string): void;
   /** The table or a row of `slots` has changed. */
   slotsChanged?(): void;
@@ -261,10 +272,10 @@ export interface EngineObserver {
   measured?(event: LatencyEvent, ms: number): void;
   /** The classes for `keyEvent`, such as "g$h". */
   readonly keyEventClasses?: string;
-  /** @param fields - Of a hash, if the classes have "f". */
+  /** @param fields - The hash fields, if the classes include "f". */
   keyEvent?(database: number, event: string, key: Buffer, fields: readonly Buffer[]): void;
   /**
-   * @param keys - Names in any database, one character per byte. Null: any key may have changed.
+   * @param keys - Names in any database, one character per byte. Null if any key may have changed.
    * @param by - The client whose command changed them; null for the node itself.
    */
   keysChanged?(keys: ReadonlySet<string> | null, by: Client | null): void;
@@ -283,7 +294,7 @@ export interface EngineObserver {
   /** The subscribers that a script with these arguments sees. */
   subscribersFor?(args: Args): SubscribersByChannel;
   scriptPublished?(message: ScriptMessage): void;
-  /** True: the node does not look for expired keys while the observer is attached. */
+  /** If true, active expiry is paused while the observer is attached. */
   readonly pausesExpiry?: boolean;
 }
 
@@ -298,10 +309,10 @@ export interface CommandEngine {
    * Submits a write; never blocks. `args` (without the name) is valid only during the call. The
    * connection has checked the arity. The engine writes exactly one reply and calls `completed()`
    * once, perhaps before this function returns. A write that fails later (disk full, stopping) gets
-   * an error reply. A blocking command may get its reply much later; the client must submit nothing
-   * before.
-   * @param user - Its permissions apply to the commands that a script calls. Null: everything is
-   *   allowed.
+   * an error reply. A blocking command may get its reply much later; the client must not submit
+   * anything until then.
+   * @param user - Its permissions apply to the commands that a script calls. Null allows
+   *   everything.
    * @param wait - Without it, the main thread waits for records on the disk.
    * @throws CommandError if `spec.parse` rejects the arguments or a needed record cannot be read.
    *   The write was then not submitted, and no reply follows.
@@ -319,9 +330,9 @@ export interface CommandEngine {
   changesNothing(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean;
 
   /**
-   * Runs a read at once and writes its one reply to `reply`. May be called from `completed()`.
-   * @param client - Learns what a script was denied.
-   * @param user - See `write`, also for `wait`.
+   * Runs a read immediately and writes its reply to `reply`. May be called from `completed()`.
+   * @param client - Is notified of the commands that a script was denied.
+   * @param user - See `write`, which also describes `wait`.
    * @throws CommandError instead of a reply.
    */
   read(
@@ -334,7 +345,7 @@ export interface CommandEngine {
     wait?: DiskWait,
   ): void;
 
-  /** Has the records of a read fetched, if it will run where it cannot wait. See `DiskWait`. */
+  /** Prefetches the records of a read that will run where it cannot wait. See `DiskWait`. */
   prepareRead(spec: CommandSpec, db: number, args: Args, user: string | null, wait: DiskWait): void;
 
   /**
@@ -357,11 +368,11 @@ export interface CommandEngine {
   mayRead(client: Client): boolean;
 
   /**
-   * EXEC. With a write among them, all commands take one place in the log; otherwise they run at
-   * once. The reply is an array with one reply per command, or nilArray if a watched key has
-   * changed. An error of a command takes the place of its reply. Then the engine calls
-   * `completed()`. It keeps `commands` and `watches`.
-   * @throws CommandError if a needed record cannot be read. No command was then run.
+   * EXEC. If any command is a write, they all go into the log as one unit; otherwise they run
+   * immediately. The reply is an array with one reply or error per command, or nilArray if a
+   * watched key has changed. The engine then calls `completed()`. It retains `commands` and
+   * `watches`.
+   * @throws CommandError if a needed record cannot be read. In that case no command has run.
    */
   exec(
     client: Client,
@@ -371,7 +382,7 @@ export interface CommandEngine {
   ): void;
 
   /**
-   * Returns the present state of a key, for a later `exec`. Copies the key.
+   * Returns the current state of a key, for a later `exec`. Copies the key.
    * @throws CommandError if the record of the key cannot be read.
    */
   watch(db: number, key: Uint8Array): WatchToken;
@@ -387,21 +398,24 @@ export interface CommandEngine {
    */
   defersWrite(resume: () => void, ignoresHolds: boolean): boolean;
   /**
-   * True if commands have worked for long since the event loop last turned. A client with more
+   * True if commands have done a lot of work in this event loop iteration. A client with more
    * commands then waits for `nextTurn`, so that others are served in between.
    */
   readonly isTurnLong: boolean;
   nextTurn(): Promise<void>;
   /**
-   * Tells the watchdog that a command outside the log has ended. Many slow ones may follow each
-   * other in one turn of the event loop, or in one log entry, although none of them is stuck.
+   * Tells the watchdog that a command outside the log has finished. Many slow ones may run back to
+   * back in one event loop iteration, or in one log entry, although none of them is stuck.
    */
   noteProgress(): void;
-  /** Reports events to the observer, also those of later engines. @returns the way to detach it. */
+  /**
+   * Reports events to the observer, including events of later engines. @returns a function that
+   * detaches it.
+   */
   attach(observer: EngineObserver): () => void;
   /**
-   * Runs `job` between the reports of the keys that the running transaction or script has changed
-   * so far and the reports of later changes. After very many such calls, jobs run earlier.
+   * Runs `job` after the keys that the running transaction or script has changed so far are
+   * reported, and before later changes are. If there are very many such calls, jobs run earlier.
    */
   afterChanges(job: () => void): void;
 
@@ -423,7 +437,7 @@ export interface EngineControl {
   resetCounters(): void;
   databases(): DatabaseInfo[];
 
-  /** Numbers of stored scripts and functions, and the memory that they take. */
+  /** The number of stored scripts and functions, and their memory usage. */
   scripts(): ScriptStats;
 
   /** Only `appendfsync everysec` has acknowledged writes that are not durable. */
@@ -438,12 +452,12 @@ export interface EngineControl {
 
   /** True if commands that may add data get OOM, because of `maxmemory`. */
   readonly isOutOfMemory: boolean;
-  /** The bytes that count for `maxmemory`. With very many unflushed keys it is an estimate. */
+  /** The bytes that count towards `maxmemory`. With very many unflushed keys it is an estimate. */
   dataSize(): { readonly bytes: number; readonly peakBytes: number };
   /** Sets `maxmemory`, `maxmemory-policy`, `maxmemory-samples` and `lfu-*`. */
   setAccessPolicy(policy: AccessPolicy): void;
 
-  /** DEBUG RELOAD and DROPCACHE: makes a checkpoint, then evicts all clean entries. */
+  /** DEBUG RELOAD and DROPCACHE: takes a checkpoint, then evicts all clean entries. */
   evictAll(): Promise<void>;
   /** SHUTDOWN: stops the process cleanly. Resolves or never returns. */
   shutdown(): Promise<void>;

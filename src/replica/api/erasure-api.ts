@@ -1,24 +1,28 @@
 /**
- * Erasure, as the admin service, the metrics and the library see it. Nothing here names a prefix,
- * except the request. Times are milliseconds since 1970, and 0 if there is none.
+ * The erasure interface for the admin service, the metrics and the library. Only the request
+ * contains key prefixes. Times are milliseconds since 1970, or 0 if there is none. See
  * docs/operations/erasure.md.
  * @module
  */
 import type { Applied, RequestId } from "./key-api.ts";
 
 export interface EraseRequest {
-  /** None is empty. Without prefixes, the request only asks for a cycle and its certificate. */
+  /**
+   * Prefixes must not be empty. Without prefixes, the request only asks for a cycle and its
+   * certificate.
+   */
   readonly prefixes: readonly Uint8Array[];
   /** Begin a cycle as soon as the keys are deleted. */
   readonly urgent: boolean;
-  /** The same, and then delete all older backups. */
+  /** Likewise, and then delete all older backups. */
   readonly now: boolean;
 }
 
 /**
- * `deleting`: the leader searches the keys. `confirming`: it waits for the other groups, and for a
- * backup that lists the erasure. `deleted`: no client and no restore gets the keys. `erasing`: a
- * cycle removes them from the files. `expiring`: only backups have them. `erased`: certified.
+ * `deleting`: the leader is searching for the keys. `confirming`: it waits for the other groups,
+ * and for a backup that lists the erasure. `deleted`: neither clients nor restores can see the
+ * keys. `erasing`: a cycle removes them from the files. `expiring`: only backups have them.
+ * `erased`: certified.
  */
 export type ErasureState =
   | "deleting"
@@ -32,14 +36,14 @@ export interface ErasureInfo {
   readonly id: string;
   readonly state: ErasureState;
   readonly requestedMs: number;
-  /** Numbers of prefixes, and of keys that were found in this group. */
+  /** The number of prefixes, and the number of keys found in this group. */
   readonly prefixes: number;
   readonly keys: number;
   /** Number of its cycle and its certificate; 0 until it is deleted. */
   readonly cycle: number;
   /** The expected time of its certificate, while it is `expiring`. */
   readonly expectedMs: number;
-  /** The reason why it cannot leave its state; else "". */
+  /** The reason why it cannot advance; empty if nothing blocks it. */
   readonly problem: string;
 }
 
@@ -57,9 +61,9 @@ export type CycleStep = (typeof cycleSteps)[number];
 
 /** The state of one group, for metrics. */
 export interface ErasureSummary {
-  /** The value of `--erase-within` on this node; 0: none. */
+  /** The value of `--erase-within` on this node; 0 if it is not set. */
   readonly deadlineMs: number;
-  /** All data that was deleted before this time is erased. At first, the time of the first key. */
+  /** All data that was deleted before this time is erased. Initially, the time of the first key. */
   readonly erasedBeforeMs: number;
   /** The time at which the schedule begins the next cycle. */
   readonly nextCycleMs: number;
@@ -70,7 +74,7 @@ export interface ErasureSummary {
   readonly certificate: number;
   /** Erasures without a certificate. */
   readonly open: number;
-  /** The reason why the leader cannot continue; else "". */
+  /** The reason why the leader cannot continue; empty if it can. */
   readonly problem: string;
   /** True if a cycle or a certificate takes longer than the deadline allows for. */
   readonly late: boolean;
@@ -78,30 +82,36 @@ export interface ErasureSummary {
 
 export interface ErasureStatus extends ErasureSummary {
   readonly group: number;
-  /** Verifies the certificates of this group: 64 hex digits. Empty without encryption. */
+  /**
+   * The public key that verifies this group's certificates, as 64 hex digits. Empty without
+   * encryption.
+   */
   readonly publicKey: string;
-  /** Verify the stored certificates from before a rotation of the signing key. Newest first. */
+  /** The public keys for certificates from before a rotation of the signing key, newest first. */
   readonly formerPublicKeys: readonly string[];
-  /** The part of the key names that the present search has read, from 0 to 1. */
+  /** The fraction of key names that the current search has scanned, from 0 to 1. */
   readonly searched: number;
   /** Bytes that the slowest node still has to copy in the step `rewrite`. */
   readonly bytesLeft: number;
-  /** The newest last; at most 1000. */
+  /** Oldest first, and at most 1000. */
   readonly erasures: readonly ErasureInfo[];
 }
 
-/** The leader of the node's group answers. All throw CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
+/**
+ * These calls are answered by the leader of the node's group. All may throw CLUSTER_NO_LEADER or
+ * PEER_UNREACHABLE.
+ */
 export interface ErasureOperations {
   /**
    * Begins an erasure in all groups. The id of the request is the id of the erasure.
    * @throws ERASE_REFUSED, ADMIN_REQUEST_ID_REUSED.
    */
   erase(request: RequestId, what: EraseRequest): Promise<Applied>;
-  /** @param id - List only this erasure; "": all. */
+  /** @param id - List only this erasure, or all if it is empty. */
   status(id: string): Promise<ErasureStatus>;
   /**
    * This group's signed part of a certificate, as JSON.
-   * @param id - That of an erasure, the number of a cycle, or `latest`.
+   * @param id - An erasure id, a cycle number, or `latest`.
    * @throws ERASE_UNKNOWN, ERASE_NOT_CERTIFIED.
    */
   statement(id: string): Promise<string>;

@@ -4,7 +4,7 @@
  * An operation that changes keys is a log entry. The node verifies it before it proposes it, and
  * the result is the index at which it was applied. An operation on this node's files only (rewrite,
  * resync) is durable in the node's store. Each operation carries a request id. A repeated request
- * id returns the first result, also after a restart.
+ * id returns the first result, even after a restart.
  * @module
  */
 
@@ -54,7 +54,7 @@ export interface WriterInfo {
   readonly open: boolean;
 }
 
-/** Describes what this node is able to do. */
+/** Describes this node's capabilities. */
 export interface Capability {
   readonly encryptionCapable: boolean;
   readonly encryption: "on" | "off";
@@ -80,7 +80,7 @@ export interface KeyringInfo {
   readonly durableIndex: number;
   readonly keys: readonly KeyInfo[];
   readonly keks: readonly KekInfo[];
-  /** Ids of the KEKs that the next start would open. `keks` lacks those that were removed. */
+  /** Ids of the KEKs that the next start would open. `keks` omits removed KEKs. */
   readonly configuredKekIds: readonly string[];
   readonly writers: readonly WriterInfo[];
   readonly rewrites: readonly RewriteInfo[];
@@ -148,15 +148,15 @@ export interface Proof {
   readonly mac: string;
 }
 
-/** The rewrite at the time of the reply. */
+/** The state of the re-encryption at the time of the reply. */
 export type RewriteChanged = Applied & RewriteInfo;
 
-/** The backup after a pruning. */
+/** The state of the backup after pruning. */
 export interface Pruned {
-  /** The first time that can still be restored, in milliseconds since 1970. */
+  /** The earliest time that can still be restored, in milliseconds since 1970. */
   readonly oldestMs: number;
   readonly bases: number;
-  /** False if the node still deletes objects. Their keys are gone already. */
+  /** False if the node is still deleting objects. Their keys are already gone. */
   readonly isComplete: boolean;
 }
 
@@ -174,8 +174,9 @@ export interface KeyOperations {
   /** Checks every KEK now. Reads and writes never need this. */
   probeKeks(): Promise<readonly KekInfo[]>;
   /**
-   * Takes the KEK specs from a reloaded configuration. Only these KEKs can be added.
-   * @throws KEK_NOT_CONFIGURED, KEK_SPEC_INVALID, KEK_PERMISSIONS: nothing has changed.
+   * Accepts the KEK specs from a reloaded configuration. Only these KEKs can be added.
+   * @throws KEK_NOT_CONFIGURED, KEK_SPEC_INVALID, KEK_PERMISSIONS, in which case nothing has
+   *   changed.
    */
   configureKeks(specs: readonly string[]): Promise<void>;
 
@@ -185,8 +186,8 @@ export interface KeyOperations {
   enableLog(request: RequestId): Promise<Applied>;
   /**
    * Creates and activates a new key. Every KEK of the active key wraps the new key.
-   * @param ifActive - The key to replace; if another key is active, the rotation counts as done. 0:
-   *   any.
+   * @param ifActive - The key to replace; if another key is active, the rotation counts as done. 0
+   *   matches any key.
    * @param without - Ids of KEKs that need not wrap the new key. The history records them.
    * @throws KEK_NEEDED.
    */
@@ -199,14 +200,14 @@ export interface KeyOperations {
   /** Starts a new incarnation of this node under the active keys: new epochs, salts and session. */
   registerWriter(request: RequestId): Promise<Applied>;
   /**
-   * Wraps every DEK under this KEK too, and verifies each wrapped key.
+   * Wraps every DEK under this additional KEK, and verifies each wrapped key.
    * @param kek - Spec or id of a KEK in the configuration.
    * @throws KEK_NOT_ALLOWED.
    */
   addKek(request: RequestId, kek: string): Promise<Applied & { readonly kekId: string }>;
   /**
    * Refuses to remove the last KEK that this node can use.
-   * @param ignoreBackup - Remove it although the backup may need it.
+   * @param ignoreBackup - Remove it even if the backup may need it.
    * @throws KEY_LAST_WRAP, BACKUP_NEEDS_KEK.
    */
   removeKek(request: RequestId, kekId: string, ignoreBackup?: boolean): Promise<Applied>;
@@ -229,7 +230,7 @@ export interface KeyOperations {
   /** Skips the entry at which the node halted. Refused on a node that is not halted. */
   skip(request: RequestId, index: number, reason: string): Promise<Applied>;
 
-  /** Copies all records under the key to the active key. 0 bytes per second: unthrottled. */
+  /** Copies all records under the key to the active key. A rate of 0 disables throttling. */
   startRewrite(request: RequestId, keyId: number, bytesPerSecond: number): Promise<RewriteChanged>;
   pauseRewrite(request: RequestId, keyId: number): Promise<RewriteChanged>;
   resumeRewrite(request: RequestId, keyId: number): Promise<RewriteChanged>;
@@ -241,6 +242,8 @@ export interface KeyOperations {
   cancelRewrite(request: RequestId, keyId: number): Promise<RewriteChanged>;
   rewrite(keyId: number): RewriteInfo | null;
 
-  /** Lists the differences between keyring file and store. With `apply`, also repairs them. */
+  /**
+   * Lists the differences between the keyring file and the store. With `apply`, also repairs them.
+   */
   resync(request: RequestId, apply: boolean): Promise<Applied & ResyncReport>;
 }

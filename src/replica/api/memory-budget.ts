@@ -6,7 +6,7 @@
 
 const mebibyte = 1 << 20;
 
-/** Memory of an idle node beside its cache: the runtime, the program and its threads. */
+/** Memory of an idle node apart from its cache: the runtime, the program and its threads. */
 const runtimeBytes = 192 * mebibyte;
 /** Memory that the defaults leave for the program, the index, connections and other buffers. */
 const spareBytes = 256 * mebibyte;
@@ -41,12 +41,12 @@ export function valueBytesFor(memoryBytes: number): number {
   return within((memoryBytes - spareBytes) * valueShare, valueBytesMin, valueBytesMax);
 }
 
-/** The size of a process above which garbage must not wait. Infinity with plenty of memory. */
+/** The process size above which garbage is collected eagerly. Infinity if memory is plentiful. */
 export function usualResidentBytes(cacheBytes: number, largestValueBytes: number): number {
   return largestValueBytes < valueBytesMax ? cacheBytes + spareBytes : Number.POSITIVE_INFINITY;
 }
 
-/** Returns why a cache of this size cannot fit into the memory; null if it can. */
+/** Returns why a cache of this size cannot fit into memory; null if it can. */
 export function cacheProblem(cacheBytes: number, memoryBytes: number): string | null {
   const needed = cacheBytes + runtimeBytes;
   if (needed <= memoryBytes || cacheBytes <= cacheBytesMin) return null;

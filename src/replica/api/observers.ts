@@ -1,8 +1,8 @@
 /**
  * Reports the events of a replica to its front ends, such as the Redis server and the library. The
  * list of observers belongs to the node, so they stay attached when the node replaces its engine.
- * Hazard: most reports come while an entry is applied. An exception of an observer would halt the
- * node, so it only raises an alarm. Only `ready` may run commands.
+ * Hazard: most events are reported while an entry is being applied, where an exception would halt
+ * the node. An observer's exception therefore only raises an alarm. Only `ready` may run commands.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";
@@ -28,7 +28,10 @@ export class Observers {
   private readonly alarm: Alarm;
   /** Replaced at each change, so that an observer may detach while a report is in progress. */
   all: readonly EngineObserver[] = [];
-  /** Belongs to the present engine, which collects only the key events that somebody wants. */
+  /**
+   * Set by the current engine, which collects only the key events that an observer has subscribed
+   * to.
+   */
   onChange: () => void = () => {};
   /** The functions that resume deferred writes, oldest first. See `CommandEngine.defersWrite`. */
   readonly deferred: (() => void)[] = [];
@@ -38,7 +41,7 @@ export class Observers {
     this.alarm = alarm;
   }
 
-  /** @returns the function that detaches the observer. */
+  /** @returns a function that detaches the observer. */
   attach(given: EngineObserver): () => void {
     const observer = Object.create(given);
     for (const name of reports) {
@@ -59,7 +62,7 @@ export class Observers {
     };
   }
 
-  /** Reports an exception of code that does not change the replicated state. */
+  /** Reports an exception from code that does not change the replicated state. */
   failed(error: unknown): void {
     this.alarm("observer-failed", error instanceof Error ? error : "a bug");
   }
@@ -73,7 +76,7 @@ export class Observers {
     return this.all.some((observer) => observer.pausesExpiry === true);
   }
 
-  /** Lets the clients of all front ends wait. @returns the function that ends the wait. */
+  /** Holds the clients of all front ends. @returns a function that releases them. */
   hold(commands: "writes" | "all" = "all"): () => void {
     const releases = this.all.map((observer) => observer.hold?.(commands));
     this.holds.add(releases);

@@ -1,5 +1,5 @@
 /**
- * The cluster as the layers above the replica see it, and the parts that make a node a member.
+ * The cluster as seen by the layers above the replica, and the parts that a cluster member needs.
  * @module
  */
 
@@ -31,23 +31,26 @@ export interface NodeTrust extends PeerKeys {
   report(problem: StrongroomError): void;
 }
 
-/** The cluster as the servers for clients see it: they relay, and they report roles. */
+/** The cluster as seen by the client-facing servers, which relay commands and report roles. */
 export interface ClusterView
   extends Pick<ClusterLog, "self" | "members" | "leader" | "leads" | "onChange" | "resign"> {
-  /** All groups of the cluster. Null: there is only this one. */
+  /** All groups of the cluster; null if this is the only one. */
   readonly groups: ClusterGroups | null;
-  /** As `leads`, but also false without a valid renewal: another node may lead by then. */
+  /**
+   * Like `leads`, but also false without a valid leader lease, because another node may be the
+   * leader by then.
+   */
   readonly isMaster: boolean;
   /**
-   * True while this node is the leader as far as it knows, but etcd does not confirm that. A write
-   * that it proposed now would have an unknown outcome. `leads` is true until a write is overdue.
+   * True while this node believes that it is the leader, but etcd does not confirm it. A write
+   * proposed now would have an unknown outcome. `leads` stays true until a write is overdue.
    */
   readonly isStalled: boolean;
-  /** False if this node has not been such a leader, or reached one, for 5 s. */
+  /** False if this node has neither been such a leader nor reached one for 5 s. */
   readonly reachesLeader: boolean;
   /**
-   * False while this node waits or takes the state of another one, and after a halt. The leader
-   * must then run all commands, also those of READONLY clients.
+   * False while this node is waiting or loading a snapshot, and after a halt. The leader must then
+   * run all commands, including those of READONLY clients.
    */
   readonly mayReadLocally: boolean;
   /** `SharedUsers.change` on the leader. @throws CLUSTER_NO_LEADER, PEER_UNREACHABLE. */
@@ -57,30 +60,32 @@ export interface ClusterView
 /** The cluster as the admin service sees it. */
 export interface ClusterMembership extends ClusterView {
   readonly peers: Peers;
-  /** @param group - That of the node; default: this one. @throws PEER_UNREACHABLE. */
+  /** @param group - The node's group, by default this one. @throws PEER_UNREACHABLE. */
   statusOf(member: Member, group?: number): Promise<NodeStatus>;
   /** `positionCall` for any node, including this one. @throws PEER_UNREACHABLE. */
   positionOf(member: Member, others: readonly Position[], group?: number): Promise<PositionReport>;
-  /** Asks etcd, and the nodes of this group. Takes a few seconds if some do not answer. */
+  /** Queries etcd and the nodes of this group. Takes a few seconds if some do not respond. */
   examine(storageOnly?: boolean): Promise<Examination>;
-  /** Takes the next step of a comparison of this group's nodes. Call it until it is done. */
+  /**
+   * Takes the next step of a comparison of this group's nodes. Call repeatedly until it is done.
+   */
   compare(): Promise<Comparison>;
   /**
-   * Takes the next step of `cluster recover` in this node's group. Call it until the phase is
-   * final.
+   * Takes the next step of `cluster recover` in this node's group. Call repeatedly until the phase
+   * is final.
    * @throws CLUSTER_NODE_UNKNOWN, RECOVERY_*, LOG_UNREACHABLE.
    */
   recover(request: RecoveryRequest): Promise<RecoveryProgress>;
-  /** The first step of a stop: a leader completes the backup, and lets another node lead. */
+  /** The first step of a shutdown: a leader completes the backup and hands over to another node. */
   stepAside(): Promise<void>;
-  /** The nodes that do not run, but may still have data on their disks. */
+  /** The nodes that are not running, but may still have data on their disks. */
   stopped(): Promise<readonly KnownNode[]>;
   /**
-   * Forgets a node of this group, whose data will be deleted or is gone. Stops it first if it is
-   * another one that runs. @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN.
+   * Forgets a node of this group, whose data will be deleted or is gone. If it is another node that
+   * is still running, it is stopped first. @throws PEER_UNREACHABLE, CLUSTER_NODE_UNKNOWN.
    */
   remove(nodeId: string): Promise<void>;
-  /** The slots of a group. @throws CLUSTER_NONE: there is only one group. */
+  /** The slots of a group. @throws CLUSTER_NONE if there is only one group. */
   slotsOf(group: number): SlotCalls;
   /**
    * The kinds of state, such as "ACL users", in which two groups differ. @throws as `SlotCalls`.
@@ -89,7 +94,7 @@ export interface ClusterMembership extends ClusterView {
   /**
    * Removes a group without slots from the lists of all other groups.
    * @param force - Do not ask the group itself.
-   * @param heir - The group that takes the slots of a lost one, without their keys.
+   * @param heir - The group that takes over the slots of a lost group, without their keys.
    * @throws GROUP_REMOVAL_REFUSED, and as `SlotCalls`.
    */
   removeGroup(group: number, force: boolean, heir?: number): Promise<void>;
@@ -99,18 +104,21 @@ export interface ClusterMembership extends ClusterView {
 export interface SlotCalls {
   state(): Promise<SlotState>;
   /**
-   * Begins to move slots to another group.
-   * @returns the number of the move. `state` has the result.
+   * Starts a slot migration to another group.
+   * @returns the number of the migration, whose result `state` reports.
    * @throws SLOTS_MOVE_RUNNING, SLOTS_NOT_OWNED.
    */
   begin(target: number, slots: SlotTable): Promise<number>;
 }
 
-/** A node gets these to be a member of a cluster. It closes them, also if its start fails. */
+/**
+ * The parts that a node needs in order to be a cluster member. The node closes them, even if its
+ * startup fails.
+ */
 export interface ClusterParts {
   readonly root: ClusterRoot;
   readonly peers: Peers;
-  /** Absent: the cluster has only this group. */
+  /** Absent if the cluster has only this group. */
   readonly groups?: ClusterGroups;
   /** `HOST:PORT` at which other nodes, and clients, reach this one. */
   readonly peerAddress: string;

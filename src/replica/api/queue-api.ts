@@ -1,7 +1,7 @@
 /**
- * The operations on queues and access keys for operators. Any node offers them; the leader of group
- * 0 runs them. They throw QUEUE_UNKNOWN, QUEUE_FORBIDDEN, QUEUE_REFUSED, QUEUE_OUTCOME_UNKNOWN and
- * CLUSTER_NO_LEADER.
+ * The operations on queues and access keys for operators. Any node accepts them, and the leader of
+ * group 0 runs them. They throw QUEUE_UNKNOWN, QUEUE_FORBIDDEN, QUEUE_REFUSED,
+ * QUEUE_OUTCOME_UNKNOWN and CLUSTER_NO_LEADER.
  * @module
  */
 import type { Login } from "../../state/acl/directory.ts";
@@ -10,30 +10,30 @@ import type { QueueCounts } from "../../state/commands/queues/queue.ts";
 
 export interface QueueTotals extends QueueCounts {
   readonly queues: number;
-  /** Of the oldest message in any queue. */
+  /** Age of the oldest message in any queue. */
   readonly oldestAgeMs: number;
 }
 
 export interface QueueInfo extends QueueCounts {
   readonly name: string;
   readonly fifo: boolean;
-  /** Of the oldest message; 0 without one. */
+  /** Age of the oldest message; 0 if there is none. */
   readonly oldestAgeMs: number;
-  /** Empty, and 0, without a redrive policy. */
+  /** Empty and 0, respectively, if there is no redrive policy. */
   readonly deadLetterQueue: string;
   readonly maxReceiveCount: number;
-  /** Up to 100 queues whose dead letters come here. */
+  /** Up to 100 queues that use this one as their dead-letter queue. */
   readonly sources: readonly string[];
-  /** The newest first. */
+  /** Newest first. */
   readonly tasks: readonly Omit<MoveTask, "number" | "id">[];
-  /** As SetQueueAttributes takes them. */
+  /** In the format that SetQueueAttributes accepts. */
   readonly attributes: Readonly<Record<string, string>>;
   readonly tags: Readonly<Record<string, string>>;
 }
 
 export interface PeekedMessage {
   readonly id: string;
-  /** At most 64 KiB of it. */
+  /** Truncated to 64 KiB. */
   readonly body: string;
   readonly bodyBytes: number;
   readonly state: "visible" | "in flight" | "delayed";
@@ -42,7 +42,7 @@ export interface PeekedMessage {
   readonly group: string;
   /** For a dead letter, the queue that it came from. */
   readonly source: string;
-  /** A binary value is base64. At most 4 KiB of each value. */
+  /** Binary values are base64-encoded. Each value is truncated to 4 KiB. */
   readonly attributes: readonly { name: string; type: string; value: string }[];
 }
 
@@ -52,16 +52,18 @@ export interface AccessKeyInfo {
   readonly createdMs: number;
 }
 
-/** The ACL user whose rules apply. Null: an operator, who may do everything but read messages. */
+/**
+ * The ACL user whose rules apply. Null for an operator, who may do everything but read messages.
+ */
 export type Asker = Login | null;
 
 export interface QueueOperations {
-  /** @returns up to 100 queues behind the name `after`. `next` is empty at the end. */
+  /** @returns up to 100 queues whose names sort after `after`. `next` is empty at the end. */
   list(
     user: Asker,
     asked: { readonly prefix: string; readonly after: string },
   ): Promise<{ readonly queues: readonly QueueInfo[]; readonly next: string }>;
-  /** The oldest messages, at most 100. They stay as they are. */
+  /** Returns up to 100 of the oldest messages, without changing them. */
   peek(
     user: Asker,
     asked: { readonly queue: string; readonly count: number },
@@ -94,7 +96,7 @@ export interface QueueOperations {
   deleteAccessKey(id: string): Promise<null>;
 }
 
-/** Counters of the SQS front end since the start of the process. */
+/** Counters of the SQS front end since the process started. */
 export interface QueueCounters {
   /** Requests that this node has run, by action. */
   readonly actions: ReadonlyMap<string, { readonly calls: number; readonly failed: number }>;
@@ -102,6 +104,6 @@ export interface QueueCounters {
   readonly received: number;
   readonly deleted: number;
   readonly deadLetters: number;
-  /** Receives that wait for a message now. */
+  /** Number of receive requests that are currently waiting for a message. */
   readonly waiting: number;
 }

@@ -1,22 +1,22 @@
 /**
- * The messages of a recovery: between nodes, and between a node and its operator. All of them fit
- * into JSON.
+ * The messages of a recovery: between nodes, and between a node and its operator. All of them are
+ * JSON-serializable.
  * @module
  */
 import type { Position } from "../../control/positions.ts";
 
-/** A node's answer to the question for its position. */
+/** A node's reply to a request for its position. */
 export interface PositionReport {
   readonly position: Position;
-  /** For each position of the question: true if the node has passed it. */
+  /** For each position in the request, true if the node has passed it. */
   readonly contains: readonly boolean[];
   /** The generation in the node's keyring file. */
   readonly generation: number;
   /** False for a node that began with an empty directory, and has not joined yet. */
   readonly hasData: boolean;
-  /** True if the node follows the log or leads. Only such a node sends a snapshot. */
+  /** True if the node is following the log or is the leader. Only such a node sends a snapshot. */
   readonly follows: boolean;
-  /** Id of a closure of the log under which the node has applied all that it can; else null. */
+  /** Id of the log closure under which the node has applied everything it can; otherwise null. */
   readonly settledIn: string | null;
   /** The reason why the node has halted; empty if it has not. */
   readonly haltReason: string;
@@ -33,19 +33,24 @@ export interface AdoptionOrder {
 }
 
 export interface RecoveryRequest {
-  /** The same in all steps of one recovery. */
+  /** Identical in all steps of one recovery. */
   readonly id: string;
-  /** Number of nodes with data that must tell their positions. */
+  /** Number of nodes with data that must report their positions. */
   readonly nodes: number;
-  /** Id of the node whose data continues the log; empty: the one with the newest data. */
+  /**
+   * Id of the node whose data continues the log. If empty, the node with the newest data is chosen.
+   */
   readonly from: string;
-  /** Continue although the backup has newer writes, or cannot be read. */
+  /** Continue even if the backup has newer writes, or cannot be read. */
   readonly ignoresBackup?: boolean;
 }
 
 export interface RecoveryNode extends Position {
   readonly nodeId: string;
-  /** `ready`: the position is final. `empty`: so is this one, but the node does not count. */
+  /**
+   * `ready`: the position is final. `empty`: it is also final, but the node has no data and does
+   * not count.
+   */
   readonly state: "ready" | "empty" | "busy" | "halted" | "unreachable";
 }
 
@@ -63,13 +68,13 @@ export interface RecoveryProgress {
     | "intact"
     | "fork"
     | "later-entries";
-  /** True in the first step, and in each that reaches another phase. */
+  /** True for the first step, and for each step that enters a new phase. */
   readonly isNew: boolean;
   /** Milliseconds until the phase `closed` ends. */
   readonly leftMs: number;
-  /** The nodes that run. */
+  /** The running nodes. */
   readonly nodes: readonly RecoveryNode[];
-  /** The last entry that the closed log has. */
+  /** The last entry in the closed log. */
   readonly logLast: number;
   /** Id of the node that continues the log; empty before `starting`. */
   readonly chosen: string;

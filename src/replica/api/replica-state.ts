@@ -95,7 +95,8 @@ export function nextState(state: ReplicaState, event: StateEvent): ReplicaState 
   } else if (event.kind === "resume") {
     assert(error !== null, "the replica has not halted");
     error = null;
-  } else if (event.kind === "stop") assert(state.kind !== "stopping", "the replica stops twice");
+  } else if (event.kind === "stop")
+    assert(state.kind !== "stopping", "the replica is already stopping");
   else role = nextRole(role, event);
   if (state.kind === "stopping" || event.kind === "stop") return { kind: "stopping", role, error };
   return error === null ? role : { kind: "halted", role, error };

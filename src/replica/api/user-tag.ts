@@ -1,13 +1,13 @@
 /**
- * Numbers that stand for ACL users in the progress file, which has no room for names.
+ * Numbers that identify ACL users in the progress file, which is too small for names.
  * @module
  */
 import { crc32 } from "node:zlib";
 
-/** Stands for the node itself, and for a host program that calls the library. */
+/** Identifies the node itself, or a host program that calls the library. */
 export const ownUser = "";
 
-/** Never 0, which means that the user is not known. */
+/** Never returns 0, which is reserved for an unknown user. */
 export function userTag(name: string): number {
   return crc32(name) || 1;
 }

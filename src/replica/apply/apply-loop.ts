@@ -1,9 +1,9 @@
 /**
  * The apply loop of a group. It takes every committed entry in log order, checks whether it is
- * admitted, applies it, and answers its clients. Entries of this process come from the proposer,
- * with their plaintext. All others come from the log, also at a start, and are opened first. An
- * entry that cannot be applied halts the group, and the applied index does not advance. If its
- * commands are the cause, `EntryGuard` may drop it after a restart.
+ * admitted, applies it, and answers its clients. This process's own entries come from the proposer
+ * in plaintext. All others, including those replayed at startup, come from the log and are
+ * decrypted first. An entry that cannot be applied halts the group, and the applied index does not
+ * advance. If its commands are the cause, `EntryGuard` may drop it after a restart.
  * @module
  */
 
@@ -39,11 +39,14 @@ import type { ControlExecutor } from "./control-executor.ts";
 import { haltOf, isDefect } from "./defect.ts";
 import type { EntryGuard } from "./entry-guard.ts";
 
-/** Learns what the apply loop has done. */
+/** Is notified of the apply loop's progress. */
 export interface ApplyObserver {
   /** Called before each entry from the log. @throws NODE_STOPPING. */
   next(index: number): Promise<void>;
-  /** Index of the entry that the operator wants to skip; the group halts there. 0: none. */
+  /**
+   * Index of the entry that the operator wants to skip, at which the group halts; 0 if there is
+   * none.
+   */
   readonly heldEntry: number;
   /** Called after entries were applied, to evict and flush. */
   applied(): void;
@@ -53,15 +56,17 @@ export interface ApplyObserver {
   entryFailed(): void;
   /** Called when the log had no disk space for an entry. */
   diskFull(): void;
-  /** Null if the next entry of another node may be applied now; otherwise resolves when it may. */
+  /**
+   * Returns null if another node's next entry may be applied now, or else a promise to wait for.
+   */
   room(): Promise<void> | null;
-  /** Fetches the records for an entry from the log. Absent or null: the disk is no obstacle. */
+  /** Fetches the records for an entry from the log. Absent or null if disk reads are fast. */
   readonly fetch?: ((payload: Buffer) => Promise<void>) | null;
 }
 
 export interface ApplyLoopDeps {
   readonly log: ReplicatedLog;
-  /** True if other nodes append, too. Then nobody can skip an entry. */
+  /** True if other nodes also append to the log, in which case entries cannot be skipped. */
   readonly isShared: boolean;
   readonly keeper: Pick<KeyringFileKeeper, "document">;
   readonly machine: StateMachine;
@@ -76,7 +81,7 @@ export interface ApplyLoopDeps {
 export class ApplyLoop implements Applier {
   /** Index of the entry that could not be applied; 0 if the halt has another cause. */
   haltedAt = 0;
-  /** The reason of the halt with the entry's index; empty if the group is not halted. */
+  /** The reason for the halt, with the entry's index; empty if the group is not halted. */
   get haltReason(): string {
     if (this.haltedBy === null) return "";
     return `${this.haltedAt === 0 ? "" : `entry ${this.haltedAt}: `}${this.haltedBy.message}`;
@@ -127,13 +132,13 @@ export class ApplyLoop implements Applier {
     failAll(batch, error);
   }
 
-  /** After any error except a full disk nobody knows what is durable, so the group halts. */
+  /** After any error except a full disk it is unknown what is durable, so the group halts. */
   logFailed(error: Error): void {
     if (isStrongroomError(error, "LOG_WRITE_FAILED")) this.halt(error);
     if (isStrongroomError(error, "LOG_DISK_FULL")) this.deps.observer.diskFull();
   }
 
-  /** Applies durable batches until one has effects that take longer. */
+  /** Applies durable batches until one has asynchronous effects. */
   private drain(): void {
     while (!this.applying) {
       const batch = this.queue.shift();
@@ -171,15 +176,16 @@ export class ApplyLoop implements Applier {
   }
 
   /**
-   * Applies the log's entries after the applied index, except skipped ones, until this node leads.
-   * @param to - The last entry. With it, this node does not try to lead.
+   * Applies the log's entries after the applied index, except skipped ones, until this node is the
+   * leader.
+   * @param to - The last entry to apply. If given, this node does not try to become the leader.
    * @throws the error of an entry that cannot be applied; `haltedAt` is its index.
    */
   async follow(to?: LogIndex): Promise<void> {
     const { log, machine } = this.deps;
     const from = (machine.appliedIndex + 1) as LogIndex;
     if (!this.deps.isShared) await this.readSkips(from);
-    // An entry waits here for its successors, as far as the log has them. They may drop it.
+    // An entry waits here until its successors, if any, have been read, because they may drop it.
     const pending: LogEntry[] = [];
     for await (const { index, entry } of log.follow(from, to)) {
       pending.push({ index, entry });
@@ -189,7 +195,7 @@ export class ApplyLoop implements Applier {
       // The log may reuse the buffer.
       if (pending.length > 0) pending[pending.length - 1] = { index, entry: Buffer.from(entry) };
     }
-    assert(pending.length === 0, "the log has ended before its last entry");
+    assert(pending.length === 0, "the log ended before its last entry");
     this.requireRunning();
   }
 
@@ -224,7 +230,7 @@ export class ApplyLoop implements Applier {
    * Applies the next entry from a backup, which the log does not have.
    * @param skip - The operator's skip of this index, if there is one.
    * @param isDropped - True if a later registration drops the entry.
-   * @throws the error of an entry that cannot be applied, or the reason of a halt.
+   * @throws the error of an entry that cannot be applied, or the reason for a halt.
    */
   async replay(index: number, entry: Buffer, skip: Skip | undefined, isDropped: boolean) {
     if (this.haltedBy !== null) throw this.haltedBy;
@@ -234,7 +240,9 @@ export class ApplyLoop implements Applier {
     else await this.applyLogged(index, logged);
   }
 
-  /** The entries of other nodes do not end with a halt of this one, whose memory is limited. */
+  /**
+   * Other nodes keep appending after this one halts, so it must stop reading to bound its memory.
+   */
   private requireRunning(): void {
     if (this.deps.isShared && this.haltedBy !== null) throw this.haltedBy;
   }
@@ -293,8 +301,8 @@ export class ApplyLoop implements Applier {
   /**
    * Applies the next entry.
    * @param own - The batch of this process that became the entry; null for any other entry.
-   * @returns null if the entry is applied; for a control entry a promise, because its effects take
-   *   longer.
+   * @returns null if the entry is applied; a promise for a control entry, whose effects are
+   *   asynchronous.
    */
   private apply(
     index: number,
@@ -394,8 +402,8 @@ export class ApplyLoop implements Applier {
     try {
       const unanswered = hasRun ? this.replies.abort() : 0;
       const halt = this.halt(error);
-      // The entry may still be applied, elsewhere or after a restart. After an error reply its
-      // clients would send their commands again.
+      // The entry may still be applied, elsewhere or after a restart. An error reply would make its
+      // clients resend their commands.
       const mayStand = this.deps.isShared || this.deps.guard.remedy !== null;
       if (mayStand) for (const client of batch.clients) client?.abandon?.();
       failAll(batch, halt, unanswered);
@@ -422,7 +430,7 @@ export class ApplyLoop implements Applier {
     }
   }
 
-  /** Leaves out the entry if it is the one that `skip` names. */
+  /** Skips the entry if it is the one that `skip` identifies. */
   private passes(skip: Skip | undefined, entry: Buffer): boolean {
     const { machine, state, executor } = this.deps;
     if (skip === undefined || !equalBytes(skip.digest, state.deps.sha256(entry))) return false;
@@ -456,7 +464,7 @@ export class ApplyLoop implements Applier {
 
   /**
    * Stops applying until a restart or a skip.
-   * @returns the reason of the halt.
+   * @returns the reason for the halt.
    */
   halt(error: Error): StrongroomError {
     if (this.haltedBy !== null) return this.haltedBy;
@@ -467,7 +475,7 @@ export class ApplyLoop implements Applier {
   }
 }
 
-/** The error for the proposer of a no-op: the entry was not applied and may be sent again. */
+/** The error for a batch whose entry was a no-op. It was not applied, and may be sent again. */
 function refusalOf(admission: Admission): StrongroomError {
   return new StrongroomError("NODE_ENTRY_REFUSED", admission);
 }

@@ -1,7 +1,7 @@
 /**
  * Performs the effects of control entries. The effects must be durable before the entry counts as
- * applied, for its proposer and for the store. Order: unwrap new DEKs into the keystore, write the
- * keyring file, drop retired keys. Later commands wait only for the first step
+ * applied, for its proposer and for the store. The executor unwraps new DEKs into the keystore,
+ * writes the keyring file, and then drops retired keys. Later commands wait only for the first step
  * (docs/decisions/0053). The executor retries while a KEK service is unreachable or the disk is
  * full. Every other error halts the group.
  * @module
@@ -36,14 +36,14 @@ import type { SegmentStore } from "../../storage/store/segments/store.ts";
 
 const backoff = exponentialBackoff(200, 10_000);
 
-/** The error code for each cause while the executor waits for disk space. */
+/** The error code that is reported for each cause while the executor waits for disk space. */
 const fullCodes = {
   keyringFile: "SIDECAR_DISK_FULL",
   storage: "STORE_DISK_FULL",
   log: "LOG_DISK_FULL",
 } as const;
 
-/** Reports to the operator. The text never contains keys or user data. */
+/** Reports to the operator. The message never contains keys or user data. */
 
 export interface ControlExecutorDeps {
   readonly state: ControlState;
@@ -54,13 +54,13 @@ export interface ControlExecutorDeps {
   readonly scheduler: Scheduler;
   readonly nodeId: string;
   readonly alarm: Alarm;
-  /** True once the node was asked to stop, also during its start. */
+  /** True once the node has been asked to stop, even during startup. */
   readonly stopping: () => boolean;
   /** `isOwn`: true for the session in which this process proposes. */
   readonly session: { isOwn(session: bigint): boolean };
   /** Called before a retired key is dropped. @throws if this node's store still needs it. */
   readonly retiring: (keyId: number) => void;
-  /** Store and log prepare for their cutover before the keyring file records it. */
+  /** The store and the log prepare for their cutover before the keyring file records it. */
   readonly store: Pick<SegmentStore, "cutover">;
   readonly log: Pick<GroupLog, "forbidReuse">;
 }
@@ -85,7 +85,8 @@ export class ControlExecutor implements ControlApplier {
   }
 
   /**
-   * Call it before the incarnation with this salt is proposed. Its refusal halts the node.
+   * Must be called before the incarnation with this salt is proposed. If it is rejected, the node
+   * halts.
    * @param passing - Codes of refusals after which the caller registers another incarnation.
    */
   planned(salt: Uint8Array, passing: readonly string[] = []): void {
@@ -106,7 +107,7 @@ export class ControlExecutor implements ControlApplier {
     this.effectsPending = true;
   }
 
-  /** Reads an authentic skip entry ahead of its turn. Returns the entry that it skips. */
+  /** Parses an authentic skip entry before it is applied. Returns the entry that it skips. */
   skipIn(index: number, header: EntryHeader, body: Buffer) {
     const { state, verify } = this.deps;
     return readSkip(state, { index, header, opcode: controlOpcodes.keyChange, body }, verify);
@@ -150,7 +151,7 @@ export class ControlExecutor implements ControlApplier {
     this.prepared.set(keyId, { wrappedKeys, raw });
   }
 
-  /** Zeroes DEKs that no entry used. Call it at the end of a key operation. */
+  /** Zeroes DEKs that no entry used. Call at the end of a key operation. */
   dropPrepared(): void {
     for (const { raw } of this.prepared.values()) raw.fill(0);
     this.prepared.clear();
@@ -193,9 +194,10 @@ export class ControlExecutor implements ControlApplier {
   }
 
   /**
-   * Writes the keyring file, and drops retired keys. Meanwhile commands may be applied, but no
-   * control entries. Until it resolves, no commit of the store may include the entry
-   * (`effectsPending`). After a crash before that, the start replays the entry from the log.
+   * Writes the keyring file, and drops retired keys. In the meantime commands may be applied, but
+   * control entries may not. Until it resolves, no store commit may include the entry
+   * (`effectsPending`). If the node crashes before then, it replays the entry from the log at
+   * startup.
    */
   async persistKeyringFile(): Promise<void> {
     const { result, deps } = this;
@@ -205,13 +207,13 @@ export class ControlExecutor implements ControlApplier {
     this.effectsPending = false;
   }
 
-  /** Ends all waiting with an error. The next start repeats the work. */
+  /** Aborts all waits with an error. The work is redone at the next start. */
   stop(): void {
     this.stopped = true;
     this.dropPrepared();
   }
 
-  /** Sets `waiting` between the attempts. @throws NODE_STOPPING. */
+  /** Sets `waiting` between attempts. @throws NODE_STOPPING. */
   private retryEffect(
     policy: Omit<RetryPolicy, "backoff">,
     effect: () => Promise<void>,
@@ -248,13 +250,18 @@ export class ControlExecutor implements ControlApplier {
       const isCoded = isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL");
       const full = isCoded ? error : new StrongroomError(fullCodes[of]);
       const what = of === "keyringFile" ? "encryption/keys.json" : `enabling ${of} encryption`;
-      this.deps.alarm("disk-full", full, `${what} waits for free disk space: ${full.explain()}`);
+      this.deps.alarm(
+        "disk-full",
+        full,
+        `${what} is waiting for free disk space: ${full.explain()}`,
+      );
     };
     return this.retryEffect({ retryIf, onRetry }, work);
   }
 
   /**
-   * Unwraps the keys that the keystore lacks, for example after a start with an older keyring file.
+   * Unwraps the keys that are missing from the keystore, for example after starting with an older
+   * keyring file.
    */
   async unwrapMissing(): Promise<void> {
     for (const { id, state } of this.deps.state.keys.values())

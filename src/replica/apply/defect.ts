@@ -1,14 +1,14 @@
 /**
  * Recognizes bugs in the program that appear while an entry is applied: errors that are neither
  * coded errors nor system errors. Hazard: the message of such an error may quote user data, so only
- * its type and its place in the source are reported.
+ * its type and its source location are reported.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { placeOf } from "../../platform/process/stack.ts";
 
-/** True unless the cause can lie outside the program. */
+/** True unless the error can have an external cause. */
 export function isDefect(error: unknown): boolean {
   return !isStrongroomError(error) && !isSystemError(error);
 }

@@ -1,6 +1,7 @@
 /**
- * Fetches the records that an entry of another node or an earlier start names, before it is
- * applied. Hazard: the apply would wait for each of them in turn, and a follower would fall behind.
+ * Prefetches the records for an entry from another node or an earlier process, before it is
+ * applied. Hazard: applying the entry would otherwise read them one at a time, and a follower would
+ * fall behind.
  * @module
  */
 import { BatchDecoder, evictCode, expireCode, transactionCode } from "../../formats/codec/batch.ts";
@@ -11,7 +12,9 @@ import type { Fetcher } from "../../storage/store/store.ts";
 import { BackgroundFetch } from "../read/background-fetch.ts";
 import type { NamedRecords } from "../read/named-records.ts";
 
-/** Resolves when the entry's named records are in the page cache, as far as that is possible. */
+/**
+ * Resolves once the records that the entry refers to are in the page cache, on a best-effort basis.
+ */
 export function fetchForEntry(
   fetcher: Fetcher,
   named: NamedRecords,

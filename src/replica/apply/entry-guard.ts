@@ -1,12 +1,13 @@
 /**
- * The safety net for a request that throws, never ends or kills the process while its log entry is
- * applied. An entry that its proposer never finished was never acknowledged, so the proposer may
+ * The safety net for a request that throws, never finishes or kills the process while its log entry
+ * is applied. An entry that its proposer never finished was never acknowledged, so the proposer may
  * drop it at its next start. It then omits the entry in memory, and writes that verdict into its
  * registration. Every other node follows the verdict.
  *
  * Hazards: an acknowledged entry must never be dropped, and replicas must not disagree about an
- * entry. So a node that has omitted entries saves nothing until the log confirms the omission, and
- * a node on the wrong side of a verdict gives up its state. docs/decisions/0120-poison-requests.md.
+ * entry. A node that has omitted entries therefore persists nothing until the log confirms the
+ * omission, and a node whose state contradicts a verdict discards that state. See
+ * docs/decisions/0120-poison-requests.md.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";
@@ -24,17 +25,26 @@ import type { CommittedEntry, LoggedEntry } from "../propose/logged-entry.ts";
 import type { Cause, Failure, ProgressFile } from "./progress-file.ts";
 import { verdictOn } from "./verdict.ts";
 
-/** CPU time that an entry with the greatest budget may take: several times what it needs. */
+/**
+ * CPU time limit for an entry with the maximum budget. It is several times what such an entry
+ * needs.
+ */
 export const entryCpuMsMax = 60_000;
 /** The limit for small budgets, which do not bound the work on large arguments. */
 const entryCpuMsMin = 5000;
-/** The proposer waits this many failure timeouts before it drops, so a healthy follower wins. */
+/**
+ * Number of failure timeouts that the proposer waits before dropping an entry, so that a healthy
+ * follower wins.
+ */
 const takeoverTimeouts = 2;
-/** Other nodes wait this many for a verdict, because the proposer has to start again first. */
+/**
+ * Number of failure timeouts that other nodes wait for a verdict, because the proposer has to
+ * restart first.
+ */
 const verdictTimeouts = 10;
 const pollMs = 100;
 
-/** Errors of an entry that a newer version has written. It is no poison for the other nodes. */
+/** Errors caused by an entry from a newer version. Such an entry is harmless to the other nodes. */
 const ofNewerVersion = ["ENTRY_COMMAND_UNKNOWN", "ENTRY_OPCODE_UNKNOWN", "FORMAT_VERSION"] as const;
 
 /** `read-on`: decide again when the log has delivered another entry. */
@@ -42,7 +52,7 @@ export type Decision = "apply" | "omit" | "read-on";
 
 export interface EntryGuardDeps {
   readonly progress: ProgressFile;
-  /** Null if the process must not be ended, as in a library. */
+  /** Null if the process must not be terminated, as in a library. */
   readonly watchdog: Watchdog | null;
   readonly state: ControlState;
   readonly verify: VerifyMac;
@@ -50,11 +60,11 @@ export interface EntryGuardDeps {
   /** Null for an embedded log. */
   readonly cluster: Pick<ClusterLog, "last" | "isLost" | "failureTimeoutMs"> | null;
   /**
-   * True if another node leads and has applied this entry. A follower does not count: its entries
-   * may still be dropped, and without a leader it may be unable to send its data.
+   * True if another node is the leader and has applied this entry. A follower does not count: its
+   * entries may still be dropped, and without a leader it may be unable to send its data.
    */
   readonly leaderHasApplied: (index: number) => Promise<boolean>;
-  /** Index of the last entry that the store has. */
+  /** Index of the last entry in the store. */
   readonly storedIndex: () => number;
   /** Describes a failure for the operator, without arguments. */
   readonly describe: (failure: Failure) => string;
@@ -68,22 +78,30 @@ export interface EntryGuardDeps {
 const isPoison = ({ cause, count }: Failure): boolean => cause !== "crash" || count > 1;
 
 export class EntryGuard {
-  /** The first of the entries that this node has omitted, until the verdict is applied; else 0. */
+  /**
+   * The first of the entries that this node has omitted, until the verdict is applied; otherwise 0.
+   */
   omittedFrom = 0;
-  /** The failure for which this node has decided to drop entries. Its taker resets it. */
+  /**
+   * The failure for which this node has decided to drop entries. The code that reports it resets
+   * it.
+   */
   dropped: Failure | null = null;
-  /** Not 0 if this node needs the data of another one that has applied the entry at this index. */
+  /**
+   * If nonzero, this node needs a snapshot from a node that has applied the entry at this index.
+   */
   copyFrom = 0;
   /**
-   * What may end the halt at an entry. `restart`: the next start drops it. `retry`: it may succeed
-   * with higher limits. `peer`: another node applies or drops it. Null: only an operator can.
+   * The remedy for a halt at an entry. `restart`: the next start drops it. `retry`: it may succeed
+   * with higher limits. `peer`: another node applies or drops it. Null if an operator must
+   * intervene.
    */
   remedy: "restart" | "retry" | "peer" | null = null;
   private readonly deps: EntryGuardDeps;
   private omittedSession = 0n;
-  /** The entry that `decide` has found to stand. It has no limits. */
+  /** The entry that `decide` has found to be valid. No limits apply to it. */
   private standingIndex = 0;
-  /** The entry with earlier failures that was reached last, and when. */
+  /** The most recently reached entry that has failed before, and when it was reached. */
   private suspect = { index: 0, sinceMs: 0 };
   private isRetry = false;
 
@@ -147,8 +165,8 @@ export class EntryGuard {
   /**
    * Waits for the other nodes to settle an entry at which this node has failed.
    * @param lastRead - The last entry that the log has delivered.
-   * @param timeouts - The longest wait, in failure timeouts.
-   * @returns null if they have not.
+   * @param timeouts - The maximum wait, in failure timeouts.
+   * @returns null if they have not settled it.
    */
   private async askCluster(failure: Failure, lastRead: number, timeouts: number) {
     const { cluster, leaderHasApplied, clock, scheduler, stopping, describe } = this.deps;
@@ -156,7 +174,7 @@ export class EntryGuard {
     const endMs = this.suspect.sinceMs + timeouts * cluster.failureTimeoutMs;
     for (;;) {
       const isApplied = await leaderHasApplied(failure.index);
-      // That node may have omitted the entry, and written its verdict meanwhile.
+      // That node may have omitted the entry, and written its verdict in the meantime.
       if (this.standingIndex !== failure.index && cluster.last > lastRead) return "read-on";
       if (cluster.isLost && timeouts > 0) throw new StrongroomError("LOG_LOST");
       if (isApplied && isPoison(failure)) throw this.resync(failure.index, describe(failure));
@@ -167,10 +185,10 @@ export class EntryGuard {
     }
   }
 
-  /** The error for a node that has applied a dropped entry, or has omitted one that stands. */
+  /** The error for a node that has applied a dropped entry, or has omitted a valid one. */
   private async disagreement(index: number, cutFrom: number): Promise<StrongroomError> {
     const { storedIndex, leaderHasApplied } = this.deps;
-    if (cutFrom === 0) return this.resync(0, `entry ${this.omittedFrom} stands`);
+    if (cutFrom === 0) return this.resync(0, `entry ${this.omittedFrom} was not dropped`);
     const detail = `entry ${cutFrom} was dropped after this node had applied it`;
     if (storedIndex() < cutFrom) return this.resync(0, detail);
     if (await leaderHasApplied(index)) return this.resync(index, detail);
@@ -183,18 +201,18 @@ export class EntryGuard {
     return new StrongroomError("NODE_RESYNC_NEEDED", detail);
   }
 
-  /** Call it after each control entry. `decide` has compared it with the omitted entries. */
+  /** Call after each control entry. `decide` has compared it with the omitted entries. */
   confirmed(): void {
     this.omittedFrom = 0;
   }
 
-  /** Call it before this process proposes in a session. */
+  /** Must be called before this process proposes in a session. */
   enterSession(session: bigint, appliedIndex: number): void {
     this.deps.progress.enterSession(session, appliedIndex);
   }
 
   /**
-   * Call it before the commands of an entry run. `finish` or `trip` must follow.
+   * Must be called before the commands of an entry run. `finish` or `trip` must follow.
    * @param units - The work budget in the entry.
    */
   begin(index: number, { session }: CommittedEntry, units: number): void {
@@ -212,7 +230,7 @@ export class EntryGuard {
     watchdog?.beginEntry(index, factor * cpuMsMax, progress.mark);
   }
 
-  /** The entry is complete. Its replies may leave after this call, and not before. */
+  /** Marks the entry as complete. Its replies must not be sent before this call. */
   finish(): void {
     this.deps.watchdog?.endEntry();
     this.deps.progress.finish();

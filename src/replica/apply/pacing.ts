@@ -1,6 +1,6 @@
 /**
- * Interrupts a long sequence of log entries, such as the replay at a start. The process can then
- * answer health checks and signals.
+ * Yields periodically during a long sequence of log entries, such as the replay at startup, so that
+ * the process can respond to health checks and signals.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -23,8 +23,8 @@ export class ReplayPacing {
   }
 
   /**
-   * Call it before each entry that is read from the log.
-   * @throws NODE_STOPPING if the node was asked to stop during its start.
+   * Call before each entry that is read from the log.
+   * @throws NODE_STOPPING if the node was asked to stop during startup.
    */
   async before(isStarting: boolean): Promise<void> {
     const { clock, scheduler, stopping } = this.deps;

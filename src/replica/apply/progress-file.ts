@@ -4,8 +4,8 @@
  * survives any kill without a system call; without the addon, each change is a write(2).
  *
  * Hazard: after a reboot the file may be outdated, and an acknowledged entry would look unfinished.
- * So the progress counts only during the same boot. A recorded failure is a fact about a process
- * that has ended, and stays valid. Format: docs/formats/files.md, "Progress file".
+ * The progress is therefore valid only within the same boot. A recorded failure describes a process
+ * that has exited, and remains valid. See "Progress file" in docs/formats/files.md.
  * @module
  */
 import { dirname } from "node:path";
@@ -13,7 +13,7 @@ import { crc32 } from "node:zlib";
 import type { Disk, DiskFile, WatchdogMark } from "../../base/ports.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 
-/** How an attempt to apply an entry has ended. `crash`: the process died without a trigger. */
+/** How an attempt to apply an entry ended. `crash`: the process died without a trigger. */
 export const causes = ["crash", "exception", "budget", "watchdog"] as const;
 export type Cause = (typeof causes)[number];
 
@@ -27,16 +27,16 @@ export interface Failure {
   readonly count: number;
   /** Why the node last aborted an attempt to apply the entry, if it did. */
   readonly cause: Cause;
-  /** Code of the command that was running; 0: none. */
+  /** Code of the command that was running; 0 if there was none. */
   readonly command: number;
-  /** `userTag` of its user; 0: not known. */
+  /** `userTag` of its user; 0 if unknown. */
   readonly user: number;
 }
 
 export interface ProgressPlace {
   readonly disk: Disk;
   readonly path: string;
-  /** Null if the system has none. Only the triggers count then. */
+  /** Null if the system has no boot id, in which case only triggers are counted. */
   readonly bootId: string | null;
   /** Called if the file cannot be written. The progress then stays in memory. */
   readonly failed: (error: NodeJS.ErrnoException) => void;
@@ -66,13 +66,13 @@ const failuresMax = 8;
 const states = { idle: 0, running: 1, stuck: 2 } as const;
 
 export class ProgressFile {
-  /** With this byte the watchdog marks the running entry as failed. */
+  /** The byte that the watchdog writes to mark the running entry as failed. */
   readonly mark: { -readonly [Key in keyof WatchdogMark]: WatchdogMark[Key] } = {
     fd: -1,
     position: at.state,
     value: states.stuck,
   };
-  /** The oldest first. */
+  /** Oldest first. */
   private failures: Failure[] = [];
   private place: ProgressPlace | null = null;
   private isOpened = false;
@@ -90,7 +90,7 @@ export class ProgressFile {
 
   /**
    * Reads the file, and counts an unfinished entry in it as a failure. It writes nothing before the
-   * first entry or session, so that a refused start leaves the file as it was.
+   * first entry or session, so that a failed start leaves the file unchanged.
    */
   load(place: ProgressPlace): void {
     const { disk, path, bootId } = place;
@@ -106,7 +106,7 @@ export class ProgressFile {
     boot.copy(this.bytes, at.bootId);
   }
 
-  /** A node also serves without the file, because a full disk must not keep it down. */
+  /** The node runs even without the file, because a full disk must not prevent it from starting. */
   private open(): void {
     if (this.place === null || this.isOpened) return;
     const { disk, path, failed } = this.place;
@@ -154,7 +154,7 @@ export class ProgressFile {
     file?.close();
   }
 
-  /** Call it before this process proposes in a session. */
+  /** Must be called before this process proposes in a session. */
   enterSession(session: bigint, appliedIndex: number): void {
     this.open();
     const { view } = this;
@@ -164,7 +164,7 @@ export class ProgressFile {
     this.publish(at.finished, at.checksum);
   }
 
-  /** True if this node proposed the entry, and certainly has answered none of its clients. */
+  /** True if this node proposed the entry, and has certainly not replied to any of its clients. */
   isUnacknowledged(session: bigint, index: number): boolean {
     const { view } = this;
     if (view.getBigUint64(at.ownSession, true) === session)
@@ -189,7 +189,7 @@ export class ProgressFile {
     this.publish(0, at.finished);
   }
 
-  /** Notes the request that runs now. */
+  /** Records the request that is currently running. */
   blame(command: number, user: number): void {
     const { view } = this;
     if (view.getUint32(at.command, true) === command && view.getUint32(at.user, true) === user)
@@ -199,7 +199,9 @@ export class ProgressFile {
     this.publish(at.command, at.index);
   }
 
-  /** The running entry is complete. Call it before any reply to it leaves the process. */
+  /**
+   * Marks the running entry as complete. Must be called before any reply to it leaves the process.
+   */
   finish(): void {
     const { view } = this;
     const index = view.getFloat64(at.index, true);
@@ -240,7 +242,7 @@ export class ProgressFile {
     const index = view.getFloat64(at.index, true);
     const command = view.getUint32(at.command, true);
     const earlier = this.failureOf(session, index);
-    // Only the proposer knows the users, so a replay keeps that of the first attempt.
+    // Only the proposer knows the users, so a replay keeps the user from the first attempt.
     const earlierUser = earlier?.command === command ? earlier.user : 0;
     const keepsEarlier = cause === "crash" && earlier !== undefined && earlier.cause !== "crash";
     const attempt = { cause, command, user: view.getUint32(at.user, true) || earlierUser };
@@ -280,8 +282,8 @@ export class ProgressFile {
   }
 
   /**
-   * A file that misses a change would lie to the next start, so it is deleted.
-   * @throws if even that fails. The entry must not be acknowledged then.
+   * A file that misses a change would mislead the next start, so it is deleted.
+   * @throws if even that fails, in which case the entry must not be acknowledged.
    */
   private guarded(change: (file: DiskFile) => void): void {
     const { file, place } = this;

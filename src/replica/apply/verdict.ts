@@ -1,8 +1,8 @@
 /**
- * Reads from the log whether an entry stands or was dropped. A proposer has at most two entries in
- * flight, so the next two entries tell. The first registration after the entry decides: the entry
- * is dropped if that registration's `cutFrom` names it or the entry before it.
- * docs/decisions/0120-poison-requests.md.
+ * Determines from the log whether an entry is valid or was dropped. A proposer has at most two
+ * entries in flight, so the next two entries are enough. The first registration after the entry
+ * decides: the entry is dropped if that registration's `cutFrom` refers to it or to the entry
+ * before it. See docs/decisions/0120-poison-requests.md.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
@@ -49,7 +49,9 @@ export function verdictOn(
   return later.length < droppedEntriesMax ? "open" : "stands";
 }
 
-/** False if the registration at `last` was copied from another place or another history. */
+/**
+ * False if the registration at `last` was copied from a different position or a different history.
+ */
 function continues(
   entry: CommittedEntry,
   later: readonly LogEntry[],

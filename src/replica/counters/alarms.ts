@@ -74,7 +74,7 @@ const audited: Readonly<Record<string, Pick<AuditEvent, "event" | "what">>> = {
   "sidecar-rebuilt": { event: "keys", what: "rebuild-sidecar" },
 };
 
-/** The message of a bug may quote user data. Those of the system and of etcd do not. */
+/** The message of a bug may quote user data, but system and etcd error messages do not. */
 function textOf(error: Error): string {
   const isExpected = isStrongroomError(error) || isSystemError(error) || error instanceof GrpcError;
   return isExpected ? error.message : `a bug: ${placeOf(error)}`;
@@ -85,7 +85,7 @@ function bump(counts: Map<string, number>, name: string): void {
 }
 
 export class AlarmCounts {
-  /** Each counter exists from the start. Prometheus misses an increase from nothing to 1. */
+  /** Each counter exists from the start, because Prometheus misses an increase from absent to 1. */
   readonly events = new Map<string, number>(alarmEvents.map((event) => [event, 0]));
   readonly codes = new Map<string, number>(Object.keys(errorTable).map((code) => [code, 0]));
   /** Counts an alarm, writes some events to the audit log, and calls the listener. */

@@ -1,5 +1,5 @@
 /**
- * A histogram of durations. It is cheap enough to be updated at all times.
+ * A histogram of durations. It is cheap enough to be always enabled.
  * @module
  */
 

@@ -1,8 +1,8 @@
 /**
- * Decides which commands are timed, for SLOWLOG and LATENCY. To read the clock twice per command
- * would cost a pipelined SET several percent. So by default only commands that may be slow are
- * timed, and with `sampling` some of the others; `timesAll` times all. As in Redis, the time
- * excludes waiting for the disk.
+ * Decides which commands are timed, for SLOWLOG and LATENCY. Reading the clock twice per command
+ * would slow a pipelined SET by several percent, so by default only potentially slow commands are
+ * timed. `sampling` adds a sample of the others, and `timesAll` times every command. As in Redis,
+ * the time excludes waiting for the disk.
  * @module
  */
 
@@ -15,7 +15,7 @@ import { Observers } from "../api/observers.ts";
 
 /** Codes have a family in the high byte, so the low 12 bits tell them apart. */
 const codesMax = 0x1000;
-/** Commands with arguments of this size are always timed. */
+/** Commands with arguments of at least this size are always timed. */
 const largeBytes = 64 * 1024;
 
 /** O(1) commands, timed only with `timesAll`: SET, and those that Redis flags "fast". */
@@ -45,7 +45,7 @@ export class CommandProbe implements LatencyProbe {
     for (const observer of this.observers.all) observer.measured?.(event, ms);
   }
 
-  /** Number of calls for which the duration of this write stands; 0: do not time it. */
+  /** Returns the number of calls that this write's duration represents, or 0 if it is not timed. */
   times(code: number, bytes: number): number {
     if (this.timesAll || bytes >= largeBytes) return 1;
     if (code !== set.code && slowCodes.has(code)) return 1;

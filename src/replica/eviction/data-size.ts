@@ -1,6 +1,6 @@
 /**
  * Measures the data that `maxmemory` limits: the bytes that the newest records of all keys and
- * pages take in the store, or will take after the next flush.
+ * pages occupy in the store, or will occupy after the next flush.
  * @module
  */
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
@@ -14,7 +14,7 @@ import type { Store } from "../../storage/store/store.ts";
 /** Bytes of a record besides its name and value. */
 const recordBytes = sealedPutOverhead + rootHeaderBytes;
 
-/** An estimate looks up about so many unflushed entries in the store. */
+/** Approximate number of unflushed entries that an estimate looks up in the store. */
 const samplesMax = 4096;
 const goldenStep = (Math.sqrt(5) - 1) / 2;
 
@@ -27,9 +27,12 @@ export interface DataSizeDeps {
 }
 
 export class DataSize {
-  /** The greatest result of `measure`. */
+  /** The peak result of `measure`. */
   peakBytes = 0;
-  /** The unflushed keys and pages at the last `measure`: all, those with an expiry, their size. */
+  /**
+   * The unflushed keys and pages at the last `measure`: their number, how many have an expiry, and
+   * their size.
+   */
   unflushed = { all: 0, volatile: 0, bytes: 0 };
   /** The last result of `measure`, less the evictions since then. */
   measuredBytes = 0;
@@ -43,7 +46,10 @@ export class DataSize {
     this.deps = deps;
   }
 
-  /** An upper limit, in constant time. It counts each change since `measure` as new data. */
+  /**
+   * An upper bound, computed in constant time, which counts each change since `measure` as new
+   * data.
+   */
   get bytesMax(): number {
     return this.baseBytes + this.deps.databases.resident.dirtiedBytes;
   }
@@ -56,8 +62,8 @@ export class DataSize {
   }
 
   /**
-   * For INFO. The look-up of an entry's old record needs a keyed hash, which is slow. So with many
-   * unflushed entries, a sample tells how many bytes of the store they replace.
+   * For INFO. Looking up an entry's old record requires a keyed hash, which is slow, so with many
+   * unflushed entries a sample is used to estimate how many stored bytes they replace.
    */
   estimate(): number {
     const { databases, flusher } = this.deps;
@@ -68,7 +74,7 @@ export class DataSize {
     return bytes;
   }
 
-  /** Takes a keyed hash and a look-up for each unflushed entry. */
+  /** Costs a keyed hash and a lookup for each unflushed entry. */
   measure(): number {
     const { dropped, dirtiedBytes } = this.deps.databases.resident;
     const { bytes, unflushed } = this.sum(1);
@@ -80,7 +86,9 @@ export class DataSize {
     return bytes;
   }
 
-  /** @param share - The part of the unflushed entries that are looked up in the store, up to 1. */
+  /**
+   * @param share - The fraction of the unflushed entries that are looked up in the store, up to 1.
+   */
   private sum(share: number): { bytes: number; unflushed: DataSize["unflushed"] } {
     const { databases, store, flusher } = this.deps;
     const { entries, dirty, dropped } = databases.resident;
@@ -91,7 +99,7 @@ export class DataSize {
     const add = (id: number): void => {
       if (!isAmong(databases.ids, keyspaceOf(entries.keyspace(id)))) return;
       if (entries.expireAt(id) !== 0) unflushed.volatile++;
-      // Steps of the golden ratio pick evenly, also if the writes follow a pattern.
+      // Stepping by the golden ratio samples evenly, even if the writes follow a pattern.
       place += place < 1 - goldenStep ? goldenStep : goldenStep - 1;
       if (share === 1 || place < share) replaced += this.storedBytesOf(id);
       if ((entries.flags(id) & flag.deleted) !== 0) return;
@@ -108,7 +116,7 @@ export class DataSize {
     return { bytes: Math.max(0, kept + unflushed.bytes - dropped.bytes), unflushed };
   }
 
-  /** The size of an entry's record in the store; 0 without one. */
+  /** The size of an entry's record in the store; 0 if there is none. */
   private storedBytesOf(id: number): number {
     const { databases, store, keys } = this.deps;
     const { entries } = databases.resident;

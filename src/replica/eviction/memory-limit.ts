@@ -1,7 +1,7 @@
 /**
- * Enforces `maxmemory` on the leader. It proposes to evict keys, lets writers wait while eviction
- * is behind, and says when writes must get OOM. Replicas only see the names of the victims.
- * docs/decisions/0110-eviction.md.
+ * Enforces `maxmemory` on the leader. It proposes key evictions, applies backpressure while
+ * eviction is behind, and decides when writes get OOM. Replicas see only the names of the evicted
+ * keys. See docs/decisions/0110-eviction.md.
  * @module
  */
 import type { Clock, Scheduler } from "../../base/ports.ts";
@@ -11,23 +11,31 @@ import type { Proposer } from "../propose/proposer.ts";
 import { DataSize, type DataSizeDeps } from "./data-size.ts";
 import { type Victim, Victims, type VictimsDeps } from "./victims.ts";
 
-/** Shares of the limit: eviction begins, eviction ends, writers wait, and a flush begins. */
+/**
+ * Shares of the limit at which eviction starts, eviction stops, writers wait, and a flush starts.
+ */
 const share = { begin: 255 / 256, end: 253 / 256, wait: 33 / 32, flush: 1 / 16 } as const;
 /** Eviction waits for the flush while more than this share of the data is not in the store. */
 const unflushedShareMax = 1 / 2;
-/** One round of eviction ends after this time, or with so many bytes of names. */
+/** A round of eviction ends after this time, or after this many bytes of key names. */
 const roundMsMax = { usual: 5, whileWritersWait: 25 } as const;
 const namesBytesMax = 1 << 20;
-/** Above a limit that was lowered, writers may add this share of the evicted bytes. */
+/** While the data exceeds a lowered limit, writers may add this share of the evicted bytes. */
 const refillShare = 1 / 2;
 /** Measurements take at most this share of the time, once they take `briefMs` each. */
 const measuringShare = 1 / 10;
 const briefMs = 0.5;
-/** While the disk is full: the share of the data that stays in one round, and in the shortage. */
+/**
+ * While the disk is full: the share of the data that is kept in one round, and over the whole
+ * shortage.
+ */
 const keptOnFullDisk = { round: 0.9, shortage: 0.5 } as const;
-/** The next of these rounds waits until the compactor has left less than this share dead. */
+/** The next such round waits until compaction has reduced the dead data below this share. */
 const deadShareMax = 0.05;
-/** Or until it has freed nothing for this long: a segment's live data may exceed the free space. */
+/**
+ * It also starts once compaction has freed nothing for this long, because a segment's live data may
+ * exceed the free space.
+ */
 const stuckMs = 3000;
 
 export interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
@@ -36,7 +44,7 @@ export interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
   readonly flusher: DataSizeDeps["flusher"] & { readonly flushes: number; tick(): void };
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** True while this node leads and can propose the eviction of keys. */
+  /** True while this node is the leader and can propose evictions. */
   readonly mayEvict: () => boolean;
   readonly isDiskFull: () => boolean;
   /** Deletes some pages of deleted collections. */
@@ -47,15 +55,18 @@ export class MemoryLimit {
   readonly size: DataSize;
   private readonly deps: MemoryLimitDeps;
   private readonly victims: Victims;
-  /** The policy, the number of flushes and the group's slots when the store had no victim. */
+  /**
+   * The policy, the number of flushes and the group's slots when the store last had nothing to
+   * evict.
+   */
   private exhausted: { policy: string; flushes: number; slots: Uint8Array | null } | null = null;
-  /** What the data was like at the last `measureAgain`, and the earliest time for the next one. */
+  /** The state of the data at the last `measureAgain`, and the earliest time for the next call. */
   private measured = { state: "", nextMs: 0 };
-  /** The limit at the last step, and the data that was above it when it was set and still is. */
+  /** The limit at the last step, and how much of the excess from when it was set still remains. */
   private excess = { limit: 0, bytes: 0 };
-  /** Null unless the disk is full: the present limit, and the lowest one. */
+  /** The current limit and the lowest allowed one while the disk is full; otherwise null. */
   private shortage: { bytes: number; readonly bytesMin: number } | null = null;
-  /** The store's dead bytes in a shortage, and since when they are unchanged. */
+  /** The store's dead bytes during a shortage, and when they last changed. */
   private dead = { bytes: -1, sinceMs: 0 };
 
   constructor(deps: MemoryLimitDeps) {
@@ -97,8 +108,8 @@ export class MemoryLimit {
   }
 
   /**
-   * True if the store has too few of the keys for a choice, as of the last measurement. During a
-   * slow flush, eviction would otherwise take all older keys, also the most used ones.
+   * True if the store holds too few of the keys to choose from, as of the last measurement. During
+   * a slow flush, eviction would otherwise remove all older keys, including the most used ones.
    */
   private get awaitsFlush(): boolean {
     const { unflushed, measuredBytes } = this.size;
@@ -114,7 +125,7 @@ export class MemoryLimit {
     return this.size.bytesMax > bytesMax && !(this.evicts && this.awaitsVictims);
   }
 
-  /** Measures if the data has changed, unless that has just taken long. */
+  /** Measures again if the data has changed, unless a recent measurement was slow. */
   private measureAgain(): void {
     const { clock, databases, flusher } = this.deps;
     const { entries, dirtiedBytes } = databases.resident;
@@ -143,10 +154,10 @@ export class MemoryLimit {
     return this.awaitsFlush || (this.awaitsVictims && !this.hasVictims);
   }
 
-  /** Call it after each entry and flush, and a few times per second. */
+  /** Call after each entry and flush, and a few times per second. */
   step(): void {
     const { proposer, machine, mayEvict, flusher } = this.deps;
-    // Victims that are proposed already would be found again.
+    // Victims that have already been proposed would be found again.
     if (proposer.expiring + proposer.swapping > 0 || machine.midEntry) return;
     if (this.size.isEstimate && this.settings.bytesMax > 0) this.measureAgain();
     if (!this.evicts || !mayEvict()) {
@@ -154,7 +165,8 @@ export class MemoryLimit {
       return;
     }
     const { bytesMax } = this.settings;
-    // Writers must not wait until a much lower limit is reached: that can take many minutes.
+    // Writers must not wait until a much lower limit is reached, because that can take many
+    // minutes.
     if (this.excess.limit !== bytesMax)
       this.excess = { limit: bytesMax, bytes: Math.max(0, this.size.measure() - bytesMax) };
     const limit = Math.min(bytesMax, this.diskLimit());
@@ -164,7 +176,7 @@ export class MemoryLimit {
     if (this.needsFlush) flusher.tick();
   }
 
-  /** A measurement can take much longer than a round, so one serves for many rounds. */
+  /** A measurement can take much longer than a round, so it is reused for many rounds. */
   private evictDownTo(bytes: number): void {
     const { size, excess } = this;
     if ((size.measuredBytes <= bytes || this.awaitsFlush) && this.holdsWriters) size.measure();

@@ -1,8 +1,8 @@
 /**
  * Chooses the keys to evict. It walks the store's index, whose order is random, and takes the keys
- * with the lowest ranks. A slot of the index only has a lower limit of the rank, because accesses
- * in memory do not reach it. So a candidate is read, for its name and its true rank, before it is
- * chosen. docs/decisions/0110-eviction.md.
+ * with the lowest ranks. An index slot gives only a lower bound for the rank, because accesses in
+ * memory do not update it. Each candidate is therefore read, to get its name and its true rank,
+ * before it is chosen. See docs/decisions/0110-eviction.md.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
@@ -16,11 +16,11 @@ import type { Store } from "../../storage/store/store.ts";
 import { BackgroundFetch } from "../read/background-fetch.ts";
 import type { LoadedName, RecordLoader } from "../read/record-loader.ts";
 
-/** Victims from one sample. */
+/** Number of victims chosen from one sample. */
 const victimsMax = 32;
-/** The sample has this many times `maxmemory-samples` keys for each of them, like Redis's pool. */
+/** For each victim, the sample has this multiple of `maxmemory-samples` keys, like Redis's pool. */
 const samplesFactor = 2;
-/** Slots of one step of the walk, and steps for one sample. */
+/** Number of slots in one step of the walk, and of steps for one sample. */
 const stepSlots = 64;
 const stepsMax = 2000;
 
@@ -42,11 +42,16 @@ export interface VictimsDeps {
   readonly databases: Databases;
   readonly store: Store;
   readonly source: RecordLoader;
-  /** 1 for each hash slot of this group; null: all. Keys of other slots are copies in progress. */
+  /**
+   * 1 for each hash slot of this group, or null for all slots. Keys of other slots are copies in
+   * progress.
+   */
   readonly slots: () => Uint8Array | null;
 }
 
-/** The position behind all candidates with at least this rank. Their ranks descend. */
+/**
+ * The position after all candidates with at least this rank. They are sorted by descending rank.
+ */
 function placeOf(rank: number, candidates: readonly Candidate[]): number {
   let low = 0;
   let high = candidates.length;
@@ -77,18 +82,18 @@ export class Victims {
     this.fetch = new BackgroundFetch(deps.store.fetcher);
   }
 
-  /** True while `choose` finds nothing, because the records of its sample are on the disk. */
+  /** True while `choose` finds nothing, because the records of its sample are on disk. */
   get isWaiting(): boolean {
     return this.fetch.isWaiting;
   }
 
-  /** Call it when the earlier victims are deleted. */
+  /** Call once the earlier victims have been deleted. */
   forget(): void {
     this.chosen.clear();
   }
 
   /**
-   * Takes one sample, and returns its worst keys until they have `bytes` together.
+   * Takes one sample, and returns its lowest-ranked keys until their total size reaches `bytes`.
    * @param policy - A value of `maxmemory-policy`, except noeviction.
    */
   choose(policy: string, samples: number, bytes: number, nowMs: number): Victim[] {
@@ -158,7 +163,7 @@ export class Victims {
       return false;
     if ((isVolatile && root.expireAt === 0) || slots()?.[slotOf(key)] === 0) return false;
     const used = order === "lrm" ? 0 : id === 0 ? root.access : entries.access(id);
-    // The slot knows the loads of a key, but not its writes.
+    // The slot records loads of the key, but not writes to it.
     const access = databases.accesses.since(
       used,
       id !== 0 && used !== 0 && !databases.accesses.policy.counts ? 0 : root.writtenMs,
@@ -173,7 +178,7 @@ export class Victims {
     return true;
   }
 
-  /** Null for a corrupted record, too: its readers get the error. */
+  /** Also null for a corrupted record, whose readers get the error. */
   private read(physical: Buffer): LoadedName | null {
     try {
       return this.deps.source.loadPhysical(physical, 0);

@@ -1,5 +1,5 @@
 /**
- * Brings all deletions into the store. Hazard: the store takes a record for live until a flush has
+ * Flushes all deletions to the store. Hazard: the store considers a record live until a flush has
  * replaced it. The compactor would copy such a record to a new key, and the deleted data would
  * outlast the retirement of the old key.
  * @module
@@ -22,7 +22,7 @@ const pauseMs = 10;
 /**
  * Resolves when nothing that was deleted or overwritten before the call is live in the store, or
  * when the replica stops.
- * @throws the errors of a flush.
+ * @throws flush errors.
  */
 export async function flushDeletions(replica: DeletionDeps): Promise<void> {
   const { node, machine, flusher, reclaimer } = replica;

@@ -4,15 +4,15 @@
  * Deletes, flushes, compactions and starts may use it.
  *
  * While the volume has little free space, the reserve is a file of zeros, so that other programs
- * cannot take the space. The node deletes the file when it needs the space, and writes it again
- * before it accepts ordinary writes again. Decision 0090.
+ * cannot take the space. The node deletes the file when it needs the space, and recreates it before
+ * it resumes accepting ordinary writes. See decision 0090.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 
 const mebibyte = 1 << 20;
-/** Largest default size of a segment and of a log file. */
+/** Maximum default size of a segment or a log file. */
 const fileBytesMax = 64 * mebibyte;
 /** By default, a segment or a log file takes at most this share of the volume. */
 const fileShare = 1 / 32;
@@ -20,7 +20,7 @@ const fileShare = 1 / 32;
 const ampleBytes = 4096 * mebibyte;
 /** Bytes that one check adds to the file. */
 const stepBytes = 4 * mebibyte;
-/** Room for manifests, hints and log entries, of a start and of some thousand deletes. */
+/** Space for the manifests, hints and log entries of one startup and a few thousand deletes. */
 const spareBytes = 2 * mebibyte;
 /** Below this multiple of the reserve, the store and the log free space more eagerly. */
 const scarceFactor = 4;
@@ -28,20 +28,23 @@ const scarceFactor = 4;
 const smallShare = 1 / 16;
 /** Share of the free space that one compaction may use. */
 const roomShare = 3 / 4;
-/** Longest time for which writers wait until the compactor makes room. */
+/** Maximum time that writers wait for compaction to free space. */
 const waitMsMax = 10_000;
 /** While only deletes are accepted, a flush starts when it frees this share of the reserve. */
 const hurryShare = 1 / 8;
 /** Share of the reserve that deletes leave to the compactor. By default it exceeds a segment. */
 const compactorShare = 1 / 2;
-/** Blocks that a delete takes at most, in the log and in the next flush. */
+/** Maximum number of blocks that a delete uses, in the log and in the next flush. */
 const deleteBytes = 16 * 1024;
-/** Free space beside the reserve's file, as a share of the reserve. */
+/** Free space in addition to the reserve file, as a share of the reserve. */
 const workShare = 1 / 16;
-/** Share of the reserve that must be free beside it before ordinary writes are accepted again. */
+/** Share of the reserve that must be free in addition to it before ordinary writes resume. */
 const resumeShare = 1 / 4;
 
-/** Returns the default size of segments and log files. They would fill a small volume. */
+/**
+ * Returns the default size of segments and log files. It is reduced on a small volume, which large
+ * files would fill.
+ */
 export function fileBytesFor(volumeBytes: number): number {
   const bytes = Math.floor((volumeBytes * fileShare) / mebibyte) * mebibyte;
   return Math.min(Math.max(bytes, mebibyte), fileBytesMax);
@@ -59,7 +62,7 @@ export type Shortage = "none" | "scarce" | "short";
 export interface DiskSpaceDeps {
   readonly disk: Disk;
   readonly dataDir: string;
-  /** Path of the reserve's file. */
+  /** Path of the reserve file. */
   readonly reserve: string;
   readonly reserveBytes: number;
   /** Bytes of accepted changes that are not in the store yet. */
@@ -78,19 +81,19 @@ export class DiskSpace {
   shortage: Shortage = "none";
   /** True while writers must wait for a flush or a compaction that makes room. */
   backpressure = false;
-  /** Free bytes of the volume at the last check, without the reserve's file. */
+  /** Free bytes of the volume at the last check, excluding the reserve file. */
   freeBytes = Number.POSITIVE_INFINITY;
-  /** True while a start waits for space. */
+  /** True while startup is waiting for space. */
   private starting = false;
   /** Bytes of ordinary writes that may be accepted before the next check. */
   private budget = 0;
-  /** Space beside the reserve. Fast writes must not use the reserve before the next check. */
+  /** Space outside the reserve. Fast writes must not use the reserve before the next check. */
   private aboveReserveBytes = 0;
   private readonly deps: DiskSpaceDeps;
-  /** Size of the reserve's file. */
+  /** Size of the reserve file. */
   private heldBytes: number;
   private growing: Promise<void> | null = null;
-  /** End of the present wait for the compactor; 0 if there is none. */
+  /** Deadline of the current wait for the compactor; 0 if there is none. */
   private waitUntilMs = 0;
   /** The same for deletes. */
   private deletesWaitUntilMs = 0;
@@ -100,14 +103,14 @@ export class DiskSpace {
     this.heldBytes = deps.disk.status(deps.reserve)?.bytes ?? 0;
   }
 
-  /** Makes room for a start or a stop, before it writes its first file. */
+  /** Frees space for a startup or shutdown, before it writes its first file. */
   makeRoom(): void {
     this.measure();
     if (this.freeBytes < this.deps.reserveBytes) this.release();
   }
 
   /**
-   * Returns true if there is space for the files that a start writes. If not, even deletes are
+   * Returns true if there is space for the files that startup writes. If not, even deletes are
    * refused until `started` is called.
    */
   allowsStart(): boolean {
@@ -118,7 +121,7 @@ export class DiskSpace {
     return allows;
   }
 
-  /** Call it when the start is complete. */
+  /** Call when startup is complete. */
   started(): void {
     this.starting = false;
   }
@@ -144,7 +147,7 @@ export class DiskSpace {
   /**
    * Accounts for a write.
    * @param frees - The write only deletes data.
-   * @returns False if it must be refused.
+   * @returns false if it must be refused.
    */
   admits(bytes: number, frees: boolean): boolean {
     if (frees) return this.admitsDelete();
@@ -162,8 +165,8 @@ export class DiskSpace {
   }
 
   /**
-   * The budget of writes and the room of the compactor include the reserve's file. Hazard: the log
-   * or a flush would find a full disk before the next check deletes that file.
+   * The write budget and the compactor's allowance include the reserve file. Hazard: the log or a
+   * flush would hit a full disk before the next check deletes that file.
    */
   private makeRoomFor(bytes: number): void {
     this.freeBytes -= 2 * bytes;
@@ -187,8 +190,8 @@ export class DiskSpace {
   }
 
   /**
-   * Decides whether deletes wait for the compactor. Hazard: deletes take space before they free
-   * some. If they took all of it, the compactor could never free the deleted data.
+   * Decides whether deletes wait for the compactor. Hazard: deletes use space before they free any.
+   * If they used all of it, the compactor could never free the deleted data.
    */
   private holdsDeletes(): boolean {
     const { deadBytes, monotonicMs, reserveBytes } = this.deps;
@@ -198,7 +201,7 @@ export class DiskSpace {
     return monotonicMs() < this.deletesWaitUntilMs;
   }
 
-  /** Free space that the reserve's file leaves to the log and to flushes. */
+  /** Free space that the reserve file leaves for the log and for flushes. */
   private get workBytes(): number {
     return this.deps.reserveBytes * workShare;
   }
@@ -214,7 +217,7 @@ export class DiskSpace {
     return this.shortage === "short";
   }
 
-  /** Measures the free space. Call it several times per second. */
+  /** Measures the free space. Call several times per second. */
   check(): void {
     this.measure();
     const { reserveBytes, unflushedBytes, reclaimableBytes, preparedBytes } = this.deps;
@@ -222,9 +225,9 @@ export class DiskSpace {
     const room = this.freeBytes + this.heldBytes + preparedBytes();
     const left = room + reclaimableBytes() - unflushed - reserveBytes;
     this.aboveReserveBytes = left;
-    // A write takes its size twice: in the log, and later in the store.
+    // A write uses space twice: in the log, and later in the store.
     this.budget = this.isShort ? 0 : (room - unflushed - reserveBytes / 2) / 2;
-    // Larger runs would make segments that the compactor cannot copy into the reserve.
+    // Larger runs would create segments that the compactor cannot copy into the reserve.
     const large = this.shortage === "scarce" && unflushed > reserveBytes / 2;
     this.backpressure = !this.isShort && unflushed > 0 && (this.budget <= 0 || large);
     if (left >= 0) this.waitUntilMs = 0;
@@ -249,8 +252,8 @@ export class DiskSpace {
   }
 
   /**
-   * Grows the reserve's file, or deletes it if the next flush needs the space.
-   * @returns True if nothing is missing.
+   * Grows the reserve file, or deletes it if the next flush needs the space.
+   * @returns true if the reserve is complete.
    */
   private keepReserve(unflushed: number): boolean {
     const missing = this.deps.reserveBytes - this.heldBytes;
@@ -263,13 +266,13 @@ export class DiskSpace {
     return missing <= 0;
   }
 
-  /** Begins the shortage after a write that found no space: other programs may have taken it. */
+  /** Starts a shortage after a write ran out of space, which other programs may have used up. */
   full(): void {
     this.measure();
     this.begin();
   }
 
-  /** Call it before the node writes its last files. */
+  /** Call before the node writes its final files. */
   async close(): Promise<void> {
     await this.growing;
     this.makeRoom();
@@ -305,12 +308,12 @@ export class DiskSpace {
     this.measure();
   }
 
-  /** Adds a step to the reserve's file. The next check continues. */
+  /** Grows the reserve file by one step. The next check continues. */
   private grow(missing: number): void {
     const { disk } = this.deps;
     this.growing ??= disk
       .appendAsync(this.deps.reserve, Buffer.alloc(Math.min(stepBytes, missing)))
-      // If there was no room for all of it, the next check sees how much there was.
+      // If the write was partial, the next check finds out how much was written.
       .catch(() => {})
       .then(() => {
         this.heldBytes = disk.status(this.deps.reserve)?.bytes ?? 0;

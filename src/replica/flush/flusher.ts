@@ -18,11 +18,11 @@ import { Encoder } from "./record-encoder.ts";
 const none = new Int32Array(0);
 /** Records marked as flushed before the flusher yields to the event loop. */
 const settledRecords = 4096;
-/** Pause after a full disk before the next attempt. */
+/** Delay before retrying after the disk was full. */
 const fullPauseMs = 200;
 /** Share of an ordinary run that the flusher hands to the writer thread at a time. */
 const partShare = 1 / 8;
-/** Room for the control records and the commit of a run. */
+/** Space for the control records and the commit of a run. */
 const runSpareBytes = 1 << 20;
 /** Size of the control record for a collection that a record of the run replaces. */
 const replacedRowBytes = 96;
@@ -39,7 +39,9 @@ const grownShareMax = 1 / 2;
 const residentShare = 11 / 16;
 /** Above this share of its limit the resident set counts as full. */
 export const fullShare = 0.9;
-/** Share of the cache left for a run beside a full resident set. The store needs the rest. */
+/**
+ * Share of the cache left for a run in addition to a full resident set. The store needs the rest.
+ */
 const runShare = 1 / 8;
 /** Writers wait at this share of unflushed changes, or later if there is more room. */
 const waitShareMin = 3 / 16;
@@ -84,7 +86,7 @@ export interface FlusherDeps {
   readonly hasUncommittedEntries: () => boolean;
   /** Upper limit of the log bytes of all entries applied since the start. */
   readonly appliedBytes: () => number;
-  /** Returns the commit record for the state between two entries, now. */
+  /** Returns the commit record for the current state, which must be between two entries. */
   readonly commit: () => CommitMeta;
   /** Adds the control records that changed since the last successful run. */
   readonly controls: (run: RunBuilder) => void;
@@ -106,7 +108,7 @@ export class Flusher implements FrozenEntryObserver {
   /** Entries in the current run, by id. SCAN needs them, as they are not indexed yet. */
   flushing: Int32Array = none;
   lastFlushMs: number;
-  /** Number of completed flushes, and the duration of the last one in ms; -1: there was none. */
+  /** Number of completed flushes, and the duration of the last one in ms; -1 if there was none. */
   flushes = 0;
   lastTookMs = -1;
   private readonly deps: FlusherDeps;
@@ -119,7 +121,7 @@ export class Flusher implements FrozenEntryObserver {
   private repeated = false;
   /** Value of `appliedBytes` when the last run was frozen. */
   private frozenAtBytes = 0;
-  /** After a full disk: time of the next attempt. Otherwise 0. */
+  /** Time of the next attempt after the disk was full; otherwise 0. */
   private retryAtMs = 0;
 
   constructor(deps: FlusherDeps) {
@@ -154,9 +156,8 @@ export class Flusher implements FrozenEntryObserver {
 
   /**
    * True if changes overwrite unflushed entries, so that a later flush writes less. Directly after
-   * a freeze there are no overwrites yet. Until its run is flushed, the value from before the
-   * freeze therefore still counts; otherwise writers would wait for the runs that were allowed to
-   * grow.
+   * a freeze there are no overwrites yet. The value from before the freeze therefore applies until
+   * the run is flushed; otherwise writers would wait for the runs that were allowed to grow.
    */
   get repeating(): boolean {
     const { changes, dirty } = this.deps.databases.resident;
@@ -174,7 +175,7 @@ export class Flusher implements FrozenEntryObserver {
     return Math.floor(this.deps.cacheBytes() * residentShare);
   }
 
-  /** Bytes that a delayed run may take beside the resident set. */
+  /** Bytes that a delayed run may use in addition to the resident set. */
   private get room(): number {
     const { resident } = this.deps.databases;
     const bytes = this.deps.cacheBytes();
@@ -301,7 +302,9 @@ export class Flusher implements FrozenEntryObserver {
     this.deps.flushed(commit.appliedIndex);
   }
 
-  /** Gives the index the rank of a flushed key. Otherwise eviction must read the record for it. */
+  /**
+   * Stores a flushed key's rank in the index, so that eviction does not have to read the record.
+   */
   private keepAccesses(id: number): void {
     const { databases, store, clock } = this.deps;
     const { accesses, resident } = databases;
@@ -313,7 +316,7 @@ export class Flusher implements FrozenEntryObserver {
     store.setAccess(entries.buffer(id), entries.physicalAt(id), field);
   }
 
-  /** Resets the counts of memory that the run kept from eviction. */
+  /** Resets the counters for memory that the run had pinned. */
   private ended(): void {
     this.flushingBytes = 0;
     this.deps.databases.resident.sharedBytes = 0;

@@ -14,7 +14,7 @@ import { ResidentPages } from "../../state/keyspace/resident/page-store.ts";
 import type { LoadedRoot } from "../../state/keyspace/resident/ports.ts";
 import { type DroppedRow, droppedRow } from "../../state/machine/records.ts";
 
-/** Pages deleted in one step: a few milliseconds. */
+/** Number of pages deleted in one step, which takes a few milliseconds. */
 const pagesPerStep = 2000;
 /** Less than the mean size of a new page. */
 const pageBytesMin = 1024;
@@ -39,7 +39,7 @@ export class PageReclaimer {
   private pages: DroppedPages | null = null;
   private current: DroppedCollection | null = null;
   private replacedRows: DroppedRow[] = [];
-  /** The count of the resident set at the last `keepUp`. */
+  /** The resident set's count at the last `keepUp`. */
   private dirtiedBytes = 0;
 
   constructor(databases: Databases, source: RootReader, alarm: Alarm) {
@@ -49,7 +49,7 @@ export class PageReclaimer {
     this.store = new ResidentPages(databases.resident);
   }
 
-  /** The run that is being encoded replaces the record under this physical key, a collection. */
+  /** Notes that the run being encoded replaces the collection under this physical key. */
   replaced(physical: Buffer, at: number): void {
     try {
       const record = this.source.loadPhysical(physical, at);
@@ -76,8 +76,8 @@ export class PageReclaimer {
   }
 
   /**
-   * Deletes more pages than the log entries since the last call have made. Otherwise clients that
-   * keep replacing long strings would fill the disk. Call it after each entry.
+   * Deletes more pages than the log entries since the last call have created. Otherwise clients
+   * that keep replacing long strings would fill the disk. Call after each entry.
    */
   keepUp(isReady: IsReady): void {
     const { resident } = this.databases;
@@ -86,7 +86,10 @@ export class PageReclaimer {
     this.dirtiedBytes = resident.dirtiedBytes;
   }
 
-  /** Deletes the next pages. Call it between two log entries. By default it waits for the disk. */
+  /**
+   * Deletes the next pages. Must be called between two log entries. By default it waits for the
+   * disk.
+   */
   step(isReady: IsReady = () => true, pages = pagesPerStep): void {
     const { dropped } = this.databases.resident;
     for (let left = pages; left > 0; left--) {

@@ -48,7 +48,7 @@ export class Encoder {
   private readonly ids = new Uint32Array(sliceRecords);
   private readonly order: Uint32Array;
 
-  /** @param many - The addon's encoder; null: encode one by one. */
+  /** @param many - The addon's encoder, or null to encode one by one. */
   constructor(
     deps: EncoderDeps,
     run: RunBuilder,
@@ -102,8 +102,8 @@ export class Encoder {
       const frames = many(entries.lines, entries.arena.pieces, ids, run.buffer, order);
       run.written(order[orderAt], frames);
       at = from + order[orderFrom];
-      // Encodes here the record at which the addon stopped, and the deleted ones after it, at which
-      // it would stop too.
+      // Encodes the record at which the addon stopped, and the deleted records after it, at which
+      // the addon would also stop.
       do {
         if (at === end || run.bytes >= full) return at;
         this.beforeChange(frozen[at++]);
@@ -113,7 +113,7 @@ export class Encoder {
   }
 
   /**
-   * Finds collections that new values replace. SET does not look at the old value, so nobody else
+   * Finds collections that new values replace. SET does not look at the old value, so no other code
    * knows that their pages must be deleted.
    */
   private findReplaced(frozen: Int32Array, from: number, end: number): void {

@@ -1,6 +1,6 @@
 /**
  * A worker thread that seals and writes store runs and compaction copies. It receives only the
- * subkeys of single segments, never a DEK. WorkerExecutor starts it as a module of its own.
+ * subkeys of individual segments, never a DEK. WorkerExecutor starts it as a module of its own.
  * @module
  */
 import { readlinkSync } from "node:fs";
@@ -16,7 +16,7 @@ function yieldToOthers(): void {
     const thread = readlinkSync("/proc/thread-self").split("/").at(-1);
     setPriority(Number(thread), constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
-    // Ignore errors: the thread works with normal priority, too.
+    // Ignore errors, because the thread also works at normal priority.
   }
 }
 

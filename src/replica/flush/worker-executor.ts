@@ -1,7 +1,7 @@
 /**
  * Runs the store's jobs in a worker thread, so that sealing and writing never block clients.
- * Results arrive in the order of the jobs. If the worker dies, nobody knows which of its writes are
- * durable, so every later job fails.
+ * Results arrive in the order of the jobs. If the worker dies, it is unknown which of its writes
+ * are durable, so every later job fails.
  * @module
  */
 import { extname } from "node:path";
@@ -14,7 +14,7 @@ export class WorkerExecutor implements JobExecutor {
   private dead: string | null = null;
 
   constructor() {
-    // The sources end in .ts, the files of a bundle or a package in .js.
+    // Source files end in .ts, whereas those in a bundle or a package end in .js.
     const file = new URL(`store-worker${extname(import.meta.url)}`, import.meta.url);
     // The worker needs none of the process's flags and arguments.
     this.worker = new Worker(file, {

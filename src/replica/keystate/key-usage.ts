@@ -2,7 +2,7 @@
  * Counts the data under each key on this node's disk: store records, hints and log entries. Key 0
  * means unencrypted. Hazard: the proof that a key is unused must come from the files, not from the
  * expected state. So the store's files are checked for the key id that they contain, and log
- * entries are counted as they are written, or read at start. docs/operations.
+ * entries are counted as they are written, or as they are read at startup. See docs/operations.
  * @module
  */
 import type { Disk, Scheduler } from "../../base/ports.ts";
@@ -93,8 +93,8 @@ function surfaceOf(
 }
 
 /**
- * Checks every file of store and log for data under the key. The result lists all surfaces, also
- * empty ones. For a retirement and its proof. Reads a block of every store file.
+ * Checks every file of store and log for data under the key. The result lists all surfaces,
+ * including empty ones. Used for a retirement and its proof. Reads a block of every store file.
  */
 export async function evidenceOf(
   source: UsageSource & { readonly node: NodeFiles },
@@ -137,12 +137,12 @@ export async function evidenceOf(
   };
 }
 
-/** The hard links that keep files of the store while they are sent elsewhere. */
+/** The hard links that preserve store files while they are being transferred. */
 async function linkedFiles({ disk, options, scheduler }: NodeFiles): Promise<StoreFile[]> {
   const parent = `${options.dataDir}/${folders.snapshot}`;
   const files: StoreFile[] = [];
   for (const name of disk.status(parent) === null ? [] : disk.list(parent)) {
-    // The transfer may have ended meanwhile.
+    // The transfer may have finished in the meantime.
     if (disk.status(`${parent}/${name}`) === null) continue;
     for (const file of await listStoreFiles(disk, `${parent}/${name}`, scheduler))
       files.push({ ...file, name: `${folders.snapshot}/${name}/${file.name}` });

@@ -9,7 +9,7 @@
 //                              rewrite, 6 resync) | key_id u32
 /**
  * Control rows that are not replicated: the node's id, and the requests that changed only its own
- * files. They are part of the same commits as all other data, so a kill loses none of them.
+ * files. They are part of the same commits as all other data, so a kill loses none of them. See
  * docs/formats/control-records.md.
  * @module
  */
@@ -109,8 +109,7 @@ export function readLocalRows(rows: Iterable<LocalRow>): LocalRows {
   for (const { table, deleted, key, value: stored } of rows) {
     if (table !== tableLocal || deleted) continue;
     const value = new ByteReader(rowValue(stored));
-    if (value.u8() !== rowVersion)
-      throw new StrongroomError("FORMAT_VERSION", "a row of the node's own");
+    if (value.u8() !== rowVersion) throw new StrongroomError("FORMAT_VERSION", "node-local row");
     if (key.equals(nodeKey)) nodeId = value.bytes(value.left).toString("latin1");
     else if (startsWith(key, requestPrefix)) requests.push(readRequest(key, value));
     else rewrites.push(readRewrite(key, value));
@@ -129,7 +128,7 @@ function readRequest(key: Buffer, value: ByteReader): RequestRow {
   const ordinal = value.safe64();
   const appliedIndex = value.safe64();
   const kind = requestKinds[value.u8() - 1];
-  if (kind === undefined) throw new StrongroomError("FORMAT_RANGE", "kind of a request");
+  if (kind === undefined) throw new StrongroomError("FORMAT_RANGE", "request kind");
   const keyId = value.u32();
   value.finish();
   return { request, ordinal, appliedIndex, kind, keyId };
@@ -138,11 +137,11 @@ function readRequest(key: Buffer, value: ByteReader): RequestRow {
 function readRewrite(key: Buffer, value: ByteReader): RewriteRow {
   const name = new ByteReader(key);
   if (!name.bytes(rewritePrefix.length).equals(rewritePrefix))
-    throw new StrongroomError("FORMAT_RANGE", "key of a row of the node's own");
+    throw new StrongroomError("FORMAT_RANGE", "key of a node-local row");
   const keyId = name.u32();
   name.finish();
   const state = rewriteStates[value.u8() - 1];
-  if (state === undefined) throw new StrongroomError("FORMAT_RANGE", "state of a rewrite");
+  if (state === undefined) throw new StrongroomError("FORMAT_RANGE", "rewrite state");
   const bytesTotal = value.safe64();
   const recordsTotal = value.safe64();
   const bytesPerSecond = value.safe64();

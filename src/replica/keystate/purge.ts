@@ -1,6 +1,6 @@
 /**
- * Permanently removes old data from the files: all present log entries, and old versions of control
- * records. After a retirement no file of this node contains a wrapped copy of the key.
+ * Permanently removes old data from the files: all existing log entries, and old versions of
+ * control records. After a retirement no file of this node contains a wrapped copy of the key. See
  * docs/operations.
  * @module
  */
@@ -16,11 +16,11 @@ export interface ClearingDeps {
   readonly scheduler: Scheduler;
   /** Makes everything applied durable in the store. */
   readonly flush: () => Promise<void>;
-  /** True while another node leads, which then purges the log. */
+  /** True while another node is the leader, and is therefore responsible for purging the log. */
   readonly follows: () => boolean;
-  /** Appends an entry without effect to a shared log, which always keeps its newest entry. */
+  /** Appends a no-op entry to a shared log, which always keeps its newest entry. */
   readonly lengthen: () => void;
-  /** Ends the hold of the backup on the present entries. */
+  /** Releases the backup's log retention for the existing entries. */
   readonly release: () => Promise<void>;
 }
 
@@ -28,10 +28,10 @@ const attemptsMax = 100;
 const pauseMs = 10;
 
 /**
- * Deletes every present log file, including recycled and free ones. Their entries are in the store.
- * Entries that arrive meanwhile go to new files.
- * @throws CLEARING_INCOMPLETE if a file is still being read or entries cannot be applied; errors of
- *   flush and log.
+ * Deletes every existing log file, including recycled and free ones. Their entries are in the
+ * store. Entries that arrive in the meantime go to new files.
+ * @throws CLEARING_INCOMPLETE if a file is still being read or entries cannot be applied; flush and
+ *   log errors.
  */
 export async function purgeLog(deps: ClearingDeps): Promise<void> {
   const { store, log, scheduler, flush, lengthen } = deps;
@@ -52,7 +52,7 @@ export async function purgeLog(deps: ClearingDeps): Promise<void> {
 /**
  * Removes every older version of these keys' rows, and the log entries that made them. No file then
  * contains the keys' earlier wrapped keys. Used for retired keys and after the removal of a KEK.
- * @throws CLEARING_INCOMPLETE, and errors of flush, log and compactor.
+ * @throws CLEARING_INCOMPLETE, and flush, log and compaction errors.
  */
 export async function purgeWrappedKeys(
   deps: ClearingDeps,

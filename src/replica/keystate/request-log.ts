@@ -1,8 +1,8 @@
 /**
  * Remembers requests that changed only this node: rewrites and repairs of its keyring file. They
  * are not log entries, so each one gets a local row, in the same commit as its change. A repeated
- * request id returns the first result, also after a kill. Hazard: a client that lost the answer to
- * a pause sends the pause again, long after the rewrite was resumed. docs/decisions/0038.
+ * request id returns the first result, even after a kill. Hazard: a client that missed the reply to
+ * a pause request resends it long after the re-encryption was resumed. See docs/decisions/0038.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -20,13 +20,13 @@ export interface RequestKey {
   /** 16 bytes. */
   readonly request: Buffer;
   readonly kind: RequestKind;
-  /** The key of the operation; 0 also means none. */
+  /** The key that the operation applies to; 0 can also mean that there is none. */
   readonly keyId: number;
 }
 
 /** A request in progress. */
 export interface PendingRequest {
-  /** Remembers the request. Call it with the change, before the flush of both. */
+  /** Remembers the request. Call together with the change, before both are flushed. */
   add(): void;
   /** Forgets the request, because the flush failed. */
   drop(): void;
@@ -40,7 +40,7 @@ export class RequestLog {
   private readonly changed = new Set<string>();
   private ordinal = 0;
 
-  /** Takes the rows of the store, in any order. */
+  /** Loads the rows from the store, in any order. */
   restore(rows: readonly RequestRow[]): void {
     for (const row of [...rows].sort((one, other) => one.ordinal - other.ordinal)) {
       this.rows.set(nameOf(row.request), row);

@@ -1,7 +1,7 @@
 /**
  * Re-encrypts all data under an old key. An operator starts, pauses, throttles and cancels a
- * rewrite while the node serves. A request is durable before it takes effect, and the rewrite
- * continues after a restart. For a log key, a flush and a truncation of the log suffice.
+ * rewrite while the node is serving. A request is durable before it takes effect, and the rewrite
+ * continues after a restart. For a log key, a flush and a truncation of the log suffice. See
  * docs/decisions/0039.
  * @module
  */
@@ -53,15 +53,15 @@ export class RewriteJobs {
     this.deps = deps;
   }
 
-  /** Takes the stored rows of rewrites from before this start. */
+  /** Loads the rewrites that were stored before this start. */
   restore(rows: readonly RewriteRow[]): void {
     for (const row of rows) this.rows.set(row.keyId, row);
   }
 
-  /** Resumes the rewrites once the node serves, and deletes files that a crash left behind. */
+  /** Resumes the rewrites once the node is serving, and deletes files that a crash left behind. */
   resume(): void {
     this.serving = true;
-    // After a failure the first flush tries again, and reports an error.
+    // If this fails, the first flush retries it and reports the error.
     this.deps.store.settle().catch(() => {});
     for (const row of this.rows.values()) this.give(row);
   }
@@ -91,9 +91,9 @@ export class RewriteJobs {
   }
 
   /**
-   * @param bytesPerSecond - 0: unthrottled.
+   * @param bytesPerSecond - 0 disables throttling.
    * @throws CONTROL_KEY_UNKNOWN, CONTROL_KEY_ACTIVE, CONTROL_KEY_PURPOSE, REWRITE_BEFORE_CUTOVER,
-   *   REWRITE_RATE, and errors of the flush.
+   *   REWRITE_RATE, and flush errors.
    */
   async start(keyId: number, bytesPerSecond: number, note: PendingRequest): Promise<RewriteInfo> {
     requireRate(bytesPerSecond);
@@ -129,7 +129,10 @@ export class RewriteJobs {
     return this.change(keyId, { bytesPerSecond }, ["running", "paused"], note);
   }
 
-  /** Stops every rewrite under the key, also by the compactor, until it is started again. */
+  /**
+   * Stops all re-encryption of the key's data, even by ordinary compaction, until it is started
+   * again.
+   */
   cancel(keyId: number, note: PendingRequest): Promise<RewriteInfo> {
     const from = ["running", "paused", "cancelled"] as const;
     return this.change(keyId, { state: "cancelled" }, from, note);
@@ -179,7 +182,7 @@ export class RewriteJobs {
     try {
       await store.removed();
       const files = await store.files();
-      // The rewrite may have been paused or cancelled meanwhile.
+      // The rewrite may have been paused or cancelled in the meantime.
       if (row.state !== "running" || this.rows.get(row.keyId) !== row) return;
       if (files.every(({ keyId }) => keyId !== row.keyId)) this.end(row, "done");
       else await store.rotate();

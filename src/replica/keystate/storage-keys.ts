@@ -10,7 +10,7 @@ import type { Keystore } from "../../crypto/keystore.ts";
 import type { StorageKeys } from "../../storage/store/store.ts";
 
 export class StorageKeyProvider implements StorageKeys {
-  /** Null while the store is being opened. Nothing is written then. */
+  /** Null while the store is being opened, when nothing is written. */
   state: ControlState | null = null;
   private readonly keystore: Keystore;
   private readonly group: number;
@@ -19,7 +19,10 @@ export class StorageKeyProvider implements StorageKeys {
   /** The epoch of this incarnation under each storage key. */
   private readonly epochs = new Map<number, number>();
 
-  /** @param bornEncrypted - The store never had plaintext, also before the first entry came. */
+  /**
+   * @param bornEncrypted - True if the store has never held plaintext, not even before the first
+   *   entry.
+   */
   constructor(keystore: Keystore, group: number, node16: number, bornEncrypted: boolean) {
     this.keystore = keystore;
     this.group = group;

@@ -1,6 +1,6 @@
 /**
- * Refuses writes for which the disk, etcd or `maxmemory` has no room, before they enter the log.
- * Also makes the errors of other refused commands.
+ * Refuses writes for which the disk, etcd or `maxmemory` has no capacity, before they enter the
+ * log. Also creates the errors for other refused commands.
  * @module
  */
 
@@ -18,12 +18,12 @@ import type { SharedSpace } from "./shared-space.ts";
 
 const noSpace = new StrongroomError("NODE_DISK_FULL");
 
-/** The reasons to refuse a write before it is proposed. */
+/** The components that can refuse a write before it is proposed. */
 export interface AdmissionDeps {
   readonly space: DiskSpace;
   readonly sharedSpace: SharedSpace;
   readonly memory: { readonly isExceeded: boolean };
-  /** False for a command of a later feature level. */
+  /** False for a command that requires a higher feature level. */
   readonly hasCommand: (spec: CommandSpec) => boolean;
   readonly state: StateView;
 }
@@ -69,7 +69,7 @@ export function refuseBlocked(
   if (refusal !== null) throw commandErrorOf(refusal, prefix);
 }
 
-/** The error reply for a read that met a corrupted record, or whose reply has no room. */
+/** The error reply for a read that hit a corrupted record, or whose reply is too large. */
 export function readError(error: unknown): unknown {
   if (isStrongroomError(error, "REPLY_TOO_LARGE")) return commandErrorOf(error, "ERR ");
   return error instanceof StrongroomError ? new CommandError(`ERR ${error.message}`) : error;

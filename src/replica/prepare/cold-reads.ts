@@ -1,9 +1,9 @@
 /**
- * Keeps the disk reads of requests off the main thread. A read, or the loading before a write, is
- * an attempt: it ends at a record that is not in the page cache. The client waits until threads
- * have fetched that record and the others that it has named, and then sends the command again.
- * Hazard: an attempt must leave no trace, and a request must end even if no fetch helps it.
- * docs/decisions/0114-cold-reads.md.
+ * Keeps the disk reads of requests off the main thread. A read, or the preloading of a write, is an
+ * attempt that stops at the first record that is not in the page cache. The client waits until
+ * worker threads have fetched that record and the others that the command refers to, and the
+ * command then runs again. Hazard: an attempt must leave no trace, and a request must finish even
+ * if fetching does not help. See docs/decisions/0114-cold-reads.md.
  * @module
  */
 import type { Args } from "../../state/commands/args.ts";
@@ -17,15 +17,18 @@ import type { QueuedCommand, WatchToken } from "../api/engine-api.ts";
 import { keysOf, NamedRecords } from "../read/named-records.ts";
 import type { RecordLoader } from "../read/record-loader.ts";
 
-/** After so many attempts, or so much work in them (about a second), a command waits in place. */
+/**
+ * Maximum attempts, and maximum work in them (about a second), before the command reads
+ * synchronously.
+ */
 const roundsMax = 1024;
 const unitsMax = 200_000_000;
-/** The same if they keep ending at one record: the page cache is too small for the command. */
+/** Maximum attempts that stop at the same record, which means that the page cache is too small. */
 export const repeatsMax = 12;
-/** Commands of a pipeline whose records are fetched with those of the first one. */
+/** Number of pipelined commands whose records are fetched along with those of the first one. */
 const upcomingMax = 128;
 
-/** The keyspace events that were not delivered yet. */
+/** The keyspace events that have not been delivered yet. */
 export interface Undelivered {
   readonly mark: number;
   retract(mark: number): void;
@@ -39,11 +42,11 @@ export class ColdReads {
   private readonly store: Store;
   private readonly fetcher: Fetcher;
   private readonly events: Undelivered;
-  /** The state before the present attempt. */
+  /** The state before the current attempt. */
   private hits = 0;
   private misses = 0;
   private eventsMark = 0;
-  /** The last sequence of random numbers that a command has got. */
+  /** The last random number sequence that was assigned to a command. */
   private draws = 0;
 
   constructor(databases: Databases, store: Store, source: RecordLoader, events: Undelivered) {
@@ -54,7 +57,9 @@ export class ColdReads {
     this.named = new NamedRecords(databases, source, store.fetcher);
   }
 
-  /** Begins an attempt, unless the command has to wait in place. `end` or `park` must follow. */
+  /**
+   * Begins an attempt, unless the command has to read synchronously. `end` or `park` must follow.
+   */
   begin(wait: DiskWait): void {
     const { databases } = this;
     this.hits = databases.hits;
@@ -65,7 +70,9 @@ export class ColdReads {
     if (wait.rounds < roundsMax) this.fetcher.begin();
   }
 
-  /** True if the attempt has met the disk. Its result and its error are void then. */
+  /**
+   * True if the attempt needed a disk read, in which case its result or error must be discarded.
+   */
   get hasMissed(): boolean {
     return this.fetcher.missedBytes > 0;
   }
@@ -76,7 +83,10 @@ export class ColdReads {
     wait.rounds = wait.units = 0;
   }
 
-  /** Ends an attempt that only looked at the data. The command follows, with the same draws. */
+  /**
+   * Ends an attempt that only looked at the data. The command follows, with the same random
+   * numbers.
+   */
   endLook(wait: DiskWait): void {
     this.fetcher.end();
     this.undo();
@@ -117,7 +127,7 @@ export class ColdReads {
     wait: DiskWait,
   ) {
     const { named } = this;
-    // A command with one argument has named its record already.
+    // A command with one argument has already requested its only record.
     for (const { spec, db, args } of commands)
       if (spec !== null && (args.count > 1 || commands.length > 1)) named.ofCommand(spec, db, args);
     for (const { db, key } of watches) named.ofKey(db, key);
@@ -135,8 +145,8 @@ export class ColdReads {
   }
 
   /**
-   * True if a read that cannot be repeated is worth a run without effects. That doubles its work,
-   * so it needs a sign of the disk: a recent miss, or a key that is not in memory.
+   * True if a read that cannot be repeated is worth a dry run. That doubles its work, so there must
+   * be a sign that it needs the disk: a recent miss, or a key that is not in memory.
    */
   mayMiss(spec: CommandSpec, db: number, args: Args): boolean {
     const { resident, ids } = this.databases;

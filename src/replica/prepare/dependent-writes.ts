@@ -1,7 +1,7 @@
 /**
  * Finds the writes whose pages may depend on changes that their dry run does not see, and has the
- * pages of their collections checked (page-check.ts). A command counts as such unless it is known
- * to be independent, so a new command is covered without a declaration.
+ * pages of their collections checked (page-check.ts). A command is treated as dependent unless it
+ * is known to be independent, so a new command is covered without a declaration.
  * @module
  */
 import { Queue } from "../../base/queue.ts";
@@ -9,14 +9,17 @@ import type { CommandSpec } from "../../state/commands/command.ts";
 import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
 import type { PageCheck } from "./page-check.ts";
 
-/** Commands of these groups find their pages by their arguments, or read all pages or none. */
+/**
+ * Commands in these groups locate their pages from their arguments, or read either all pages or
+ * none.
+ */
 const independentGroups = new Set(["generic", "string", "bitmap", "hyperloglog", "hash"]);
 const independentNames = new Set(["sadd", "srem", "smove", "queuepurge", "queuedrop"]);
 /** These can give a whole collection to waiting clients, whose commands get no dry run. */
 const movingNames = new Set(["rename", "renamenx", "swapdb"]);
 const collectionsMax = 100_000;
 
-/** The numbers of the last writes to a collection; -1: none. */
+/** The numbers of the last writes to a collection; -1 if there were none. */
 interface Writes {
   any: number;
   notAppending: number;
@@ -59,19 +62,19 @@ export class DependentWrites {
     if (this.roots.length > 0) this.roots.length = 0;
   }
 
-  /** The command uses a key. */
+  /** Notes that the command uses a key. */
   usesKey(): void {
     this.keys++;
   }
 
-  /** That key is a collection which may have pages on disk. @param root - Its entry. */
+  /** Notes that this key is a collection that may have pages on disk. @param root - Its entry. */
   usesPages(root: number): void {
     this.roots.push(root);
   }
 
   /**
-   * Call it after all keys of the command were looked up.
-   * @param isAwaited - Clients wait for one of the keys.
+   * Call after all of the command's keys have been looked up.
+   * @param isAwaited - True if clients are blocked on one of the keys.
    * @throws StrongroomError if the command may reach a page that cannot be read.
    */
   endCommand(spec: CommandSpec, parsed: unknown, isAwaited: boolean): void {
@@ -82,7 +85,7 @@ export class DependentWrites {
     const isIndependent =
       independentGroups.has(spec.group ?? "") || independentNames.has(spec.name);
     const isAppending = spec.preload.appends?.(parsed) === true;
-    // A change of one key decides what a command does with the others.
+    // A change to one key can determine what a command does with the others.
     const followsOtherKeys = this.keys > 1 && (this.commands > 1 || this.pending.writes > 0);
     const isUnforeseen =
       spec.runsScripts || spec.waits?.target !== undefined || spec.name === "spop";
@@ -106,7 +109,7 @@ export class DependentWrites {
     this.wait = all.map((key) => Buffer.from(key));
   }
 
-  /** True if a change of the collection that is not applied yet can move the command. */
+  /** True if a pending change to the collection can move the command to another page. */
   private follows(id: string, isAppending: boolean): boolean {
     const onlyAppended = this.requested.get(id);
     if (onlyAppended !== undefined && !(onlyAppended && isAppending)) return true;
@@ -115,7 +118,7 @@ export class DependentWrites {
     return last !== undefined && (isAppending ? last.notAppending : last.any) >= written - writes;
   }
 
-  /** The request will be the next write. */
+  /** Records that the request will be the next write. */
   accept(): void {
     const { submitted, requested } = this;
     const { written, writes } = this.pending;

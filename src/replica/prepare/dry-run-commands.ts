@@ -1,8 +1,8 @@
 /**
  * Runs the commands of a script without changing anything, before the script is proposed. It finds
  * and loads the records that the script needs, whose keys are often not among its arguments. The
- * script sees the old values of keys that it has changed itself, so it may take another way than
- * later in the log.
+ * script sees the old values of keys that it has changed itself, so it may take a different path
+ * when its entry is applied.
  * @module
  */
 
@@ -16,7 +16,7 @@ import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { findCallable } from "../../state/machine/callable.ts";
 import type { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 
-/** A loop that waits for its own changes does not end here. */
+/** Needed because a loop that waits for its own changes never finishes in a dry run. */
 const dryRunFuel = 20_000_000;
 
 /** Loads the records for one command. @throws StrongroomError if one cannot be read. */

@@ -2,11 +2,11 @@
  * Checks all pages of a collection for a write whose dry run may not find the pages that it needs.
  * A dry run sees the data without the writes in flight, and without the earlier commands of its
  * transaction or script. Hazard: these can move the write to any page of the collection, and a
- * corrupted page that a logged write meets cannot become an error reply.
+ * corrupted page that a logged write encounters cannot become an error reply.
  *
- * A collection with a corrupted page therefore takes only writes whose dry run is exact. The check
- * keeps no page in memory, and takes a bounded share of the time. For a very large collection it
- * continues with later writes. docs/decisions/0080-load-before-propose.md.
+ * A collection with a corrupted page therefore accepts only writes whose dry run is exact. The
+ * check keeps no page in memory, and takes a bounded share of the time. For a very large collection
+ * it continues with later writes. See docs/decisions/0080-load-before-propose.md.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
@@ -15,7 +15,7 @@ import { collectionOffset, nextPageOffset } from "../../state/keyspace/pages/roo
 import { ResidentPages } from "../../state/keyspace/resident/page-store.ts";
 import type { ResidentSet } from "../../state/keyspace/resident/resident.ts";
 
-/** The share of the time for checks, and the most of it that can be saved up. */
+/** The share of time spent on checks, and the maximum time that can be saved up. */
 const timeShare = 1 / 32;
 const savedMsMax = 250;
 /** A page can be corrupted at any time, so a collection is checked again, in short steps. */
@@ -29,10 +29,10 @@ const pagesPerLook = 16;
 const collectionsMax = 10_000;
 
 interface Progress {
-  /** The next page. The check goes down from the newest one, and stays at a corrupted one. */
+  /** The next page. The check runs from the newest page downwards, and stops at a corrupted one. */
   page: number;
   isCorrupted: boolean;
-  /** Monotonic time at which the last pass has ended; null during the first one. */
+  /** Monotonic time at which the last pass finished; null during the first one. */
   endedMs: number | null;
 }
 
@@ -107,7 +107,9 @@ export class PageCheck {
     progress.page--;
   }
 
-  /** Lets the write wait for the next pages too, because each miss is noted for the fetch. */
+  /**
+   * Makes the write wait for the next pages as well, because each miss is recorded for the fetch.
+   */
   private fetchBelow(first: number): void {
     this.savedMs -= fetchMs;
     for (let page = first - 1; page > 0 && page > first - fetchedPages; page--)

@@ -1,11 +1,12 @@
 /**
  * Prepares a write before it is proposed. Once a write is in the log, every replica must apply it
  * and give the same reply, so an unreadable record would halt the node. Here the write only fails
- * for one client, and nothing has changed yet.
- * Hazard: one corrupted record and one ordinary write could stop the whole node.
+ * for one client, and nothing has changed yet. Hazard: one corrupted record and one ordinary write
+ * could stop the whole node.
  *
  * The parts of this folder, in the order in which a write meets them:
- * - `admission.ts` and `shared-space.ts` refuse it if the node does not lead, or has no room.
+ * - `admission.ts` and `shared-space.ts` refuse it if the node is not the leader or is out of
+ *   space.
  * - `plan.ts` decides whether it is proposed at once, after loading its keys, or after a dry run.
  * - This file loads the keys and performs the dry run, which executes the command without changing
  *   anything. The dry run loads the pages of large collections, and measures work and changes.
@@ -25,7 +26,8 @@
  * - Preparation changes no replicated state, and a refused request leaves no notes behind.
  * - A request that a limit could stop halfway is refused here.
  * - A write that relies on resident pages without reading them marks its batch with `keeps`.
- * docs/decisions/0080-load-before-propose.md.
+ *
+ * See docs/decisions/0080-load-before-propose.md.
  * @module
  */
 
@@ -88,19 +90,21 @@ import {
 } from "./plan.ts";
 import { ServedWaiters } from "./served-waiters.ts";
 
-/** A write is applied within this time. The decision must stay valid as long. */
+/** Maximum time until a write is applied. The decision must remain valid for that long. */
 const applyMsMax = 60_000;
-/** While all records are in memory, a dry run may end after so many units: a few milliseconds. */
+/**
+ * While all records are in memory, a dry run may stop after this many units (a few milliseconds).
+ */
 const briefUnitsMax = 500_000;
-/** A request keeps so many bytes of its records in memory, however full that is. */
+/** A request keeps at least this many bytes of its records resident, even if memory is full. */
 const keptBytesMin = 4 << 20;
-/** Room for the names and records beside a value of the greatest size. */
+/** Allowance for names and records in addition to a value of the maximum size. */
 const overheadShare = 1 / 512;
-/** The parts of the budget for the dry run of a transaction, and for those of its scripts. */
+/** Shares of the budget for the dry run of a transaction, and for the dry runs of its scripts. */
 const transactionShare = 1 / 2;
 const scriptsShare = 1 / 8;
 
-/** Tracks submitted writes that were not applied yet. */
+/** Tracks submitted writes that have not been applied yet. */
 export interface PendingWrites extends Pending {
   /** Marks the open batch: it may contain a SWAPDB. */
   swaps(): void;
@@ -110,7 +114,7 @@ export interface PendingWrites extends Pending {
   readonly swapping: number;
   /** The estimate of the open batch. */
   readonly changeEstimate: ChangeEstimate;
-  /** Adds to it, and begins a new batch first if the open one would get too large. */
+  /** Adds to the estimate, but first starts a new batch if the open one would become too large. */
   expect(bytes: number, units: number): void;
 }
 
@@ -122,10 +126,10 @@ export class WritePreloader implements KeyPreload {
   private readonly waiting: WaitingQueue;
   /** Destinations of waiting clients that were looked up for the current write. */
   private readonly targets = new Set<string>();
-  /** Keys of the current write for which clients wait. */
+  /** Keys of the current write on which clients are blocked. */
   private readonly awaited: Place[] = [];
   private readonly served: ServedWaiters;
-  /** The most elements that the current write may add to a list. */
+  /** Maximum number of elements that the current write may add to a list. */
   private addedMax = 0;
   private nowMs = 0;
   readonly dryRun: DryRunKeyspace;
@@ -133,11 +137,11 @@ export class WritePreloader implements KeyPreload {
   private readonly whole: WholeCollections;
   private readonly dependent: DependentWrites;
   limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits };
-  /** Work of the dry runs since the engine has reset it. */
+  /** Units of dry-run work since the engine last reset this counter. */
   turnUnits = 0;
-  /** Counts the dry run of the current request. */
+  /** Meters the dry run of the current request. */
   private readonly budget = new Budget();
-  /** True if the current write may pass or copy whole values. */
+  /** True if the current write may scan or copy whole values. */
   private isWide = false;
   private readonly sizes: WriteSizes = {
     argumentCount: 0,
@@ -224,7 +228,7 @@ export class WritePreloader implements KeyPreload {
   }
 
   /**
-   * Accepts a script or a short write without a look at its keys, if all records are in memory.
+   * Accepts a script or a short write without looking up its keys, if all records are in memory.
    * @returns false if `load` is necessary.
    */
   skips(spec: CommandSpec, parsed: unknown, args: Args): boolean {
@@ -237,7 +241,7 @@ export class WritePreloader implements KeyPreload {
     return true;
   }
 
-  /** As `load`, for a transaction, also for its watched keys. @throws CommandError */
+  /** Like `load`, for a transaction and its watched keys. @throws CommandError */
   loadMany(commands: readonly QueuedCommand[], watches: readonly Watch[], nowMs: number): void {
     const writes = commands.filter(({ spec }) => isWrite(spec)) as readonly Write[];
     const bytes = writes.reduce((sum, { args }) => sum + argumentBytes(args), 0);
@@ -282,7 +286,7 @@ export class WritePreloader implements KeyPreload {
     });
   }
 
-  /** Forgets what a refused write has noted. @returns the error for its client. */
+  /** Discards the notes of a refused write. @returns the error for its client. */
   private refusal(error: unknown, prefix: string): unknown {
     this.dryRun.renamed.forgetRequest();
     this.dryRun.changes.forgetRequest();
@@ -291,7 +295,7 @@ export class WritePreloader implements KeyPreload {
 
   /**
    * Begins a request.
-   * @param share - The part of the budget that it may use.
+   * @param share - The share of the budget that it may use.
    * @returns the budget that `end` must restore: a request may arrive while an entry is applied.
    */
   private begin(nowMs: number, share: number, bytes: number): Budget {
@@ -364,12 +368,12 @@ export class WritePreloader implements KeyPreload {
   /** Refuses the whole request if a string would reject one of its writes as too long. */
   private admitString(length: number): void {
     const bytesMax = this.limits.memory.requestChangeMax;
-    // Above the limit of all nodes, the command gives the error of Redis.
+    // Above the limit that applies to all nodes, the command itself returns Redis's error.
     if (length > bytesMax && length <= stringBytesMax)
       throw new StrongroomError("STRING_TOO_LONG", `at most ${bytesMax} bytes`);
   }
 
-  /** Loads what the write makes other commands need. */
+  /** Loads the records that other commands will need as a result of the write. */
   private loadAfter(spec: CommandSpec, args: Args): void {
     if (this.sizes.pagedEntry !== 0) {
       const wakes = spec.group !== "stream" || spec.preload.wakes === true;
@@ -419,7 +423,9 @@ export class WritePreloader implements KeyPreload {
     return this.resident.holds === "all" && this.memory.hasRoom;
   }
 
-  /** As `run`, but a long write counts with the most that the sizes of its keys allow. */
+  /**
+   * Like `run`, but a long write stops early and is charged the maximum that its key sizes allow.
+   */
   private runBriefly(spec: CommandSpec, args: Args, db: number): void {
     const { budget } = this;
     const { namedBytes } = this.sizes;
@@ -466,7 +472,10 @@ export class WritePreloader implements KeyPreload {
     if (budget.reached?.limit === "COMMAND_CHANGES_TOO_MUCH") throw budget.reached;
   }
 
-  /** Loads what the clients will read that the write wakes. One client of each group is enough. */
+  /**
+   * Loads the records that the clients woken by the write will read. One client per group is
+   * enough.
+   */
   private loadForWaiting(): void {
     const { awaited, contexts, databases, waiting } = this;
     databases.nowMs = this.nowMs;
@@ -583,7 +592,7 @@ export class WritePreloader implements KeyPreload {
     if (id === 0) return;
     const pagesBytes = allPagesBytes(resident.entries, id);
     this.sizes.namedBytes += resident.entries.valueLength(id) + pagesBytes;
-    // The copy of a timed hash needs pages of the index of such hashes.
+    // Copying a hash with expiring fields needs pages from the index of such hashes.
     const isTimed = (resident.entries.flags(id) & flag.timed) !== 0;
     // The gaps of a long string have no pages, but BITOP fills them.
     const isLong = (resident.entries.flags(id) & flag.type) === typeLongString;

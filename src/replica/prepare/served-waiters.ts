@@ -1,6 +1,7 @@
 /**
- * Finds the clients in BLMOVE that a write may serve. Their destinations must be loaded before the
- * write is proposed. Hazard: thousands of workers may wait for one list, and a push serves one.
+ * Finds the clients blocked in BLMOVE that a write may serve. Their destinations must be loaded
+ * before the write is proposed. Hazard: thousands of workers may wait for one list, while a push
+ * serves only one.
  * @module
  */
 import { Queue } from "../../base/queue.ts";
@@ -8,7 +9,7 @@ import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
 import type { Line } from "../../state/machine/waiting/queue.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 
-/** The elements that pending writes may give to a line. */
+/** The elements that pending writes may deliver to a line of blocked clients. */
 interface Promised {
   readonly writes: Queue<{ readonly write: number; readonly elements: number }>;
   elements: number;
@@ -27,7 +28,7 @@ export class ServedWaiters {
   /**
    * Calls `load` with each destination that the next write may need, unless a pending write has
    * loaded it.
-   * @param elements - The most that the write adds to the list.
+   * @param elements - The maximum number of elements that the write adds to the list.
    */
   each(line: Line, elements: number, load: (target: Buffer) => void): void {
     const { writes, written } = this.pending;

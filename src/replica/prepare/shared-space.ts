@@ -1,7 +1,7 @@
 /**
- * Holds the writes of clients back while the shared storage of a cluster is short of space. They
- * wait before they enter a batch, so reads and the node's own entries go on. If the shortage lasts,
- * they get an error that names its cause.
+ * Holds back client writes while the cluster's shared storage is short of space. They wait before
+ * they enter a batch, so reads and the node's own entries continue. If the shortage persists, they
+ * get an error that states its cause.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -10,19 +10,19 @@ import type { Observers } from "../api/observers.ts";
 
 const waitMsMax = 5000;
 
-/** The errors of a shortage. Reads still work, and another leader would not help. */
+/** True for errors caused by a shortage. Reads still work, and another leader would not help. */
 export const shortageCodes = ["LOG_NOT_TRUNCATED", "LOG_ETCD_SPACE", "LOG_ETCD_FULL"] as const;
 
 export const isShortage = (error: unknown): boolean => isStrongroomError(error, ...shortageCodes);
 
 export class SharedSpace {
-  /** The error for writes, once they have waited long enough; else null. */
+  /** The error for writes, once they have waited long enough; otherwise null. */
   refusal: StrongroomError | null = null;
   private readonly log: ClusterLog | null;
   private readonly proposer: { readonly bytes: number };
   private readonly observers: Observers;
   private shortSinceMs: number | null = null;
-  /** Lets the writes of the front ends go on; null while they need not wait. */
+  /** Releases the writes of the front ends; null while they are not held. */
   private endHold: (() => void) | null = null;
 
   /** @param log - Null for an embedded log, which is never short of this space. */
@@ -32,20 +32,23 @@ export class SharedSpace {
     this.proposer = proposer;
   }
 
-  /** True while the storage has no room for more writes. */
+  /** True while the storage has no space for more writes. */
   get isShort(): boolean {
     const { log } = this;
     return log?.leads === true && this.proposer.bytes >= log.space.roomBytes;
   }
 
-  /** True if writes must wait. Also stops those of the other clients, until a `tick` ends it. */
+  /**
+   * True if writes must wait. Also holds the writes of all other clients until a `tick` releases
+   * them.
+   */
   holds(): boolean {
     if (this.refusal !== null || !this.isShort) return false;
     this.endHold ??= this.observers.hold("writes");
     return true;
   }
 
-  /** Lets the waiting writes go on. */
+  /** Releases the held writes. */
   release(): void {
     const { endHold } = this;
     this.endHold = null;
@@ -60,7 +63,7 @@ export class SharedSpace {
     return new StrongroomError("LOG_ETCD_SPACE", `a request of ${bytes} bytes does not fit`);
   }
 
-  /** Call it a few times per second. */
+  /** Call a few times per second. */
   tick(nowMs: number): void {
     const { log } = this;
     if (log?.leads !== true || log.space.roomBytes > 0) this.shortSinceMs = this.refusal = null;

@@ -10,12 +10,12 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 
-/** Values from this size on count once, however often a batch changes them in place. */
+/** Values of at least this size are counted once, however often a batch changes them in place. */
 const singledBytes = 64 * 1024;
 
 export class ChangeEstimate {
   bytes = 0;
-  /** Units of work of the commands that had a dry run, or that may pass a whole collection. */
+  /** Units of work of the commands that had a dry run, or that may scan a whole collection. */
   units = 0;
   /** Bytes counted for each large value, by the hash of its key. */
   private readonly large = new Map<number, number>();

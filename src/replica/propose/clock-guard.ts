@@ -1,14 +1,14 @@
 /**
- * Gives the time for log entries, and refuses if the clock is hours away from the expected time.
- * Hazard: the time of the state machine never goes back. One entry from a clock that is hours ahead
- * deletes keys that should live. One from a clock that is hours behind keeps expired keys alive for
- * hours.
+ * Provides the timestamps for log entries, and refuses if the clock is hours away from the expected
+ * time. Hazard: the time of the state machine never goes back. One entry from a clock that is hours
+ * ahead deletes keys that should live. One from a clock that is hours behind keeps expired keys
+ * alive for hours.
  *
  * A single node has no other source of time. It knows the time of its last commit. While the
  * process runs, it also knows the time since boot, which continues during suspend and ignores steps
  * of the wall clock. After a restart this second clock is of no use: if the wall clock is ahead,
- * the node may just have been off. So a gap of a day is accepted at a start, and of an hour
- * otherwise.
+ * the node may just have been off. A gap of a day is therefore accepted at startup, and a gap of an
+ * hour at other times.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";
@@ -18,20 +18,20 @@ import { SteadyClock } from "./steady-clock.ts";
 
 const hourMs = 3_600_000;
 /**
- * Largest accepted difference: behind the last commit at any time, and ahead of the time since boot
- * while the process runs.
+ * Maximum accepted skew: behind the last commit at any time, or ahead of the time since boot while
+ * the process is running.
  */
 export const clockStepMsMax = hourMs;
-/** Largest accepted time since the last commit, for the first entry of a process. */
+/** Maximum accepted time since the last commit, for the first entry of a process. */
 export const clockGapMsMax = 24 * hourMs;
-/** Smaller steps forward are accepted without a check. */
+/** Forward steps smaller than this are accepted without a check. */
 const glanceMs = 10_000;
 
 export interface ClockGuardDeps {
   readonly clock: Clock;
-  /** Greatest applied timestamp in milliseconds; 0 if there is none. */
+  /** Highest applied timestamp in milliseconds; 0 if there is none. */
   readonly machineMs: () => number;
-  /** Upper limit of the time. Default: none. */
+  /** Upper limit for the time. By default there is none. */
   readonly ceilingMs?: () => number;
   /** True if the operator trusts the clock. */
   readonly trusted: () => boolean;
@@ -45,7 +45,7 @@ export class ClockGuard implements Clock {
   private readonly deps: ClockGuardDeps;
   /** Last accepted time; 0 if none. */
   private seenMs = 0;
-  /** The last checked and accepted moment, on both clocks. */
+  /** The last time that was checked and accepted, on both clocks. */
   private wallMs = 0;
   private bootMs = 0;
   private alarmed = false;
@@ -63,7 +63,7 @@ export class ClockGuard implements Clock {
   }
 
   /**
-   * Never goes back, and never stands still.
+   * Never goes backwards, and never stalls.
    * @throws StrongroomError NODE_CLOCK_AHEAD, NODE_CLOCK_BEHIND.
    */
   nowMs(): number {

@@ -27,7 +27,7 @@ import type { EntryOpener } from "./logged-entry.ts";
 import type { PendingBatch } from "./pending-batch.ts";
 import type { EntrySealer } from "./proposer-ports.ts";
 
-/** Number of openers kept. It covers the sessions that a log usually contains. */
+/** Number of cached openers, which is enough for the sessions that a log usually contains. */
 const openersMax = 64;
 
 export class LogSession implements EntrySealer, EntryOpener {
@@ -38,7 +38,7 @@ export class LogSession implements EntrySealer, EntryOpener {
   opens = 0;
   /** The log key for new entries; 0 while the log is unencrypted. */
   keyId = 0;
-  /** Entries sealed under the current subkey, and bytes under the current key since the start. */
+  /** Entries sealed under the current subkey, and bytes under the current key since startup. */
   sealed = 0;
   sealedBytes = 0;
   /** Digest of the log up to the last sealed entry; null if all sealed entries were applied. */

@@ -11,11 +11,11 @@ import {
   readEntryHeader,
 } from "../../formats/codec/log-entry.ts";
 
-/** An entry at its final place in the log. */
+/** An entry at its final position in the log. */
 export interface CommittedEntry extends EntryHeader {
   /** Digest of the log up to and including the entry. */
   readonly digest: Uint8Array;
-  /** True for a registration, a bootstrap and a change of the keyring. They are never sealed. */
+  /** True for a registration, a bootstrap and a keyring change. They are never sealed. */
   readonly isControl: boolean;
   /** Returns the plaintext: opcode, then the body. */
   payload(): Buffer;

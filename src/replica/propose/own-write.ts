@@ -1,5 +1,5 @@
 /**
- * Proposes a write that no client sent, such as that of CONFIG SET.
+ * Proposes a write that no client sent, such as the one for CONFIG SET.
  * @module
  */
 import { ValueReply } from "../../resp/values.ts";
@@ -24,8 +24,8 @@ export async function writeOwn(
 }
 
 /**
- * Changes rows of text that all replicas share.
- * @returns false if nothing changed, because a row had another text than expected.
+ * Changes text rows that all replicas share.
+ * @returns false if nothing changed because a row did not have the expected value.
  * @throws CommandError if the node does not accept writes.
  */
 export async function writeRows(

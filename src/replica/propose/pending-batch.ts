@@ -18,17 +18,19 @@ import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import type { Client, QueuedCommand } from "../api/engine-api.ts";
 import { ChangeEstimate } from "./change-estimate.ts";
 
-/** Room for the opcode in front of the batch. */
+/** Space for the opcode in front of the batch. */
 const headroom = 1;
 const smallestBytes = 64 * 1024;
 /** The pool does not keep larger buffers. */
 const bytesKept = 4 << 20;
 const batchesKept = 8;
 
-/** A transaction in a batch. It has all commands; the log entry contains only the writes. */
+/**
+ * A transaction in a batch. It holds all commands, whereas the log entry contains only the writes.
+ */
 export interface PendingTransaction {
   readonly commands: readonly QueuedCommand[];
-  /** Place in `commands` that runs next. */
+  /** Index in `commands` of the next command to run. */
   next: number;
 }
 
@@ -36,7 +38,7 @@ export interface PendingTransaction {
 export interface PendingControl {
   /** Set if the entry opens this session, with sequence number 0. */
   readonly opens: bigint | null;
-  /** Makes the payload, which authenticates the entry's place in the log. */
+  /** Builds the payload, which authenticates the entry's position in the log. */
   readonly build: (session: bigint, seq: number, previous: Uint8Array) => Buffer;
   /** Called when the entry was applied, before anything else is proposed. */
   readonly applied: () => void;
@@ -57,12 +59,15 @@ export class PendingBatch {
   /** The client of command n; null for commands of the node itself. */
   readonly clients: (Client | null)[] = [];
   readonly transactions = new Map<number, PendingTransaction>();
-  /** Commands to measure, in order: place, opcode, name, and the calls for which they stand. */
+  /**
+   * Commands to time, in order: their position, opcode and name, and how many calls each
+   * represents.
+   */
   readonly timed: number[] = [];
   readonly timedCodes: number[] = [];
   readonly timedNames: string[] = [];
   readonly timedCalls: number[] = [];
-  /** Commands outside transactions whose outcome the audit log records, by place. */
+  /** Commands outside transactions whose outcome the audit log records, by position. */
   readonly audited = new Map<number, AuditedWrite>();
   /** Time of the append to the log, on the monotonic clock. */
   sentMs = 0;
@@ -109,7 +114,8 @@ export class PendingBatch {
   }
 
   /**
-   * Adds the deletion of those of the keys that have expired. The caller counts the command.
+   * Adds a command that deletes whichever of these keys have expired. The caller counts the
+   * command.
    * @returns its size in bytes.
    */
   addExpired(db: number, keys: readonly Buffer[], code = expireCode): number {

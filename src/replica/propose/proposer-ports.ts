@@ -1,5 +1,6 @@
 /**
- * The parts of a group that the proposer needs: the sealer of entries, the applier, log and clock.
+ * The parts of a group that the proposer needs: the entry sealer, the applier, the log and the
+ * clock.
  * @module
  */
 import type { Clock } from "../../base/ports.ts";
@@ -22,11 +23,11 @@ export interface EntrySealer {
   seal(batch: PendingBatch, log: ReplicatedLog): Buffer;
 }
 
-/** Takes the batches of the proposer once their outcome is known. */
+/** Receives the proposer's batches once their outcome is known. */
 export interface Applier {
   /** Called before the first batch of a session is proposed, and possibly again later. */
   entered(session: bigint): void;
-  /** Takes a batch that is durable. Applies it, then calls `release`. */
+  /** Applies a durable batch, then calls `release`. */
   committed(batch: PendingBatch, index: number): void;
   /** Answers a batch that is not in the log and never will be. */
   failed(batch: PendingBatch, error: Error): void;
@@ -34,7 +35,7 @@ export interface Applier {
   readonly settling: boolean;
 }
 
-/** Sees the entries that this node appends, for the backup. */
+/** Observes the entries that this node appends, for the backup. */
 export interface EntryTap {
   /** @param entry - Valid only during the call. @param timeMs - The machine's time after it. */
   sent(batch: object, entry: Buffer, timeMs: number): void;
@@ -44,7 +45,7 @@ export interface EntryTap {
 
 export interface ProposerDeps {
   readonly log: ReplicatedLog;
-  /** Throws while the clock is implausible. Nothing is proposed then. */
+  /** Throws while the clock is implausible, so that nothing is proposed. */
   readonly clock: Clock;
   readonly sealer: EntrySealer;
   readonly applier: Applier;
@@ -58,6 +59,6 @@ export interface ProposerDeps {
   /** Runs a function at the end of this tick of the event loop. */
   readonly defer: (run: () => void) => void;
   readonly probe: CommandProbe;
-  /** The limits of each request of a new batch. */
+  /** The limits for each request in a new batch. */
   readonly settings: RequestLimits;
 }

@@ -30,13 +30,13 @@ const batchBytesMax = 960 << 10;
  * nodes rely on this bound: an entry with that many successors in its session was finished.
  */
 const inFlightMax = droppedEntriesMax;
-/** Most bytes on their way to the disk. A larger entry goes alone, so large values wait. */
+/** Maximum bytes in flight to the disk. A larger entry is sent alone, so large values wait. */
 const sentBytesMax = 32 << 20;
 /** Limit for the estimated change of all unapplied batches together. */
 const growthMax = 128 << 20;
-/** A batch that comes back more often is answered with an error, because something is wrong. */
+/** Maximum number of retries for a batch. More would indicate a fault, so the batch then fails. */
 const returnsMax = 8;
-/** Greatest logical part of a timestamp. */
+/** Maximum logical part of a timestamp. */
 const logicalMax = 0xffff;
 
 export class Proposer {
@@ -54,14 +54,16 @@ export class Proposer {
   private readonly pool = new BatchPool();
   private open: PendingBatch;
   private readonly queue: PendingBatch[] = [];
-  /** The batches whose append has not ended, in order. */
+  /** The batches whose append has not completed, in order. */
   private readonly sent: PendingBatch[] = [];
   private readonly appended: AppendDone = (error, index) => {
     const batch = this.sent.shift();
-    // A log that is being closed may still refuse a batch that was given up.
+    // A log that is being closed may still refuse a batch that was abandoned.
     if (batch !== undefined) this.completed(batch, error, index);
   };
-  /** Number of entries that are not durable yet, and that are not released yet. */
+  /**
+   * Number of entries that are not durable yet, and number of entries that are not released yet.
+   */
   private inFlight = 0;
   private held = 0;
   private sentBytes = 0;
@@ -71,7 +73,7 @@ export class Proposer {
   private keeping = 0;
   /** Number of commands in unreleased batches. */
   writes = 0;
-  /** Number of all commands so far. */
+  /** Total number of commands submitted. */
   written = 0;
   /** Estimated change of all unreleased batches. */
   private growing = 0;
@@ -99,7 +101,7 @@ export class Proposer {
 
   /** Continues with the next sequence number of the session. */
   restart(): void {
-    assert(this.inFlight === 0, "the session changed under entries in flight");
+    assert(this.inFlight === 0, "the session changed while entries were in flight");
     const { sealer, applier } = this.deps;
     this.nextSeq = sealer.restart() + 1;
     if (sealer.session !== 0n) applier.entered(sealer.session);
@@ -126,8 +128,8 @@ export class Proposer {
   }
 
   /**
-   * Adds the estimate of the next request. If it does not fit beside the earlier requests, it goes
-   * to a new batch, so that the state machine refuses none of them.
+   * Adds the estimate of the next request. If it does not fit alongside the earlier requests, it
+   * goes to a new batch, so that the state machine refuses none of them.
    */
   expect(bytes: number, units: number): void {
     const { growth, keeps, swaps } = this.open;
@@ -178,7 +180,9 @@ export class Proposer {
     return this.keeping > 0 && this.writes > 0;
   }
 
-  /** Proposes to delete those of the keys that have expired. `code`: another kind of removal. */
+  /**
+   * Proposes deleting whichever of these keys have expired. `code` selects another kind of removal.
+   */
   expire(db: number, keys: readonly Buffer[], code?: number): void {
     if (!this.open.expires) this.expiring++;
     this.added(this.open, null, this.open.addExpired(db, keys, code));
@@ -241,7 +245,7 @@ export class Proposer {
       if (this.holding) this.preferControl();
       const batch = this.queue[0];
       if (batch === undefined) break;
-      // A control entry may change keys and the session. So it waits until all earlier entries are
+      // A control entry may change keys and the session, so it waits until all earlier entries are
       // released, and until the effects of the last control entry are durable.
       if (batch.control !== null && (this.held > 0 || this.deps.applier.settling)) break;
       if (this.inFlight > 0 && this.sentBytes + batch.counted > sentBytesMax) break;
@@ -253,7 +257,7 @@ export class Proposer {
     if (this.quiet) this.idle();
   }
 
-  /** Limits the unflushed data, which must fit into one run, also after a restart. */
+  /** Limits the unflushed data, which must fit into one run, even after a restart. */
   private waits(batch: PendingBatch): boolean {
     const growing = this.growing + batch.growth.bytes;
     return this.deps.flusher.backpressure || (this.growing > 0 && growing > growthMax);
@@ -321,8 +325,8 @@ export class Proposer {
 
   /**
    * Returns the batch of an entry that the log delivers, if this process proposed it and does not
-   * know its outcome yet. The caller applies it as after `committed`. Somebody else can copy
-   * session and sequence number, so only the digest identifies the entry.
+   * know its outcome yet. The caller applies it as after `committed`. An attacker can copy the
+   * session and the sequence number, so only the digest identifies the entry.
    */
   take({ digest }: { readonly digest: Uint8Array }): PendingBatch | null {
     const batch = this.sent[0];
@@ -360,9 +364,9 @@ export class Proposer {
   }
 
   /**
-   * Keeps a no-op batch, to propose it again under a new number. A plaintext batch is a no-op if it
-   * lands behind the log cutover. The batches after it then follow a gap in the numbers. Nothing of
-   * them was applied or answered. `release` must follow.
+   * Keeps a no-op batch in order to propose it again under a new sequence number. A plaintext batch
+   * is a no-op if it lands after the log cutover, and the later batches then follow a gap in the
+   * sequence. None of them has been applied or answered. `release` must follow.
    * @returns false if the batch must be answered with an error instead.
    */
   retry(batch: PendingBatch, admission: Admission): boolean {
@@ -397,24 +401,29 @@ export class Proposer {
     this.pump();
   }
 
-  /** Lets everything except control entries wait, while the node registers as the leader. */
+  /** Holds everything except control entries while the node registers as the leader. */
   hold(on: boolean): void {
     this.holding = on;
     this.pump();
   }
 
-  /** Moves the first control entry before the batches that wait. */
+  /** Moves the first control entry ahead of the waiting batches. */
   private preferControl(): void {
     const at = this.queue.findIndex(({ control }) => control !== null);
     if (at > 0) this.queue.unshift(...this.queue.splice(at, 1));
   }
 
-  /** After a leadership, `take` finds the batches that are in the log; `giveUp` ends the others. */
+  /**
+   * After leadership is lost, `take` finds the batches that are in the log, and `giveUp` fails the
+   * others.
+   */
   get hasOpenOutcomes(): boolean {
     return this.sent.length > 0;
   }
 
-  /** Answers the batches with an open outcome. Call it once they can never be in the log. */
+  /**
+   * Fails the batches whose outcome is unknown. Call only once they can no longer reach the log.
+   */
   giveUp(error: Error): void {
     for (const batch of this.sent.splice(0)) {
       this.removeBytes(batch);
@@ -424,13 +433,13 @@ export class Proposer {
     }
   }
 
-  /** Monotonic time of the oldest append with an open outcome; Infinity: none. */
+  /** Monotonic time of the oldest append with an unknown outcome; Infinity if there is none. */
   get oldestMs(): number {
     return this.sent[0]?.sentMs ?? Infinity;
   }
 
   /**
-   * Closes the connections that wait for a write. It may still be executed.
+   * Closes the connections that are waiting for a write, which may still be executed.
    * @param refusal - If given, writes that were not appended yet are dropped and get this error.
    */
   abandon(refusal?: Error): void {

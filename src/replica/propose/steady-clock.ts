@@ -1,14 +1,15 @@
 /**
- * The system clock, without its steps back. After such a step, time continues on the monotonic
- * clock, slightly slower, until the system clock has caught up. Hazard: if time stood still for as
- * long as the step, a lock with a TTL of a second would be held for that long.
+ * The system clock, with backward steps smoothed out. After such a step, time continues on the
+ * monotonic clock, slightly slower, until the system clock has caught up. Hazard: if time stopped
+ * for the length of the step, a lock with a TTL of a second would be held for that long.
  * @module
  */
 import type { Clock } from "../../base/ports.ts";
 
 /**
- * Speed after a step back, as a share of real time. It is below 1, so that the system clock can
- * catch up: 10 minutes take 160 minutes. A TTL lasts at most a fifteenth longer meanwhile.
+ * Speed after a backward step, relative to real time. It is below 1 so that the system clock can
+ * catch up, which takes 160 minutes for a 10-minute step. During that time a TTL lasts at most a
+ * fifteenth longer.
  */
 const speedMin = 15 / 16;
 
@@ -16,12 +17,15 @@ export class SteadyClock implements Clock {
   private readonly clock: Clock;
   private readonly machineMs: () => number;
   private readonly ceilingMs: () => number;
-  /** A time that was in use, with its fraction, and its moment on the monotonic clock. */
+  /**
+   * A previously returned time, including its fraction, and the monotonic time at which it was
+   * read.
+   */
   private baseMs = 0;
   private baseMonotonicMs = 0;
 
   /**
-   * @param machineMs - Greatest applied timestamp in milliseconds; 0 if there is none.
+   * @param machineMs - Highest applied timestamp in milliseconds; 0 if there is none.
    * @param ceilingMs - Upper limit, unless the state machine is ahead of it.
    */
   constructor(clock: Clock, machineMs: () => number, ceilingMs: () => number = () => Infinity) {

@@ -15,21 +15,21 @@ import { BackgroundFetch, wantAll } from "./background-fetch.ts";
 import { FieldExpiry } from "./field-expiry.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
-/** Entries and index slots checked in one step. */
+/** Number of entries and index slots checked in one step. */
 const residentStep = 20_000;
 const storeStep = 500;
 const storeStepsMax = 100;
-/** Keys proposed in one step. Those of the store are read from the disk first. */
+/** Number of keys proposed in one step. Keys in the store are read from disk first. */
 const residentKeysMax = 4000;
 const storeKeysMax = 1000;
 /** A step that finds at least this many keys is followed by another one soon. */
 const manyKeys = 50;
 /** Weight of the newest step in `stalePercent`, as in Redis. */
 const newShare = 0.05;
-/** A key visited so many visits ago no longer counts much in the average lifetime. */
+/** Number of visits after which a key has little weight in the average lifetime. */
 const visitsMax = 4096;
 
-/** Proposes to delete those of the keys that have expired. */
+/** Proposes deleting whichever of these keys have expired. */
 export interface ExpiryProposer {
   expire(db: number, keys: readonly Buffer[], code?: number): void;
 }
@@ -40,7 +40,7 @@ export class ExpiryCycle {
   readonly lifetimes = new Lifetimes();
   /** Steps that found `storeKeysMax` expired keys, and probably left some. */
   limited = 0;
-  /** Moving average of the expired part of the visited keys with an expiry, in percent. */
+  /** Moving average of the percentage of visited keys with an expiry that had expired. */
   stalePercent = 0;
   private alive = 0;
   private readonly databases: Databases;
@@ -89,8 +89,8 @@ export class ExpiryCycle {
   }
 
   /**
-   * Proposes to delete all keys that have expired at `nowMs`, a part in each step. A key that
-   * leaves the resident set meanwhile is in the store, so the store comes last.
+   * Proposes deleting all keys that have expired by `nowMs`, a few in each step. A key that leaves
+   * the resident set in the meantime is in the store, so the store is scanned last.
    */
   *pass(nowMs: number): Generator<void> {
     const { entries } = this.databases.resident;
@@ -104,7 +104,7 @@ export class ExpiryCycle {
         this.propose(found);
         isLast = this.hand >= entries.top;
       }
-      // The first round of the store begins anywhere.
+      // The first pass over the store begins at an arbitrary position.
       for (let ends = 0; ends < 2; yield) {
         const found = new Map<number, Buffer[]>();
         const due: Buffer[] = [];
@@ -214,7 +214,7 @@ function add(
   keys.push(Buffer.from(buffer.subarray(start, end)));
 }
 
-/** Moving averages of the time that is left for the visited keys, for INFO keyspace. */
+/** Moving averages of the visited keys' remaining TTL, for INFO keyspace. */
 export class Lifetimes {
   /** By keyspace id. */
   private readonly averages = new Map<number, { ms: number; visits: number }>();
@@ -234,7 +234,7 @@ export class Lifetimes {
     return Math.round(this.averages.get(keyspace)?.ms ?? 0);
   }
 
-  /** Forgets the keyspaces that no database uses any more. */
+  /** Forgets the keyspaces that are no longer used by any database. */
   keep(live: Uint32Array): void {
     if (this.averages.size <= live.length) return;
     for (const keyspace of this.averages.keys())

@@ -1,12 +1,12 @@
 /**
  * Keeps the disk reads of the node's own work off the main thread. The work first looks at its
- * records, and is put off while other threads fetch them. docs/decisions/0114-cold-reads.md.
+ * records, and is deferred while other threads fetch them. See docs/decisions/0114-cold-reads.md.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Fetcher, Store } from "../../storage/store/store.ts";
 
-/** After so many fetches the work runs in any case. A tree needs one for each level. */
+/** Maximum number of fetches before the work runs regardless. A tree needs one per level. */
 const roundsMax = 8;
 
 /** A `look` at the records with these physical keys. */
@@ -24,7 +24,8 @@ export class BackgroundFetch {
   }
 
   /**
-   * @param look - Reads or wants the records, and changes nothing. The work reports its errors.
+   * @param look - Reads or requests the records without changing anything. Errors are left for the
+   *   work to report.
    * @param resume - Called in a later tick if this call has begun a fetch.
    * @returns true if the work may run now. Otherwise ask again later.
    */

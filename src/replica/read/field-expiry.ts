@@ -1,16 +1,16 @@
 /**
- * Active expiry of the fields of hashes: finds hashes with due fields in their index, loads their
- * pages, and proposes the removal. It also walks the whole index slowly, because the index keeps
- * the name of a deleted hash until an entry removes it.
+ * Active expiry of hash fields: finds hashes with expired fields in their index, loads their pages,
+ * and proposes the removal. It also walks the whole index slowly, because the index keeps the name
+ * of a deleted hash until an entry removes it.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { removedFieldsMax } from "../../state/keyspace/timed-hashes.ts";
 
-/** Hashes that one step proposes. */
+/** Number of hashes that one step proposes. */
 const dueMax = 500;
-/** Members of the index that one step checks: usually, and in `pass`. */
+/** Number of index members that one step checks, normally and in `pass`. */
 const walked = { slowly: 4, completely: 500 } as const;
 /** Bytes of the names in one proposal. A single name may be longer. */
 const namesBytesMax = 1 << 20;
@@ -44,7 +44,10 @@ export class FieldExpiry {
       this.reading(nowMs, () => timedHashes.isStale(member));
   }
 
-  /** Proposes to remove all fields that are due at `nowMs`, and the names of all deleted hashes. */
+  /**
+   * Proposes to remove all fields that have expired by `nowMs`, and the names of all deleted
+   * hashes.
+   */
   *pass(nowMs: number): Generator<void> {
     while (this.proposeDue(nowMs) > 0) yield;
     this.cursor = 0n;

@@ -18,14 +18,14 @@ import type { Store, VisitRoot } from "../../storage/store/store.ts";
 import type { RecordLoader } from "./record-loader.ts";
 import { countKeys, EntriesByPhysical, eachName, hasPhysical, isAlive } from "./resident-keys.ts";
 
-/** RANDOMKEY tries this often to find an unexpired key, as in Redis. */
+/** Maximum attempts of RANDOMKEY to find an unexpired key, as in Redis. */
 const randomAttempts = 100;
 
 /** Units of work: for a key whose record is read, for a step of a scan, and for an index slot. */
 const nameUnits = 150;
 const stepUnits = 20_000;
 const slotUnits = 2;
-/** So many entries are counted in the time of one keyed hash. */
+/** Number of entries that can be counted in the time that one keyed hash takes. */
 const entriesPerMark = 64;
 /** Keys that one step of `unexpired` visits. */
 const stepKeys = 10_000;
@@ -51,7 +51,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     this.deps = deps;
   }
 
-  /** Called once, because databases, flusher and catalog need each other. */
+  /** Called once, because the databases, the flusher and the catalog depend on each other. */
   attach(databases: Databases, flusher: Flushing): void {
     this.databases = databases;
     this.flusher = flusher;
@@ -65,7 +65,9 @@ export class NodeKeyCatalog implements KeyCatalog {
     return (this.flusher as Flushing).flushing;
   }
 
-  /** Charges a read of this node. A script in the log pays prices that all replicas share. */
+  /**
+   * Charges a local read. A script in the log instead pays costs that are the same on all replicas.
+   */
   private charge(units: number): void {
     if (!this.data.isScripted) this.data.budget.charge(units);
   }
@@ -116,7 +118,7 @@ export class NodeKeyCatalog implements KeyCatalog {
       entries.setFlags(id, entries.flags(id) & ~(flag.countedPresent | flag.countedDeleted));
   }
 
-  /** The counts by keyspace. Null if records are only on disk, or if marks take less time. */
+  /** The counts by keyspace. Null if records are only on disk, or if marking is faster. */
   private countInMemory(): ReturnType<typeof countKeys> | null {
     const { holds, entries, dirty } = this.data.resident;
     const unflushed = this.flushing.length + dirty.view.length;

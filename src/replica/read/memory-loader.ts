@@ -1,7 +1,7 @@
 /**
  * Loads all records into memory, if they fit. A script can read any key, so each script runs twice
- * while some records are only on disk (../prepare/preload.ts). Each of these scripts also loads
- * a few records here. After the last one, scripts run once.
+ * while some records are only on disk (../prepare/preload.ts). Each such script also loads a few
+ * more records here, and once all are loaded, scripts run only once.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
@@ -12,11 +12,11 @@ import type { Store } from "../../storage/store/store.ts";
 import { BackgroundFetch, wantAll } from "./background-fetch.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
-/** Records that one call loads. */
+/** Number of records that one call loads. */
 const stepRecords = 16;
-/** Loading ends above this share of the limit, before it evicts records that are in use. */
+/** Loading stops above this share of the limit, before it evicts records that are in use. */
 const shareMax = 0.75;
-/** Calls after a failure before the next attempt. */
+/** Number of calls to skip after a failure, before the next attempt. */
 const pauseSteps = 100_000;
 
 export interface MemoryLoaderDeps {
@@ -74,7 +74,7 @@ export class MemoryLoader {
       if (record === null || !databases.isLive(record.keyspace)) return true;
       const keyspace = record.type === typePage ? record.keyspace | pageBit : record.keyspace;
       const name = Buffer.from(record.buffer.subarray(record.keyStart, record.valueStart));
-      // Expired keys are loaded, too: the time of a script may be earlier.
+      // Expired keys are also loaded, because a script's time may be earlier.
       databases.resident.lookup(keyspace >>> 0, name, 0, name.length, 0);
       return true;
     } catch (error) {

@@ -1,7 +1,7 @@
 /**
  * Finds the records that commands will probably need, without running them: those of their keys,
- * and the pages of the members that they name. The store's fetcher notes those that are on the
- * disk, so that it reads them together. A wrong guess only costs a read.
+ * and the pages of the members that they name. The store's fetcher records the ones that are on
+ * disk, so that it can read them together. A wrong guess only costs a read.
  * @module
  */
 import { accessOf } from "../../state/acl/refusal.ts";
@@ -22,13 +22,13 @@ const memberPlaces = new Map<string, readonly [first: number, step: number]>([
   ["zincrby", [2, 2]],
 ]);
 
-/** The keys of a command; none if its arguments are wrong. */
+/** The keys of a command; none if its arguments are invalid. */
 export function keysOf(spec: CommandSpec, args: Args): Buffer[] {
   const found = accessOf(spec).findKeys(args);
   return found.filter(({ at }) => at < args.count).map(({ at }) => args.bytes(at));
 }
 
-/** Call its methods between `begin` and `end` of the fetcher. They never throw. */
+/** Its methods must be called between the fetcher's `begin` and `end`. They never throw. */
 export class NamedRecords {
   private readonly databases: Databases;
   private readonly source: RecordLoader;
@@ -90,7 +90,7 @@ export class NamedRecords {
     try {
       guess();
     } catch {
-      // Mostly a record on the disk, which the fetcher has noted.
+      // This is usually a record on disk, which the fetcher has recorded.
     } finally {
       resident.budget = outer;
     }

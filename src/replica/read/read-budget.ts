@@ -1,31 +1,33 @@
 /**
  * Limits the reads of this node, which are not in the log. Hazard: the node does nothing else
  * during a read. Each read has the budget of a request, and a time limit, because no other replica
- * needs the same result. Reads that cannot be interrupted share both: those of a transaction, and
- * those that run between the writes of a log entry.
+ * needs the same result. Reads that cannot be interrupted share both limits. These are the reads of
+ * a transaction, and reads that run between the writes of a log entry.
  * @module
  */
 import type { Clock } from "../../base/ports.ts";
 import { Budget, type Deadline } from "../../state/keyspace/budget.ts";
 import { type RequestLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
 
-/** The part of a budget that a read still gets after others have used the shared one. */
+/** The share of a budget that a read still gets after others have used up the shared one. */
 const spareShare = 1 / 4096;
-/** After the shared time is over, short reads still get so much work together: about 0.1 s. */
+/**
+ * Total work that short reads may still do after the shared time limit has passed (about 0.1 s).
+ */
 const lateUnitsMax = 20_000_000;
-/** Shared reads look at the clock after so much work, even if each of them is short. */
+/** Units of work after which shared reads check the clock, even if each of them is short. */
 const sharedUnitsMax = 1_000_000;
 
 export class ReadBudget implements Deadline {
   private readonly budget = new Budget();
   private readonly limits: RequestLimits;
   private readonly clock: Clock;
-  /** Names the reads that share the budget at present; 0: none. */
+  /** Identifies the reads that currently share the budget; 0 if there are none. */
   private group = 0;
   private msMax = 0;
-  /** Monotonic time of the deadline. It is set at the first look, so short reads need no clock. */
+  /** Monotonic time of the deadline. It is set at the first check, so short reads need no clock. */
   private endMs: number | null = null;
-  /** The count of work at the last look that was in time. */
+  /** The work counter at the last check before the deadline. */
   private timelyUnits = 0;
 
   constructor(limits: RequestLimits, clock: Clock) {
@@ -34,9 +36,10 @@ export class ReadBudget implements Deadline {
   }
 
   /**
-   * Begins the read of a client.
-   * @param group - The same number for consecutive reads that share the limits; 0: it is alone.
-   * @param msMax - 0: no time limit.
+   * Begins a client's read.
+   * @param group - The same number for consecutive reads that share the limits; 0 for a standalone
+   *   read.
+   * @param msMax - The time limit; 0 disables it.
    */
   begin(group: number, msMax: number): Budget {
     const { budget } = this;
@@ -54,7 +57,7 @@ export class ReadBudget implements Deadline {
     return budget;
   }
 
-  /** Begins a read of the node itself, which has no limits. */
+  /** Begins one of the node's own reads, which have no limits. */
   beginOwn(group: number): Budget {
     const { budget } = this;
     this.join(group);

@@ -19,7 +19,7 @@ export class ReadCommands implements InnerCommands {
   readonly permissions: ScriptPermissions;
   isInside = false;
   subscribers = noSubscribers;
-  /** Learns of each command of a script, and of the error with which a script ends. */
+  /** Notified of each command that a script calls, and of the error with which a script fails. */
   called: (spec: CommandSpec, error: string | null, db: number, args: Args) => void = () => {};
   failed: (error: string) => void = () => {};
   private readonly contexts: readonly CommandContext[];

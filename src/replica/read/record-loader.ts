@@ -22,7 +22,7 @@ export interface LoadedName extends LoadedRoot {
   readonly writtenMs: number;
 }
 
-/** Most corrupted records that are reported one by one. */
+/** Maximum number of corrupted records that are reported individually. */
 const corruptedMax = 10_000;
 
 class Root implements LoadedName, RootHeader {
@@ -54,7 +54,7 @@ export class RecordLoader implements RecordSource {
   /** Number of keys in the current prefetch. */
   private count = 0;
 
-  /** Returns the access field of a key after a load by its name; 0: eviction does not need it. */
+  /** Returns a key's access field after it was loaded by name; 0 if eviction does not need it. */
   accessed: ((field: number) => number) | null = null;
   private readonly alarm: Alarm;
   /** Physical keys of corrupted records that were reported. */

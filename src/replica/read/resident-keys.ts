@@ -11,9 +11,11 @@ import {
   physicalBytes,
 } from "../../state/keyspace/resident/entries.ts";
 
-/** A bucket of the table holds so many ids. */
+/** Number of ids in one bucket of the table. */
 const ways = 4;
-/** Each failed search enters so many entries into the table. That costs less than a decryption. */
+/**
+ * Number of entries that each failed search adds to the table. That is cheaper than a decryption.
+ */
 const stepEntries = 64;
 
 /** Number of keys in each keyspace, and of those with an expiry. Expired keys are included. */
@@ -65,7 +67,7 @@ export function hasPhysical(entries: EntryTable, id: number, physical: Buffer): 
  */
 export class EntriesByPhysical {
   private ids = new Int32Array(ways);
-  /** The entry that was entered last. */
+  /** The most recently added entry. */
   private last = 0;
 
   /** @returns 0 if the key is not in memory, or not in the table yet. */
@@ -86,13 +88,13 @@ export class EntriesByPhysical {
     return (buffer.readInt32LE(at + 4) * ways) & (this.ids.length - 1);
   }
 
-  /** The bucket of an entry; -1 if it is no key, or has no physical key yet. */
+  /** The bucket of an entry; -1 if it is not a key, or has no physical key yet. */
   private homeOf(entries: EntryTable, id: number): number {
     if ((entries.flags(id) & flag.physical) === 0 || entries.keyspace(id) >= pageBit) return -1;
     return this.bucketOf(entries.buffer(id), entries.physicalAt(id));
   }
 
-  /** Takes a place that is free or outdated. A full bucket leaves the entry out. */
+  /** Uses a free or stale slot. If the bucket is full, the entry is not added. */
   private enter(entries: EntryTable, id: number): void {
     const { ids } = this;
     const bucket = this.homeOf(entries, id);

@@ -1,7 +1,7 @@
 /**
  * Sends the replies of a batch to its clients, in order. Each client is notified of its completed
  * write before the next command runs, so that its reads see exactly that state. Hazard: clients run
- * inside the apply loop. An exception of a client closes only that client.
+ * inside the apply loop. An exception from a client closes only that client.
  * @module
  */
 
@@ -25,14 +25,14 @@ import type { BlockedClients } from "./blocked-clients.ts";
 import type { CommandTimer } from "./command-timer.ts";
 import type { KeyEventQueue } from "./key-events.ts";
 
-/** Runs the reads of a transaction in their place. */
+/** Runs the reads of a transaction in order with its writes. */
 export interface Reader extends Pick<Engine, "read" | "noteProgress"> {
   readonly observers: Pick<Observers, "failed">;
 }
 
-/** Keeps the request that runs, for the case that its entry fails. */
+/** Records the running request, in case its entry fails. */
 export interface Blame {
-  /** @param user - A `userTag`; 0: not known. */
+  /** @param user - A `userTag`; 0 if unknown. */
   blame(command: number, user: number): void;
 }
 
@@ -59,7 +59,7 @@ export class BatchReplies implements BatchSink {
   private tag = userTag(ownUser);
   private batch: PendingBatch | null = null;
   private last: Client | null = null;
-  /** Place of the current command in the batch. */
+  /** Position of the current command in the batch. */
   private place = -1;
   private transaction: PendingTransaction | null = null;
   private kept = false;
@@ -101,7 +101,7 @@ export class BatchReplies implements BatchSink {
    */
   abort(): number {
     const first = this.last === null ? this.place + 1 : this.place;
-    // An error must follow, and would become an element of an incomplete reply.
+    // An error must follow, which would otherwise become an element of an incomplete reply.
     this.last?.reply.retract?.(0);
     this.waiterReply?.retract?.(0);
     this.events.held = false;
@@ -134,7 +134,7 @@ export class BatchReplies implements BatchSink {
     }
   }
 
-  /** For the notices that only some commands cause. */
+  /** Used for notifications that only some commands trigger. */
   private guarded(notify: () => void): void {
     try {
       notify();
@@ -284,14 +284,14 @@ export class BatchReplies implements BatchSink {
     return withOutcome(reply, (error) => this.audit(recordOf(write, error)));
   }
 
-  /** Runs the commands that are not in the log entry: reads and commands of the server. */
+  /** Runs the commands that are not in the log entry: reads and server commands. */
   private runUntilWrite(): void {
     const { transaction, reply } = this;
     if (transaction === null) return;
     for (; transaction.next < transaction.commands.length; transaction.next++) {
       const command = transaction.commands[transaction.next];
       if (isWrite(command.spec)) return;
-      // Skip them for a closed client, which for example must not subscribe any more.
+      // Skip them for a closed client, which for example must no longer subscribe.
       if (this.last?.closed !== false) continue;
       this.watch.startInner(this.last, command.spec, command.args);
       this.guarded(() => runUnreplicated(command, reply, this.reader, this.last));
@@ -326,7 +326,7 @@ function specsOf(batch: PendingBatch): (CommandSpec | null)[] {
   });
 }
 
-/** Writes exactly one reply, also after an error. */
+/** Writes exactly one reply, even after an error. */
 export function runUnreplicated(
   command: QueuedCommand,
   reply: Reply,
@@ -375,7 +375,7 @@ function withOutcome(reply: Reply, report: (error: string | null) => void): Repl
   };
 }
 
-/** The audited writes at one place of a batch. A transaction may contain several. */
+/** The audited writes at one position in a batch. A transaction may contain several. */
 function auditedAt(batch: PendingBatch, ordinal: number): AuditedWrite[] {
   const single = batch.audited.get(ordinal);
   if (single !== undefined) return [single];

@@ -1,9 +1,9 @@
 /**
- * The clients of this node that wait in blocking commands. The waiting queue is replicated state,
- * so a wait ends only with a log entry: a push serves the client, or this module proposes the end
- * of the wait after a timeout, CLIENT UNBLOCK or a disconnect. Whichever comes first in the log
- * decides the reply. Hazard: a node that answered a timeout at once would lose the element that a
- * concurrent push gives to the client.
+ * The clients of this node that are blocked on a command. The waiting queue is replicated state, so
+ * a wait ends only with a log entry: a push serves the client, or this module proposes the end of
+ * the wait after a timeout, CLIENT UNBLOCK or a disconnect. Whichever comes first in the log
+ * decides the reply. Hazard: a node that answered a timeout immediately would lose the element that
+ * a concurrent push gives to the client.
  * @module
  */
 
@@ -20,15 +20,15 @@ import { fieldOf, type Waiter } from "../../state/machine/waiting/waiter.ts";
 import { waitNumberBytes } from "../../state/machine/waiting/waiting.ts";
 import type { BlockedClientsApi, Client, WaitEnd, WaitingCommand } from "../api/engine-api.ts";
 
-/** Time until a refused end of a wait is proposed again. */
+/** Delay before a refused unblocking is proposed again. */
 const retryMs = 1000;
-/** Longest delay of a timer in Node.js. */
+/** Maximum delay of a Node.js timer. */
 const timerMsMax = 2 ** 31 - 1;
 
 const forbidden =
   "NOPERM ACL rules changed while the client was waiting. The command is no longer allowed";
 
-/** The reply if another node ended the wait, in the words of Redis. */
+/** The reply if another node ended the wait, in Redis's wording. */
 const ofOldLeader =
   "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 
@@ -38,18 +38,21 @@ interface Wait {
   node: bigint;
   readonly client: Client;
   readonly timeoutMs: number;
-  /** Null if the client does not wait. */
+  /** Null if the client is not blocked. */
   command: WaitingCommand | null;
   /** Why the end of the wait was proposed; null if it was not. */
   end: WaitEnd | null;
   timer: NodeJS.Timeout | null;
-  /** Wakes the keys of a client that time alone can serve. `atMs` is on the monotonic clock. */
+  /**
+   * Wakes the keys of a client that the passage of time alone can serve. `atMs` is on the monotonic
+   * clock.
+   */
   due: { readonly timer: NodeJS.Timeout; readonly atMs: number } | null;
   /** True if the wait has ended without an element. */
   hasEnded: boolean;
 }
 
-/** Takes commands for the log. */
+/** Accepts commands for the log. */
 interface Proposes {
   write(client: Client, code: number, db: number, args: Args): void;
 }
@@ -108,7 +111,7 @@ export class BlockedClients implements BlockedClientsApi {
     }, now).unref();
   }
 
-  /** Proposes to look at the client's keys again after `inMs`, unless that happens earlier. */
+  /** Proposes rechecking the client's keys after `inMs`, unless an earlier check is scheduled. */
   due(waiter: Waiter, inMs: number): void {
     const wait = this.find(waiter);
     const atMs = performance.now() + inMs;
@@ -147,8 +150,8 @@ export class BlockedClients implements BlockedClientsApi {
   }
 
   /**
-   * Ends waits whose clients are gone, or connected to a node that does not lead any more. Later
-   * waits get greater numbers.
+   * Ends waits whose clients are gone, or connected to a node that is no longer the leader. Later
+   * waits get higher numbers.
    * @param node - Full id of this node.
    * @throws StrongroomError if the log refuses the entry.
    */
@@ -172,7 +175,7 @@ export class BlockedClients implements BlockedClientsApi {
     return wait?.node === node ? wait : undefined;
   }
 
-  /** Null if the client waits at another node. */
+  /** Null if the client is blocked on another node. */
   clientOf(waiter: Waiter): Client | null {
     return this.find(waiter)?.client ?? null;
   }
@@ -204,7 +207,7 @@ export class BlockedClients implements BlockedClientsApi {
     this.served(waiter);
   }
 
-  /** Answers all waiting clients with an error, after a halt or at the end of the process. */
+  /** Answers all waiting clients with an error, after a halt or at shutdown. */
   fail(text: string): void {
     for (const wait of [...this.parked.values()]) {
       const { client } = wait;
@@ -228,7 +231,7 @@ function bytesOf(number: number): Buffer {
   return bytes;
 }
 
-/** Stands for the node as the client of its own proposals. */
+/** Acts as the client for the node's own proposals. */
 class Ending implements Client {
   readonly closed = false;
   readonly hasDeferredReads = false;

@@ -1,6 +1,6 @@
 /**
  * Collects keyspace events, changed keys and messages of scripts while a command runs, and delivers
- * them after its reply. So a subscriber never gets one in the middle of a reply of its own, and
+ * them after its reply. A subscriber therefore never gets one in the middle of its own reply, and
  * gets each one before the replies of later commands.
  * @module
  */
@@ -24,12 +24,12 @@ interface KeyEvent {
   readonly fields: readonly Buffer[];
 }
 
-/** Null: any key may have changed. */
+/** Null means that any key may have changed. */
 type Changes = ReadonlySet<string> | null;
 
 /** Limits the memory for a script that reads in a loop. */
 const earlierMax = 10_000;
-/** The memory of an event or a field, besides its name. */
+/** Memory used by an event or a field, excluding its name. */
 const eventBytes = 64;
 
 export class KeyEventQueue implements KeyEventListener, ChangeObserver {
@@ -42,13 +42,13 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   /** Names of the changed keys, one character per byte. */
   private changedKeys = new Set<string>();
   private isAllChanged = false;
-  /** The changes before these, each with the job that follows their report. */
+  /** Earlier sets of changes, each with the job to run after it is reported. */
   private readonly earlier: { readonly keys: Changes; readonly job: () => void }[] = [];
-  /** True while a transaction runs, whose replies are one reply. */
+  /** True while a transaction is running, because its replies form a single reply. */
   held = false;
   /**
-   * Further events of one request are dropped. A subscriber reaches its output limit before that,
-   * and is disconnected.
+   * Beyond this size, a request's events are dropped. A subscriber would reach its output limit
+   * first and be disconnected.
    */
   bytesMax = Number.POSITIVE_INFINITY;
   private bytes = 0;
@@ -58,7 +58,7 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     this.observers = observers;
   }
 
-  /** Collects what the observers want from now on. Everything else costs nothing. */
+  /** Selects the events that the observers want from now on. Other events cost nothing. */
   select(): void {
     const { all } = this.observers;
     this.classes = all.map((observer) => observer.keyEventClasses ?? "").join("");
@@ -97,7 +97,7 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     this.waiting.push({ type, database, event, key: Buffer.from(key), fields });
   }
 
-  /** The present position among the events, for `retract`. */
+  /** The current position among the events, for `retract`. */
   get mark(): number {
     return this.waiting.length;
   }
@@ -112,8 +112,8 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   }
 
   /**
-   * Pages and the internal database have greater keyspace ids than databases. A key with a long
-   * name counts as a change of all keys, so that no observer has to keep such names.
+   * Pages and the internal database have higher keyspace ids than databases. A key with a long name
+   * counts as a change of all keys, so that no observer has to keep such names.
    */
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
     if (keyspace >= internalKeyspace) return;
@@ -125,7 +125,7 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
     this.isAllChanged = true;
   }
 
-  /** Call it after each command. @param by - Its client; null for a command of the node. */
+  /** Call after each command. @param by - Its client; null for one of the node's own commands. */
   deliver(by: Client | null): void {
     if (this.held) return;
     if (this.hasChanges) this.deliverChanges(by);

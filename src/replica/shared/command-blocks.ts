@@ -20,7 +20,7 @@ import { ownUser, userTag } from "../api/user-tag.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 
-/** A drop is forgotten this long after it, or after the end of its block. */
+/** A drop is forgotten this long after it happened, or after its block ended. */
 const memoryMs = 3_600_000;
 const firstBlockMs = 600_000;
 const blockMsMax = 86_400_000;
@@ -33,12 +33,12 @@ const ownCommands: Readonly<Record<number, string>> = {
   [endWaitCode]: "end of blocking commands",
 };
 
-/** The name of a command code of the log. */
+/** The name of the command with this log code. */
 export function commandName(code: number): string {
   return codeToSpec(code)?.name ?? ownCommands[code] ?? "unknown";
 }
 
-/** The text of a row: `drops untilMs`. After the first drop, `untilMs` is the time of that drop. */
+/** A row's value is `drops untilMs`. After the first drop, `untilMs` is the time of that drop. */
 function parse(text = "0 0"): { drops: number; untilMs: number } {
   const [drops, untilMs] = text.split(" ").map(Number);
   return { drops, untilMs };
@@ -78,7 +78,7 @@ export class CommandBlocks {
     const { drops, untilMs } = parse(this.rows.all.get(blockRowName(user, code)));
     const seconds = Math.ceil((untilMs - this.nowMs()) / 1000);
     if (drops < 2 || seconds <= 0) return null;
-    return new StrongroomError("COMMAND_BLOCKED", `${commandName(code)}, for ${seconds} s more`);
+    return new StrongroomError("COMMAND_BLOCKED", `${commandName(code)}, for another ${seconds} s`);
   }
 
   /** The user with this tag; null if it is not known. */
@@ -89,7 +89,7 @@ export class CommandBlocks {
 
   /**
    * Counts a drop, and forgets old ones.
-   * @returns the duration of the block that begins now, in milliseconds; 0: none.
+   * @returns the duration of the block that begins now, in milliseconds; 0 if there is none.
    * @throws CommandError if the node does not accept writes.
    */
   async countDrop(code: number, user: string): Promise<number> {

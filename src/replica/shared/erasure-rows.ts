@@ -1,7 +1,7 @@
 /**
  * The replicated state of erasures: rows of JSON, which the leader changes with writes in the log.
- * A change has no effect if a row has changed since it was read, so a step is done once, whichever
- * nodes lead. Times are milliseconds since 1970. docs/formats/erasure.md.
+ * A change has no effect if a row has changed since it was read, so a step is done once, even
+ * across leader changes. Times are milliseconds since 1970. See docs/formats/erasure.md.
  * @module
  */
 import { erasureRows } from "../../state/commands/server/erasure.ts";
@@ -10,7 +10,7 @@ import type { CycleStep, ErasureSummary } from "../api/erasure-api.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 
-/** The same in all groups. */
+/** Identical in all groups. */
 export interface ErasureOrder {
   readonly id: string;
   readonly requestedMs: number;
@@ -24,9 +24,9 @@ export interface ErasureOrder {
 export interface ErasureRow extends ErasureOrder {
   readonly state: "deleting" | "confirming" | "deleted";
   readonly keys: number;
-  /** The slots in which this group has searched, as `formatSlots` gives them. */
+  /** The slots that this group has searched, in the format of `formatSlots`. */
   readonly slots: string;
-  /** The keys were gone at this log index; 0 while `deleting`. */
+  /** The log index by which the keys were deleted; 0 while `deleting`. */
   readonly index: number;
   /** Number of the first cycle that begins after the deletion; 0 until `deleted`. */
   readonly cycle: number;
@@ -42,9 +42,9 @@ export interface Marks {
 
 /** The progress of one search through all key names. */
 export interface SearchRow {
-  /** The number of found keys, by the id of each erasure that the search serves. */
+  /** The number of keys found, by the id of each erasure that the search covers. */
   readonly found: Readonly<Record<string, number>>;
-  /** Ids of the keyspaces that are left. `cursor` belongs to the first one. */
+  /** Ids of the keyspaces that remain to be searched. `cursor` belongs to the first one. */
   readonly keyspaces: readonly number[];
   readonly cursor: string;
 }
@@ -54,7 +54,7 @@ export interface NodeCounts {
   readonly nodeId: string;
   readonly appliedIndex: number;
   readonly filesExamined: number;
-  /** By the kind of place. All are 0. */
+  /** Counts by kind of location. All of them are 0. */
   readonly found: Readonly<Record<string, number>>;
 }
 
@@ -64,17 +64,20 @@ export interface CycleRow {
   /** The cycle erases whatever was deleted before this time, and up to this log index. */
   readonly beganMs: number;
   readonly index: number;
-  /** The index of the cycle before it. */
+  /** The index of the previous cycle. */
   readonly sinceIndex: number;
   /** The tombstones of those deletions have at most this commit timestamp. */
   readonly commitTs: string;
   /** The keys that may encrypt deleted data, and the KEKs that wrap them. */
   readonly keys: readonly number[];
   readonly keks: readonly string[];
-  /** The name of each node that has had data, by its full id. That id if the name is unknown. */
+  /**
+   * The name of each node that has held data, by its full id. If the name is unknown, the id is
+   * used.
+   */
   readonly holders: Readonly<Record<string, string>>;
   readonly nodes: readonly NodeCounts[];
-  /** The time of the first base of the backup without the deleted data; 0: there is no backup. */
+  /** The time of the first base backup without the deleted data; 0 if there is no backup. */
   readonly baseMs: number;
 }
 
@@ -84,9 +87,9 @@ interface Rows {
   marks: Marks;
   search: SearchRow;
   cycle: CycleRow;
-  /** Exists while the next cycle must begin at once. */
+  /** Exists while the next cycle must begin immediately. */
   due: true;
-  /** A cycle that has ended, and has no certificate yet. */
+  /** A cycle that has finished but has no certificate yet. */
   ended: CycleRow;
   /** `text` is the signed statement. */
   certificate: { readonly number: number; readonly beganMs: number; readonly text: string };
@@ -142,14 +145,14 @@ export class ErasureRows {
     return this.all(kind).get(String(id)) ?? null;
   }
 
-  /** True while keys of an erasure may be left. */
+  /** True while some keys of an erasure may remain. */
   get isDeleting(): boolean {
     return this.list("erasure").some(({ state }) => state === "deleting");
   }
 
   /**
-   * Prepares a change of a row.
-   * @param from - The content that the row must still have. Null, also for `to`: no row.
+   * Prepares a change to a row.
+   * @param from - The content that the row must still have. Here and in `to`, null means no row.
    */
   step<Of extends Kind>(
     kind: Of,
@@ -161,7 +164,7 @@ export class ErasureRows {
   }
 
   /**
-   * @returns false if nothing changed, because a row had another content.
+   * @returns false if nothing changed because a row did not have the expected content.
    * @throws CommandError if the node does not accept writes.
    */
   change(...changes: RowChange[]): Promise<boolean> {

@@ -1,8 +1,9 @@
 /**
  * The hash slots that this group owns. They are replicated: a change is a write in the log.
  *
- * Hazard: a client's write must never follow the entry that gives its slot away. So a slot that a
- * change takes away is closed before the change is proposed, and the proposer keeps the order.
+ * Hazard: a client's write must never follow the entry that gives its slot away. A slot that a
+ * change removes is therefore closed before the change is proposed, and the proposer keeps the
+ * order.
  * @module
  */
 import { allSlots, formatSlots, parseSlots } from "../../base/slots.ts";
@@ -22,7 +23,10 @@ export class GroupSlots implements SlotOwnership {
   private current: Uint8Array | null = null;
   private isRead = false;
 
-  /** @param first - The slots before the first change; null: all, and clients need not know. */
+  /**
+   * @param first - The slots before the first change. Null means all slots, and clients need not
+   *   know about them.
+   */
   constructor(stored: StoredRows, proposer: Proposer, first: string | null, onChange: () => void) {
     this.onChange = onChange;
     this.stored = stored;
@@ -58,8 +62,9 @@ export class GroupSlots implements SlotOwnership {
 
   /**
    * Records the first slots in the log, if they are not there yet.
-   * @param mayBeAlone - True for group 0 once it has applied a write. The record comes before all
-   *   writes. If it is missing, the group began alone, whatever the shared storage says now.
+   * @param mayBeAlone - True for group 0 once it has applied a write. The record precedes all
+   *   writes, so if it is missing, the group began as the only one, whatever the shared storage
+   *   says now.
    */
   async claim(mayBeAlone = false): Promise<void> {
     if (this.first === null || this.rows.has("owned")) return;
