@@ -99,7 +99,7 @@ export const importErrors = {
   },
   IMPORT_TARGET_FOREIGN: {
     retryable: false,
-    what: "the target is not a Strongroom node; it may be the old server",
+    what: "the target is not a Strongroom node, and may be the old server",
     kept: "nothing was changed",
     todo: "specify the Strongroom node with --to redis://HOST:PORT",
   },

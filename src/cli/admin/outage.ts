@@ -12,7 +12,7 @@ import { renderDuration } from "./progress.ts";
 
 const outageMsMax = 300_000;
 const backoff = exponentialBackoff(100, 1000);
-/** A shorter outage gets no message. */
+/** Shorter outages are not reported. */
 const quietMs = 1000;
 /** Time between two messages about the same outage. */
 const noticeMs = 15_000;

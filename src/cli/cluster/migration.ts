@@ -82,7 +82,8 @@ export async function migrate(context: Context, connect: Connect, wanted: Migrat
     backoff: (count) => pollMs * count,
     attemptsMax,
     retryIf: (error) => error === undone && isRetryable(error),
-    onRetry: (error) => context.err(`${error.message}: the move was undone, trying again`),
+    onRetry: (error) =>
+      context.err(`${error.message}: the migration was rolled back, trying again`),
   };
   await retry(keepAliveTime, policy, async () => {
     const number = await begin(context, connect, wanted, undone !== null);

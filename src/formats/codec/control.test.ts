@@ -81,7 +81,7 @@ const changes: KeyChange[] = [
     index: 77,
     digest: Buffer.alloc(32, 9),
     next: Buffer.alloc(32, 8),
-    reason: "disk corruption",
+    reason: "disk damage",
   },
   { kind: "feature-level", level: 2 },
   {

@@ -42,7 +42,7 @@ const cases: readonly Case[] = [
   ["BackupFails", 11, { strongroom_backup_failing: event }],
   ["BackupGap", 6, { 'strongroom_alarms_total{event="backup-gap"}': event }],
   ["BackupDisturbed", 6, { 'strongroom_alarms_total{event="backup-new-timeline"}': event }],
-  ["StoreDamaged", 6, { strongroom_store_corrupted_segments: event }],
+  ["StoreDamaged", 6, { strongroom_store_damaged_segments: event }],
   ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],
   [
     "EnvelopeMissing",
